@@ -1522,7 +1522,7 @@ paths:
         - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id, or its short id'}
         - {name: status, in: query, schema: {type: string, examples: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}, description: 'or its label; at destination, or without one at any'}
         - {name: from, in: query, schema: {type: string}, description: 'enqueued at or after this time, date or duration before now'}
-        - {name: to, in: query, schema: {type: string}, description: 'enqueued at or before it; a date includes its day in UTC'}
+        - {name: to, in: query, schema: {type: string}, description: 'enqueued at or before it; a date is its midnight in UTC'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
       responses:

@@ -90,7 +90,7 @@ typedef struct trilha_outbox_messages_filter {
   trilha_text after;     /**< `ret_next` of the previous page; for one aggregate, any sequence in decimal */
   int64_t limit;
   trilha_text status;   /**< such as "DeadLettered": at `destination`, or without one at any */
-  trilha_text from, to; /**< of `created_at`, inclusive: a timestamp, a whole day in UTC, or a duration before now */
+  trilha_text from, to; /**< of `created_at`, inclusive: a timestamp, a date (midnight UTC), or a duration before now */
 } trilha_outbox_messages_filter;
 /** A message's status at one destination. */
 typedef struct trilha_outbox_message_status {

@@ -44,10 +44,6 @@ bool trilha_moment_parse(trilha_text text, int64_t now_us, int64_t *ret_us) {
   return true;
 }
 
-bool trilha_moment_parse_end(trilha_text text, int64_t now_us, int64_t *ret_us) {
-  return parse_with_suffix(text, TRILHA_TEXT("T23:59:59.999999Z"), ret_us) || trilha_moment_parse(text, now_us, ret_us);
-}
-
 bool trilha_timestamp_lacks_offset(trilha_text text) {
   int64_t us = 0;
   return parse_with_suffix(text, TRILHA_TEXT("Z"), &us);

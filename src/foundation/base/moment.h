@@ -18,9 +18,6 @@ bool trilha_duration_parse(trilha_text text, int64_t *ret_ms);
 /* Parses a point in time: a timestamp, a date (its midnight in UTC), "now", or a duration before `now_us`. */
 bool trilha_moment_parse(trilha_text text, int64_t now_us, int64_t *ret_us);
 
-/* The same for the inclusive end of a range: a date stands for its last microsecond, so that the day is included. */
-bool trilha_moment_parse_end(trilha_text text, int64_t now_us, int64_t *ret_us);
-
 /* Whether the text would be a timestamp if it had an offset. */
 bool trilha_timestamp_lacks_offset(trilha_text text);
 

@@ -17,7 +17,7 @@ static trilha_status read_time(trilha_text text, bool is_start, int64_t *ret_us,
   enum { CENTI_US = 10000 };
   int64_t us = 0;
   if (text.data == NULL) return TRILHA_OK;
-  if (!(is_start ? trilha_moment_parse : trilha_moment_parse_end)(text, trilha_clock_wall_us(), &us))
+  if (!trilha_moment_parse(text, trilha_clock_wall_us(), &us))
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
                             is_start ? "start" : "end", trilha_moment_expected(text));
   if (is_start) us = trilha_timestamp_clamp(us + CENTI_US - 1);

@@ -297,7 +297,7 @@ static trilha_status scan_window(trilha_outbox *outbox, const char *lowest, cons
 static bool split_at_end(trilha_text to, char below[TRILHA_UUID_TEXT_SIZE], char above[TRILHA_UUID_TEXT_SIZE]) {
   enum { SLACK_MS = 1000, LOW_BITS = 16, LOW_MASK = 0xffff };
   int64_t us = 0;
-  if (to.data == NULL || !trilha_moment_parse_end(to, 0, &us) || us <= 0) return false; /* also: relative to now */
+  if (to.data == NULL || !trilha_moment_parse(to, 0, &us) || us <= 0) return false; /* also: relative to now */
   const uint64_t ms = (uint64_t)us / 1000 + SLACK_MS;
   snprintf(below, TRILHA_UUID_TEXT_SIZE, "%08x-%04x-ffff-ffff-ffffffffffff", (uint32_t)(ms >> LOW_BITS),
            (unsigned)(ms & LOW_MASK));
@@ -337,7 +337,7 @@ static trilha_status search_aggregate(trilha_outbox *outbox, const trilha_outbox
 static trilha_status time_value(trilha_text text, bool is_start, trilha_value *ret_value, trilha_error *err) {
   int64_t us = 0;
   if (text.data == NULL) return TRILHA_OK;
-  if (!(is_start ? trilha_moment_parse : trilha_moment_parse_end)(text, trilha_clock_wall_us(), &us))
+  if (!trilha_moment_parse(text, trilha_clock_wall_us(), &us))
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
                             is_start ? "start" : "end", trilha_moment_expected(text));
   *ret_value = trilha_value_number(us);

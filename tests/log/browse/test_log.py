@@ -28,6 +28,7 @@ def test_events_come_newest_first_filtered_paged_and_tailed():
         for query, expected in {"tenant=t1": [5, 3, 1], "aggregate_type=order&aggregate_key=k0": [6, 3], "tipo=pedido.criado&tenant=t0": [6, 4, 2],
                                 "tipo=other": [], "origem=other": [], f"correlacao_id={CORRELATION.upper()}": [6, 5], "since=4": [6, 5], "since=9": [],
                                 f"correlacao_id={CORRELATION}&tenant=t1": [5],
+                                "timestamp_inicio=2026-06-14&timestamp_fim=2026-06-15": [],  # a date is its midnight
                                 "timestamp_inicio=2026-06-15T10:00:02.001Z&timestamp_fim=2026-06-15T10:00:04.009Z": [4, 3]}.items():
             assert sequences(sum(server.pages(f"/api/v1/events?limite=2&{query}"), [])) == expected, query
         assert server.ask("/api/v1/events?since=6&tenant=nobody")["last_sequence"] == "6"

@@ -144,8 +144,8 @@ def test_messages_show_and_filter_by_state_destination_and_time():
         assert found("status=Pending") == sorted(rows) and found("status=DeadLettered&destination=shop") == found("status=Failed") == []
         assert found("status=DeadLettered&tenant=acme&aggregate_type=invoice&aggregate_key=1") == [dead]
         first, last = rows[sent]["created_at"], rows[dropped]["created_at"]
-        assert found(f"from={first[:10]}&to={last[:10]}") == found("from=1d&to=now") == sorted(rows)
-        assert found(f"from={first}&to={first}") == [sent] and found("to=2020-01-01") == []
+        assert found(f"from={first[:10]}&to={last}") == found("from=1d&to=now") == sorted(rows)
+        assert found(f"from={first}&to={first}") == [sent] and found(f"to={first[:10]}") == []
         for query in ("status=lost", "from=yesterday"):
             server.ask(f"{BASE}/messages?{query}", status=400)
 

@@ -39,6 +39,8 @@ def test_roles_tenants_the_audit_trail_and_the_rate_limit():
             assert n > 0 or server.reload()
             run("publish", "--type", "a", "--origin", "app", "--tenant", tenant, stdin=json.dumps({"cpf": CPF, "n": n}))
         assert numbers(search(reason="ticket 7")) == [1, 0] and numbers(search(tenant="acme")) == [0]
+        day = search(where=["n=0"])["linhas"][0]["timestamp"][:10]
+        assert numbers(search(where=["n=0"], timestamp_fim=day)) == []  # a date is its midnight
         first = search(oldest_first=True, limite=1)
         assert numbers(first) == [0] and first["hashed"] and numbers(search(oldest_first=True, apos=first["proximo"])) == [1]
         assert numbers(search(token=viewer, where=["n=1"])) == [1] and search(403, viewer)["code"] == "SEARCH_FORBIDDEN"
