@@ -46,9 +46,9 @@ SELECT e.correlacao_id::text, NULL FROM core.event_position e WHERE e.correlacao
     AND ($3::text IS NULL OR right(e.correlacao_id::text, 8) = $3::text) GROUP BY e.correlacao_id ORDER BY e.correlacao_id DESC LIMIT $4::int8;
 
 -- name: dead_letter_ids
--- No locks. Index: a range of the one on event_id and colonia, and the primary key.
+-- No locks. Index: a range of the one on event_id and colonia.
 SELECT d.id::text, d.colonia FROM core.dead_letter_queue d
-WHERE (d.event_id BETWEEN $1::uuid AND $2::uuid AND ($3::text IS NULL OR right(d.event_id::text, 8) = $3::text) OR d.id = $6::int8)
+WHERE d.event_id BETWEEN $1::uuid AND $2::uuid AND ($3::text IS NULL OR right(d.event_id::text, 8) = $3::text)
     AND ($5::text IS NULL OR d.colonia || '' = $5::text) ORDER BY d.id + 0 DESC LIMIT $4::int8;
 
 -- name: forward_holds

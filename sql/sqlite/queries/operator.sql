@@ -48,9 +48,9 @@ UNION SELECT correlacao_id, NULL FROM core_archived_event WHERE correlacao_id BE
 ORDER BY 1 DESC LIMIT ?4;
 
 -- name: dead_letter_ids
--- No locks. Index: a range of the one on event_id and colonia, and the primary key.
+-- No locks. Index: a range of the one on event_id and colonia.
 SELECT CAST(d.id AS TEXT), d.colonia FROM core_dead_letter_queue d
-WHERE (d.event_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(d.event_id, -8) = ?3) OR d.id = ?6) AND (?5 IS NULL OR +d.colonia = ?5)
+WHERE d.event_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(d.event_id, -8) = ?3) AND (?5 IS NULL OR +d.colonia = ?5)
 ORDER BY +d.id DESC LIMIT ?4;
 
 -- name: forward_holds

@@ -22,7 +22,7 @@ typedef struct id_kind {
 static const id_kind KINDS[] = {
     [TRILHA_ID_EVENT] = {TRILHA_STATEMENT_event_ids, 4, "event id", "EVENT_NOT_FOUND"},
     [TRILHA_ID_CORRELATION] = {TRILHA_STATEMENT_correlation_ids, 4, "correlation id", "EVENT_NOT_FOUND"},
-    [TRILHA_ID_DEAD_LETTER] = {TRILHA_STATEMENT_dead_letter_ids, 6, "dead letter", "DEAD_LETTER_NOT_FOUND"},
+    [TRILHA_ID_DEAD_LETTER] = {TRILHA_STATEMENT_dead_letter_ids, 5, "dead letter", "DEAD_LETTER_NOT_FOUND"},
     [TRILHA_ID_MESSAGE] = {TRILHA_STATEMENT_message_ids, 5, "message id", "MESSAGE_NOT_FOUND"},
     [TRILHA_ID_MESSAGE_CORRELATION] = {TRILHA_STATEMENT_message_correlation_ids, 5, "correlation id",
                                        "MESSAGE_NOT_FOUND"},
@@ -57,14 +57,10 @@ static trilha_status find(const trilha_id_query *query, const trilha_id_pattern 
     if (tenants.failed != TRILHA_OK) return trilha_error_no_memory(error);
     scope = trilha_buffer_text(&tenants);
   }
-  /* Eight decimal digits can also be a dead letter's number. */
-  const bool may_be_number = query->text.size == TRILHA_ID_PART_DIGITS && is_number(query->text);
-  const trilha_value values[] = {trilha_value_text(trilha_text_of(pattern->low)),
-                                 trilha_value_text(trilha_text_of(pattern->high)),
-                                 trilha_value_text(trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail)),
-                                 trilha_value_number(limit > INT64_MAX ? INT64_MAX : (int64_t)limit),
-                                 trilha_value_text(scope),
-                                 trilha_value_number(may_be_number ? strtoll(pattern->tail, NULL, 10) : 0)};
+  const trilha_value values[] = {
+      trilha_value_text(trilha_text_of(pattern->low)), trilha_value_text(trilha_text_of(pattern->high)),
+      trilha_value_text(trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail)),
+      trilha_value_number(limit > INT64_MAX ? INT64_MAX : (int64_t)limit), trilha_value_text(scope)};
   const id_kind *kind = &KINDS[query->kind];
   const trilha_statement_call call = {kind->statement, values, kind->value_count, visit, user};
   return query->kind < TRILHA_ID_MESSAGE ? trilha_statement_on_log(query->log->store, &call, error)
@@ -100,7 +96,7 @@ static trilha_text trimmed(trilha_text text) {
 static size_t patterns_of(const trilha_id_query *query, trilha_id_pattern ret_patterns[2]) {
   const trilha_text text = query->text;
   if (query->kind != TRILHA_ID_DEAD_LETTER) return trilha_id_patterns(text, ret_patterns);
-  if (text.size != TRILHA_ID_PART_DIGITS && is_number(text)) return 0;
+  if (is_number(text)) return 0;
   if (text.size == TRILHA_ID_SIZE - 1 && trilha_id_pattern_of_prefix(text, ret_patterns)) return 1;
   return trilha_id_patterns(text, ret_patterns);
 }

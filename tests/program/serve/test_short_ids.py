@@ -70,6 +70,17 @@ def test_events_and_dead_letters_are_found_by_every_form_also_in_the_archive():
         assert json.loads(ok(server, "events", "show", FORMS[0], "--json"))["event_id"] == IDS[0]
 
 
+def test_digits_name_a_dead_letter_by_its_number_and_never_by_its_event():
+    with Server() as server:
+        assert server.store.ndjson([order(1, event_id="12345678-0000-4000-8000-000087654321")]).status == 0
+        ok(server, "consume", "-c", "a", "-t", "pedido.criado", "--from", "start", "--once", "--each", "--exec", "false")
+        for number in ("12345678", "87654321"):
+            assert server.store.run("dlq", "retry", number, "-r", "fixed").status == 1 and server.get("/api/v1/dead-letters/" + number).status == 404
+        for form in ("12345678-", "…87654321", "12345678-87654321"):
+            assert json.loads(ok(server, "dlq", "show", form, "--json"))["id"] == "1"
+        assert server.store.run("retry", "1", "-n").status == 0 and server.store.run("retry", "01", "-n").status == 1
+
+
 def test_a_short_id_acts_on_one_message_of_the_callers_tenants():
     with Server(access=", tenant_claim: tenant") as server:
         outbox = Outbox(server)

@@ -83,6 +83,7 @@ static trilha_status resolve(const trilha_id_query *query, trilha_text ret_ids[T
 static trilha_status add_letter(trilha_cli_targets *t, trilha_text number, trilha_error *error) {
   trilha_dead_letters_filter filter = {.colonia = trilha_cli_text(t->args, "colony")};
   trilha_dead_letters *letters = NULL;
+  if (number.size == 0 || number.data[0] == '0') return TRILHA_OK; /* the start of an id, too short to look up */
   if (!trilha_cli_whole_number(keep(t, number), &filter.id) || filter.id < 1) return TRILHA_OK;
   const trilha_status status = trilha_dead_letters_query(t->log, &filter, &letters, error);
   if (status == TRILHA_OK && letters->count > 0) {
