@@ -50,8 +50,13 @@ export function parseBound(typed, isEnd) {
   if (utc.getUTCFullYear() !== year || utc.getUTCMonth() !== month - 1 || hour > 23 || minute > 59 || second > 59)
     return undefined;
   const offsetMs = (clock[6] === '-' ? -1 : 1) * (Number(clock[7] ?? 0) * 60 + Number(clock[8] ?? 0)) * 60_000;
+  // A day ends before the next begins: a change of the clocks can repeat or skip its last hour.
   const at =
-    clock[5] || clock[6] ? new Date(utc.getTime() - offsetMs) : new Date(year, month - 1, day, hour, minute, second);
+    clock[5] || clock[6]
+      ? new Date(utc.getTime() - offsetMs)
+      : isEnd && !date[7]
+        ? new Date(new Date(year, month - 1, day + 1).getTime() - 1000)
+        : new Date(year, month - 1, day, hour, minute, second);
   const fraction = clock[4]?.slice(0, 6) ?? (isEnd ? '999999' : '');
   return at.toISOString().replace('.000', fraction && `.${fraction}`);
 }
@@ -59,5 +64,7 @@ export function parseBound(typed, isEnd) {
 /** The shortest text that parseBound() reads as this bound. @param {string} bound @param {boolean} isEnd */
 export function formatBound(bound, isEnd) {
   if (!/T.*Z$/.test(bound) || Number.isNaN(Date.parse(bound))) return bound;
-  return wallClock(bound).replace(isEnd ? /( 23:59:59|:59)?\.999999$/ : /( 00:00)?:00$/, '');
+  const short = wallClock(bound).replace(isEnd ? /( 23:59:59|:59)?\.999999$/ : /( 00:00)?:00$/, '');
+  const isAmbiguous = Math.abs(Date.parse(parseBound(short, isEnd) ?? bound) - Date.parse(bound)) > 1000;
+  return isAmbiguous ? localTime(bound) : short;
 }

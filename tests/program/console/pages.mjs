@@ -325,6 +325,16 @@ const cases = {
     await page.context().close();
   },
 
+  async a_day_keeps_the_hour_that_the_clocks_repeat(site) {
+    const page = await newPage(site, { timezoneId: 'America/Santiago' });
+    await page.goto(`${site.origin}/console/`);
+    assert.deepEqual(await page.evaluate(async () => {
+      const { formatBound, parseBound } = await import('./core/time.js');
+      return [parseBound('2025-04-05', true), formatBound('2025-04-06T03:59:59.999999Z', true), formatBound('2025-04-06T03:30:00Z', false)];
+    }), ['2025-04-06T03:59:59.999999Z', '2025-04-05', '2025-04-05 23:30:00 -04:00']);
+    await page.context().close();
+  },
+
   async the_search_takes_a_short_id_or_an_aggregate_key_and_messages_show_their_state(site, page) {
     const id = site.enqueue('acme', 'INV 7', '{}'), event = site.publish('{"n": 4}', '--tenant', 'acme', '--aggregate-type', 'invoice', '--aggregate-key', 'INV 7');
     const search = async (text, name) => {
@@ -537,7 +547,7 @@ async function manySources() {
 
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
 for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
-  if (/^(times_are|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
+  if (/^(times_are|a_day_keeps|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
 
 async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');
