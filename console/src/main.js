@@ -151,6 +151,9 @@ function loginPrompt() {
   );
 }
 
+/** If no instance knows the session, only a new login helps during an outage. @param {ApiError} [error] */
+const isUnverified = (error) => error?.code === 'LOGIN_UNVERIFIED';
+
 const loginEnded = () =>
   state.loggedOut &&
   h(
@@ -335,7 +338,7 @@ function page() {
       e('h1', brand()),
       state.loggedOut
         ? [loginFailure && h('p.failure', { role: 'alert' }, loginFailureText()), loginPrompt(), preferences()]
-        : loaded(me, () => null),
+        : [loaded(me, () => null), isUnverified(me.error) && loginPrompt()],
     );
   state.me = me.data;
   if (first) resume();
@@ -362,6 +365,7 @@ function page() {
                 ' Os dados esmaecidos estão desatualizados. O console continua tentando.',
               ),
             ),
+            isUnverified(error) && loginPrompt(),
           )),
       h('main', { key: screenName(), 'aria-busy': isLoading(), 'data-route': location.hash }, body),
     ),

@@ -27,6 +27,8 @@ function outage(code) {
   switch (code) {
     case 'STORE_UNAVAILABLE':
       return t('The database is unavailable.', 'O banco de dados está indisponível.');
+    case 'LOGIN_UNVERIFIED':
+      return t('Your login cannot be verified now.', 'Não é possível verificar seu login agora.');
     case 'SOURCE_UNAVAILABLE':
       return t('The database of this source is unavailable.', 'O banco de dados desta fonte está indisponível.');
     case 'OUTBOX_NOT_INSTALLED':

@@ -10,7 +10,10 @@ enum { LOCAL_SESSION_S = 12 * 3600 };
 
 static trilha_console *console_new(void) {
   trilha_console *console = calloc(1, sizeof *console);
-  if (console != NULL) pthread_mutex_init(&console->mutex, NULL);
+  if (console == NULL) return NULL;
+  pthread_mutex_init(&console->mutex, NULL);
+  pthread_mutex_init(&console->store_turn, NULL);
+  pthread_mutex_init(&console->provider_turn, NULL);
   return console;
 }
 
@@ -22,6 +25,8 @@ void trilha_console_free(trilha_console *console) {
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) free(texts[i]);
   for (size_t i = 0; i < TRILHA_CONSOLE_SESSIONS_MAX; i++) free(console->sessions[i].identity);
   pthread_mutex_destroy(&console->mutex);
+  pthread_mutex_destroy(&console->store_turn);
+  pthread_mutex_destroy(&console->provider_turn);
   free(console);
 }
 

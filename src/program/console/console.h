@@ -49,9 +49,10 @@ bool trilha_console_is_login(trilha_text path);
 void trilha_console_answer(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer);
 
 typedef enum trilha_console_caller {
-  TRILHA_CONSOLE_NOBODY,  /* no session, or one that has ended */
-  TRILHA_CONSOLE_FOREIGN, /* a session's cookie, sent by another site or to another host name */
-  TRILHA_CONSOLE_SESSION  /* *ret_identity is written */
+  TRILHA_CONSOLE_NOBODY,     /* no session, or one that has ended */
+  TRILHA_CONSOLE_FOREIGN,    /* a session's cookie, sent by another site or to another host name */
+  TRILHA_CONSOLE_UNVERIFIED, /* a cookie that is new here, while the store or the provider does not answer */
+  TRILHA_CONSOLE_SESSION     /* *ret_identity is written */
 } trilha_console_caller;
 trilha_console_caller trilha_console_identify(trilha_console *console, const trilha_http_request *request,
                                               trilha_token_identity *ret_identity);

@@ -28,8 +28,9 @@ struct trilha_console {
   trilha_token_rules rules;
   trilha_token_identity local_identity;
 
-  pthread_mutex_t mutex;                 /* what follows */
-  char code[TRILHA_CONSOLE_SECRET_SIZE]; /* local; "": used */
+  pthread_mutex_t store_turn, provider_turn; /* held while a session is checked there */
+  pthread_mutex_t mutex;                     /* what follows */
+  char code[TRILHA_CONSOLE_SECRET_SIZE];     /* local; "": used */
   trilha_console_session sessions[TRILHA_CONSOLE_SESSIONS_MAX];
 };
 
@@ -54,8 +55,8 @@ void trilha_console_logout(trilha_console *console, const trilha_http_request *r
 
 /* shared.c. An absent proof removes the login. False: it is not stored, and the log says why. */
 bool trilha_console_proof_store(const trilha_console *console, trilha_text cookie, trilha_text proof);
-/* False: the store did not answer. Otherwise `proof` stays empty if there is no such login. */
-bool trilha_console_proof_load(const trilha_console *console, trilha_text cookie, trilha_buffer *proof);
+/* OK leaves `proof` empty if there is no such login. UNSUPPORTED: this console shares no logins. */
+trilha_status trilha_console_proof_load(const trilha_console *console, trilha_text cookie, trilha_buffer *proof);
 
 /* pages.c */
 void trilha_console_redirect_home(const trilha_console *console, trilha_http_answer *answer);
@@ -69,8 +70,8 @@ void trilha_console_oidc_begin(trilha_console *console, const trilha_http_reques
 void trilha_console_oidc_finish(trilha_console *console, const trilha_http_request *request,
                                 trilha_http_answer *answer);
 /* Verifies the proof of a login that another process took, by this console's rules and the provider's keys. */
-bool trilha_console_oidc_resume(const trilha_console *console, trilha_text proof, trilha_token_identity *ret_identity,
-                                int64_t *ret_ends_us);
+trilha_console_caller trilha_console_oidc_resume(const trilha_console *console, trilha_text proof,
+                                                 trilha_token_identity *ret_identity, int64_t *ret_ends_us);
 /* Appends the URL that ends the provider's session; nothing if there is none. `proof` may be empty. */
 void trilha_console_oidc_logout_url(const trilha_console *console, trilha_text proof, trilha_buffer *url);
 /* https, or http to loopback. */

@@ -299,13 +299,14 @@ static int64_t issued_us(trilha_text token) {
 }
 
 /* An ID token expires within minutes, so it is verified as of the time of the login. */
-bool trilha_console_oidc_resume(const trilha_console *console, trilha_text proof, trilha_token_identity *ret_identity,
-                                int64_t *ret_ends_us) {
+trilha_console_caller trilha_console_oidc_resume(const trilha_console *console, trilha_text proof,
+                                                 trilha_token_identity *ret_identity, int64_t *ret_ends_us) {
   const trilha_text token = token_of(proof);
   const int64_t began_us = issued_us(token);
   login l;
   *ret_ends_us = began_us + console->session_s * 1000000;
-  if (*ret_ends_us <= trilha_clock_wall_us() || !derive((trilha_text){proof.data, SECRET_CHARS}, &l)) return false;
+  if (*ret_ends_us <= trilha_clock_wall_us() || !derive((trilha_text){proof.data, SECRET_CHARS}, &l))
+    return TRILHA_CONSOLE_NOBODY;
   trilha_json_document *metadata = NULL;
   trilha_keys *keys = NULL;
   trilha_error error = {0};
@@ -317,7 +318,8 @@ bool trilha_console_oidc_resume(const trilha_console *console, trilha_text proof
                      is_for_login(console, token, &l, ret_identity);
   trilha_keys_free(keys);
   trilha_json_document_free(metadata);
-  return valid;
+  if (status != TRILHA_OK) return TRILHA_CONSOLE_UNVERIFIED;
+  return valid ? TRILHA_CONSOLE_SESSION : TRILHA_CONSOLE_NOBODY;
 }
 
 /* OpenID Connect RP-Initiated Logout 1.0. A provider refuses a return address that is not registered with it. */

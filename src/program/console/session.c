@@ -1,13 +1,14 @@
 /* console/session: cookies, and the table of sessions. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "base/uuid.h"
 #include "console/console_internal.h"
 #include "json/json.h"
 
-enum { NAME_SIZE = 64, TAG_BYTES = 4, LOGIN_S = 600, PORT_DIGITS_MAX = 5 };
+enum { NAME_SIZE = 64, TAG_BYTES = 4, LOGIN_S = 600, PORT_DIGITS_MAX = 5, TURN_WAIT_S = 2 };
 
 bool trilha_console_secret(char out[TRILHA_CONSOLE_SECRET_SIZE]) {
   unsigned char bytes[TRILHA_SHA256_SIZE];
@@ -79,6 +80,17 @@ static trilha_console_session *find(trilha_console *console, trilha_text cookie)
   return NULL;
 }
 
+static bool recall(trilha_console *console, trilha_text cookie, trilha_token_identity *ret_identity, bool *ret_shared) {
+  pthread_mutex_lock(&console->mutex);
+  const trilha_console_session *session = find(console, cookie);
+  if (session != NULL) {
+    *ret_identity = *session->identity;
+    *ret_shared = session->shared;
+  }
+  pthread_mutex_unlock(&console->mutex);
+  return session != NULL;
+}
+
 static void forget(trilha_console *console, trilha_text cookie) {
   pthread_mutex_lock(&console->mutex);
   trilha_console_session *session = find(console, cookie);
@@ -110,7 +122,7 @@ static bool remember(trilha_console *console, trilha_text cookie, const trilha_t
 static void end_session(trilha_console *console, const trilha_http_request *request, trilha_buffer *proof) {
   const trilha_text cookie = trilha_console_cookie(console, request, "session");
   if (cookie.data == NULL) return;
-  if (!trilha_console_proof_load(console, cookie, proof) || proof->size > 0)
+  if (trilha_console_proof_load(console, cookie, proof) != TRILHA_OK || proof->size > 0)
     trilha_console_proof_store(console, cookie, (trilha_text){0});
   forget(console, cookie);
 }
@@ -146,6 +158,36 @@ void trilha_console_logout(trilha_console *console, const trilha_http_request *r
   trilha_buffer_add_char(&answer->body, '}');
 }
 
+/* Sessions are checked one at a time, so that a store or a provider that hangs holds only one of the server's threads.
+ */
+static bool take_turn(pthread_mutex_t *turn) {
+  struct timespec deadline;
+  clock_gettime(CLOCK_REALTIME, &deadline);
+  deadline.tv_sec += TURN_WAIT_S;
+  return pthread_mutex_timedlock(turn, &deadline) == 0;
+}
+
+static trilha_status load_in_turn(trilha_console *console, trilha_text cookie, trilha_buffer *proof) {
+  if (!take_turn(&console->store_turn)) return TRILHA_TIMEOUT;
+  const trilha_status status = trilha_console_proof_load(console, cookie, proof);
+  pthread_mutex_unlock(&console->store_turn);
+  return status;
+}
+
+static trilha_console_caller resume_in_turn(trilha_console *console, trilha_text cookie, trilha_text proof,
+                                            trilha_token_identity *ret_identity) {
+  if (!take_turn(&console->provider_turn)) return TRILHA_CONSOLE_UNVERIFIED;
+  trilha_console_caller caller = TRILHA_CONSOLE_SESSION;
+  bool shared = false;
+  int64_t ends_us = 0;
+  if (!recall(console, cookie, ret_identity, &shared)) { /* another request of the page may have done it */
+    caller = trilha_console_oidc_resume(console, proof, ret_identity, &ends_us);
+    if (caller == TRILHA_CONSOLE_SESSION) remember(console, cookie, ret_identity, ends_us, true);
+  }
+  pthread_mutex_unlock(&console->provider_turn);
+  return caller;
+}
+
 /* The store is asked every time, so that a logout holds on all instances at once. While it does not answer, memory
  * decides: an operator must be able to see that the database is down. */
 trilha_console_caller trilha_console_identify(trilha_console *console, const trilha_http_request *request,
@@ -154,23 +196,17 @@ trilha_console_caller trilha_console_identify(trilha_console *console, const tri
   if (cookie.data == NULL) return TRILHA_CONSOLE_NOBODY;
   if (!trilha_console_host_fits(console, request) || !trilha_console_is_same_origin(console, request))
     return TRILHA_CONSOLE_FOREIGN;
-  pthread_mutex_lock(&console->mutex);
-  const trilha_console_session *session = find(console, cookie);
-  const bool known = session != NULL, only_here = known && !session->shared;
-  if (known) *ret_identity = *session->identity;
-  pthread_mutex_unlock(&console->mutex);
+  bool shared = false;
+  const bool known = recall(console, cookie, ret_identity, &shared);
+  if (known && !shared) return TRILHA_CONSOLE_SESSION;
   TRILHA_BUFFER_SCOPED proof = {0};
-  if (only_here) return TRILHA_CONSOLE_SESSION;
-  if (!trilha_console_proof_load(console, cookie, &proof))
-    return known ? TRILHA_CONSOLE_SESSION : TRILHA_CONSOLE_NOBODY;
-  if (proof.size == 0) {
+  const trilha_status status = load_in_turn(console, cookie, &proof);
+  if (status == TRILHA_OK && proof.size == 0) {
     forget(console, cookie);
     return TRILHA_CONSOLE_NOBODY;
   }
   if (known) return TRILHA_CONSOLE_SESSION;
-  int64_t ends_us = 0;
-  if (!trilha_console_oidc_resume(console, trilha_buffer_text(&proof), ret_identity, &ends_us))
-    return TRILHA_CONSOLE_NOBODY;
-  remember(console, cookie, ret_identity, ends_us, true);
-  return TRILHA_CONSOLE_SESSION;
+  if (status == TRILHA_OK) return resume_in_turn(console, cookie, trilha_buffer_text(&proof), ret_identity);
+  /* Another instance may know the session, so an outage must not end it. A missing right does not pass by itself. */
+  return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT ? TRILHA_CONSOLE_UNVERIFIED : TRILHA_CONSOLE_NOBODY;
 }

@@ -53,21 +53,22 @@ bool trilha_console_proof_store(const trilha_console *console, trilha_text cooki
   return false;
 }
 
-bool trilha_console_proof_load(const trilha_console *console, trilha_text cookie, trilha_buffer *proof) {
+trilha_status trilha_console_proof_load(const trilha_console *console, trilha_text cookie, trilha_buffer *proof) {
   derived d;
   trilha_error error = {0};
   TRILHA_AEAD_SCOPED aead = {0};
   TRILHA_BUFFER_SCOPED value = {0};
   size_t size = 0;
-  if (console->logins.load == NULL || !derive(cookie, &d) ||
-      console->logins.load(console->logins.user, trilha_text_of(d.id), &value, &error) != TRILHA_OK ||
-      !trilha_buffer_reserve(proof, value.size + 1))
-    return false;
+  if (console->logins.load == NULL) return TRILHA_UNSUPPORTED;
+  if (!derive(cookie, &d)) return TRILHA_NO_MEMORY;
+  trilha_status status = console->logins.load(console->logins.user, trilha_text_of(d.id), &value, &error);
+  if (status != TRILHA_OK) return status;
+  if (!trilha_buffer_reserve(proof, value.size + 1)) return TRILHA_NO_MEMORY;
   unsigned char *bytes = (unsigned char *)proof->data;
-  if (!trilha_base64_decode(trilha_buffer_text(&value), bytes, &size) || size <= TRILHA_AEAD_TAG_SIZE) return true;
+  if (!trilha_base64_decode(trilha_buffer_text(&value), bytes, &size) || size <= TRILHA_AEAD_TAG_SIZE) return TRILHA_OK;
   const trilha_aead_message message = {d.key, NONCE, trilha_text_of(d.id), bytes, size - TRILHA_AEAD_TAG_SIZE};
-  const trilha_status status = trilha_aead_decrypt(&aead, &message);
+  status = trilha_aead_decrypt(&aead, &message);
   if (status == TRILHA_OK) proof->size = message.size;
   proof->data[proof->size] = '\0';
-  return status != TRILHA_NO_MEMORY;
+  return status == TRILHA_NO_MEMORY ? status : TRILHA_OK;
 }

@@ -209,12 +209,17 @@ static trilha_route run_callback(trilha_call *call) {
 
 static void refuse(trilha_serve *serve, trilha_refusal refusal, const trilha_caller *caller,
                    trilha_http_answer *answer) {
-  static const char *const names[] = {"none", "address", "rate", "token", "role", "signature", "origin"};
-  static const unsigned statuses[] = {500, 403, 429, 401, 403, 401, 403};
+  static const char *const names[] = {"none", "address", "rate", "token", "role", "signature", "origin", "session"};
+  static const unsigned statuses[] = {500, 403, 429, 401, 403, 401, 403, 503};
   char address[TRILHA_ADDRESS_SIZE];
   trilha_fields fields = {0};
   atomic_fetch_add(&serve->counters.refusals[refusal], 1);
-  trilha_answer_problem(answer, statuses[refusal], NULL, NULL);
+  if (refusal == TRILHA_REFUSAL_SESSION)
+    trilha_answer_problem(
+        answer, statuses[refusal], "LOGIN_UNVERIFIED",
+        "this instance cannot verify the login while the database or the identity provider does not answer");
+  else
+    trilha_answer_problem(answer, statuses[refusal], NULL, NULL);
   if (refusal == TRILHA_REFUSAL_RATE)
     trilha_http_answer_header_add(answer, "Retry-After", "%lld", (long long)caller->retry_s);
   if (refusal == TRILHA_REFUSAL_TOKEN) trilha_http_answer_header_add(answer, "WWW-Authenticate", "Bearer");

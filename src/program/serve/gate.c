@@ -191,6 +191,7 @@ static trilha_refusal check(trilha_gate *gate, const trilha_http_request *reques
   if (refusal != TRILHA_REFUSAL_NONE) return refusal;
   if (gate->rules->console != NULL && bearer_of(request).data == NULL) {
     trilha_console_caller who = trilha_console_identify(gate->rules->console, request, &caller->identity);
+    if (who == TRILHA_CONSOLE_UNVERIFIED) return TRILHA_REFUSAL_SESSION;
     if (who != TRILHA_CONSOLE_NOBODY)
       return who == TRILHA_CONSOLE_SESSION ? TRILHA_REFUSAL_NONE : TRILHA_REFUSAL_ORIGIN;
   }

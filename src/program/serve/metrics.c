@@ -178,8 +178,8 @@ static void write_durations(trilha_serve *serve, trilha_buffer *out) {
 }
 
 static void write_refusals(trilha_serve *serve, trilha_buffer *out) {
-  static const char *const names[TRILHA_REFUSAL_COUNT] = {"",     "address",   "rate",  "token",
-                                                          "role", "signature", "origin"};
+  static const char *const names[TRILHA_REFUSAL_COUNT] = {"",     "address",   "rate",   "token",
+                                                          "role", "signature", "origin", "session"};
   trilha_metrics_head(out, "trilha_access_refused_total", "counter", "Requests rejected before routing, by reason.");
   for (size_t i = 1; i < TRILHA_REFUSAL_COUNT; i++)
     trilha_buffer_add_format(out, "trilha_access_refused_total{reason=\"%s\"} %llu\n", names[i],

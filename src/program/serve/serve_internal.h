@@ -62,6 +62,7 @@ typedef enum trilha_refusal {
   TRILHA_REFUSAL_ROLE = 4,
   TRILHA_REFUSAL_SIGNATURE = 5, /* of a callback */
   TRILHA_REFUSAL_ORIGIN = 6,    /* a console session's cookie, from another site or for another host */
+  TRILHA_REFUSAL_SESSION = 7,   /* a console session that cannot be verified now */
   TRILHA_REFUSAL_COUNT
 } trilha_refusal;
 

@@ -1,4 +1,5 @@
 # console: the one-time link, OpenID Connect against a real provider, and the guards of a session.
+import concurrent.futures
 import contextlib
 import copy
 import http.client
@@ -15,7 +16,7 @@ import time
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
-from server import Answer, Server, program, tap
+from server import Answer, Server, program, tap, test_postgres
 from stores import Store
 from test_proxy import NGINX, Nginx
 
@@ -104,6 +105,18 @@ def with_provider(client="confidential", more=""):
         origin = f"http://127.0.0.1:{server.api_port}"
         with provider_for(server, origin, client, more) as configure:
             yield server, origin, configure
+
+
+@contextlib.contextmanager
+def locked_logins(server):
+    """Makes every read of a login hang. Yields a function that says whether one does."""
+    url = server.database.url
+    with subprocess.Popen(["psql", "-XqAt", url], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as session:
+        session.stdin.write(b"BEGIN; LOCK core.console_login; SELECT 1;\n")
+        session.stdin.flush()
+        program.read_lines(session, 1)
+        yield lambda: ("t",) in test_postgres.query(url, "SELECT bool_or(NOT granted) FROM pg_locks WHERE relation = 'core.console_login'::regclass "
+                                                      "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())")
 
 
 @contextlib.contextmanager
@@ -243,8 +256,16 @@ def test_a_login_holds_on_every_instance_and_through_a_restart_until_the_logout(
         other.start()
         assert ana.call(f"http://127.0.0.1:{other.api_port}/api/v1/me", Host=host).json()["subject"] == "ana@example.com"
         if server.database:
+            with concurrent.futures.ThreadPoolExecutor(1) as pool, locked_logins(server) as waiting:
+                hung = pool.submit(ana.call, origin + "/api/v1/me")
+                server.until(waiting)
+                assert ana.call(origin + "/api/v1/overview").status == 200 and not hung.done()
+            other.stop()
+            other.start()
             with server.unreachable():
                 assert ana.call(origin + "/api/v1/me").status == 200
+                unverified = ana.call(f"http://127.0.0.1:{other.api_port}/api/v1/me", Host=host)
+                assert (unverified.status, unverified.json()["code"]) == (503, "LOGIN_UNVERIFIED")
             server.until(lambda: status_at(server) == status_at(other) == 200 and other.status("/readyz").status == server.status("/readyz").status == 200)
         else:
             with contextlib.closing(sqlite3.connect(server.store.path / "trilha.db")) as db:
@@ -254,6 +275,16 @@ def test_a_login_holds_on_every_instance_and_through_a_restart_until_the_logout(
         ana.call(origin + "/console/logout", "", Origin=origin)
         ana.cookies = cookies
         assert status_at(other) == status_at(server) == 401
+
+
+def test_a_session_outlasts_an_outage_of_the_provider_on_an_instance_that_is_new_to_it():
+    with Server() as server:
+        ana, origin = Browser(), f"http://127.0.0.1:{server.api_port}"
+        with provider_for(server, origin):
+            ana.log_in(origin, "ana")
+        with another_instance(server) as other:
+            assert ana.call(f"http://127.0.0.1:{other.api_port}/api/v1/me", Host=origin.partition("//")[2]).json()["code"] == "LOGIN_UNVERIFIED"
+        assert ana.call(origin + "/api/v1/me").status == 200
 
 
 def test_the_shipped_proxy_serves_the_console_from_two_instances_with_or_without_a_prefix():
