@@ -168,7 +168,8 @@ def test_a_dead_letter_whose_retry_was_killed_can_be_dismissed_and_is_by_retirin
         outbox, core = Outbox(server), "core." if KIND == "postgresql" else "core_"
         assert server.store.ndjson([order(n) for n in range(3)]).status == 0
         ok(server, *CONSUME, "a", "--once", "--shell", "exit 1")
-        for number, repair in enumerate((("dlq", "dismiss", "1"), ("dlq", "dismiss", "-c", "a", "--error", "2", "--yes"), ("consumers", "retire", "a", "--yes")), 1):
+        repairs = ("dlq", "dismiss", "1"), ("dlq", "dismiss", "-c", "a", "--error", "2", "--yes"), ("consumers", "retire", "a", "--yes")
+        for number, repair in enumerate(repairs, 1):
             outbox.ask(f"UPDATE {core}dead_letter_queue SET status = 'retrying', mensagem_erro = '{number}' WHERE id = {number}")  # without a lease
             ok(server, *repair, "--reason", "obsolete")
             assert len(letters(server, "dismissed")) == number, repair
