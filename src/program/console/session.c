@@ -161,9 +161,8 @@ void trilha_console_logout(trilha_console *console, const trilha_http_request *r
 /* Sessions are checked one at a time, so that a store or a provider that hangs holds only one of the server's threads.
  */
 static bool take_turn(pthread_mutex_t *turn) {
-  struct timespec deadline;
-  clock_gettime(CLOCK_REALTIME, &deadline);
-  deadline.tv_sec += TURN_WAIT_S;
+  const int64_t now_us = trilha_clock_wall_us();
+  const struct timespec deadline = {.tv_sec = now_us / 1000000 + TURN_WAIT_S, .tv_nsec = now_us % 1000000 * 1000};
   return pthread_mutex_timedlock(turn, &deadline) == 0;
 }
 
