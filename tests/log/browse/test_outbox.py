@@ -114,7 +114,7 @@ def test_blocked_lanes_tenants_and_messages_are_found_within_the_callers_tenants
             "printf('ffffffff-0000-0000-0000-%012d', i)", "created_us", "occurred_us")
         sql(server, "INSERT INTO billing.outbox_message WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20000) "
                     f"SELECT 99, i, destinations, {made[1]}, {made[0]}, 'bulk', NULL, 'a', 'b', 'c', version, origin, correlation_id, "
-                    f"NULL, NULL, {made[2]}, '{{}}' "
+                    f"NULL, NULL, {made[2]}, '{{}}', NULL "
                     f"FROM billing.outbox_message, n WHERE message_id = '{waiting}'")
         assert [pick(page, "message_id") for page in server.pages(BASE + "/messages?message_type=invoice.issued")] == [[], [(one,) for one in everything]]
         # The lanes lead to waiting messages, and an end in time to the generated ids of that time, whatever lies above them.

@@ -99,6 +99,34 @@ const cases = {
     await confirm('Retire');
     await row.waitFor({ state: 'detached' });
   },
+
+  async the_overview_dismisses_retires_and_reloads() {
+    const colony = 'sms', finding = (label, text) => page.locator('li.issue', { has: button(page, label), hasText: text });
+    site.run(['consume', '-c', colony, ...'-t invoice.issued --once --each --exec true'.split(' ')]);
+    site.publish('{"n": 1}');
+    site.write('trilha.yaml', `${site.read('trilha.yaml')}\ndead_letters: {alert_at: 7}\n`);
+    await show(page, '?all=1');
+    for (const [label, text, preview, verb] of [['Dismiss all', 'ledger', 'This dismisses 1 dead letter.', 'Dismiss'], ['Retire', colony, '1 event', 'Retire'],
+      ['Reload', '', 'reads its configuration file again', 'Reload']]) {
+      await button(finding(label, text), label).click();
+      await see(dialog, preview);
+      await confirm(verb);
+      await finding(label, text).waitFor({ state: 'detached' });
+    }
+    assert.deepEqual([rows('dlq list --status pendente'), rows('consumers list').map(({ colonia }) => colonia)], [[], ['ledger']]);
+    assert.equal(site.read('serve.log').match(/serve\.reloaded/g).length, 2);
+  },
+
+  async an_instance_that_cannot_verify_the_login_does_not_end_it() {
+    const problem = { status: 503, contentType: 'application/problem+json', body: '{"code":"LOGIN_UNVERIFIED"}' }, banner = page.locator('.banner');
+    await page.route('**/api/v1/overview*', (route) => route.fulfill(problem));
+    await button(page, 'Refresh').click();
+    await see(banner, 'Your login cannot be verified now.');
+    await see(banner, /^Log in$/);
+    await page.unrouteAll();
+    await button(page, 'Refresh').click();
+    await banner.waitFor({ state: 'detached' });
+  },
 };
 
 try {
