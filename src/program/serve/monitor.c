@@ -73,7 +73,8 @@ bool trilha_monitor_database_due(trilha_monitor *m, int64_t checked_ns) {
 
 int64_t trilha_monitor_pause_ms(int64_t took_ns, bool woken) {
   const int64_t ms = (woken ? REST_WHEN_WOKEN : REST) * took_ns / NS_PER_MS;
-  if (ms > TRILHA_MONITOR_INTERVAL_MS_MAX) return TRILHA_MONITOR_INTERVAL_MS_MAX;
+  const int64_t longest_ms = woken ? TRILHA_MONITOR_INTERVAL_MS : TRILHA_MONITOR_INTERVAL_MS_MAX;
+  if (ms > longest_ms) return longest_ms;
   return woken || ms > TRILHA_MONITOR_INTERVAL_MS ? ms : TRILHA_MONITOR_INTERVAL_MS;
 }
 
