@@ -112,7 +112,7 @@ def test_lanes_are_filtered_and_pages_by_place_meet_without_gap_or_overlap():
             assert len(seen) < 30
         assert len(seen) == len(set(seen)) and seen[:11] == [f"refused-{n}" for n in range(3)] + [f"waits-{n}" for n in range(8)], seen
         assert server.get(f"{BASE}/lanes?limite=1001").status == 200
-        for query in ("limite=0", "limite=x", "apos=-1", "apos=1e3", "status=Dead", "tenant=a&tenant=b", "x=1", "tenant=%00", "tenant=%ff", "code=%"):
+        for query in ("limite=0", "limite=x", "apos=-1", "apos=1e3", "status=Buried", "tenant=a&tenant=b", "x=1", "tenant=%00", "tenant=%ff", "code=%"):
             answer = server.get(f"{BASE}/lanes?{query}")
             assert answer.status == 400 and answer.headers["content-type"] == PROBLEM, (query, answer)
 

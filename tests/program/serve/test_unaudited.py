@@ -36,6 +36,7 @@ ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/log/ar
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/log/archive/test_place.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
+ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py
 ELSEWHERE |= {"trilha.set-aside.retried", "trilha.set-aside.discarded"}  # tests/kafka/pending.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/log/partition/test_partition.py
@@ -229,6 +230,10 @@ def delivery_actions(scene):
     yield "trilha.consumer.paused", command(scene, "consumers", "pause", "--colony", "D-4", *REASON)
     yield "trilha.consumer.resumed", command(scene, "consumers", "resume", "--colony", "D-4", *REASON)
     yield "trilha.consumer.repositioned", command(scene, "consumers", "repair", "--colony", "D-4", "--type", "pedido.criado", "--after", "start", *REASON)
+    yield "trilha.dead-letter-queue.dismissed", command(scene, "dlq", "dismiss", letter["id"], *REASON)
+    yield "trilha.consumer.retired", command(scene, "consumers", "retire", "--colony", "D-4", *REASON, "--yes")
+    scene.run("consume", "--type", "pedido.criado", "--once", "--colony", "D-4", "--each", "--exec", "true")
+    assert scene.trail()["trilha.consumer.reactivated"] == 1
 
 
 def moving_actions(scene):
