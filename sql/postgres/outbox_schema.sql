@@ -720,7 +720,7 @@ BEGIN
     SELECT messages + count(*), unsettled + count(*) INTO messages, unsettled FROM "billing".outbox_delayed;
     IF p_dry_run THEN RETURN; END IF;
     TRUNCATE "billing".outbox_message, "billing".outbox_lane, "billing".outbox_lane_key, "billing".outbox_delivery, "billing".outbox_purged, "billing".outbox_attempt, "billing".outbox_lost,
-        "billing".outbox_worker, "billing".outbox_delayed;
+        "billing".outbox_worker, "billing".outbox_delayed, "billing".outbox_answer;
     UPDATE "billing".outbox_aggregate a SET awake = 0 WHERE a.awake <> 0 AND NOT a.lane_keys;
     UPDATE "billing".outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
     UPDATE "billing".outbox_breaker b SET probe_at = least(b.probe_at, clock_timestamp()), retry_at = NULL, version = b.version + 1 WHERE b.probe_at IS NOT NULL;
@@ -1787,6 +1787,17 @@ CREATE FUNCTION billing.outbox_lanes_wake(p_destination smallint) RETURNS void
     WHERE l.destination = p_destination AND l.state = 'R' AND l.due_at > statement_timestamp() AND l.due_at < '9999-12-31 00:00:00+00';
     SELECT "billing".outbox_hint()
 $$;
+CREATE FUNCTION billing.outbox_last_answered() RETURNS TABLE(destination text, message_id uuid)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT d.name, m.message_id FROM "billing".outbox_breaker b JOIN "billing".outbox_destination d ON d.destination = b.destination
+    CROSS JOIN LATERAL (SELECT w.aggregate_id, w.aggregate_sequence FROM "billing".outbox_answer w WHERE w.destination = b.destination AND w.error_code = b.error_code
+        ORDER BY w.at DESC LIMIT 1) x
+    JOIN "billing".outbox_message m ON (m.aggregate_id, m.aggregate_sequence) = (x.aggregate_id, x.aggregate_sequence)
+    WHERE b.opened_at IS NOT NULL ORDER BY d.name COLLATE "C"
+$$;
 CREATE FUNCTION billing.outbox_last_purged(p_destination smallint, p_aggregate bigint) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2149,7 +2160,7 @@ CREATE FUNCTION billing.outbox_public_cause(p_code text, p_text text) RETURNS te
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
         OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
-        || 'the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`' END
+        || 'the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`' END
 $_$;
 CREATE FUNCTION billing.outbox_purge_messages(p_older_ms bigint, p_aggregate bigint, p_sequence bigint, p_batch bigint, p_dry_run boolean, p_user text, p_reason text) RETURNS TABLE(purged bigint, oldest timestamp with time zone, newest timestamp with time zone, next_aggregate bigint, next_sequence bigint, ended boolean)
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2694,6 +2705,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_answers_erase()', '', 'EXECUTE', ''),
     ('function', 'outbox_answers_store(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_attempts_reveal(uuid, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_last_answered()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_unreconciled(text, jsonb)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),

@@ -539,6 +539,7 @@ CREATE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, 
     AS $_$
 DECLARE
     home CONSTANT text := (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia);
+    replays boolean;
 BEGIN
     IF home IS NULL OR NOT EXISTS (SELECT FROM core.cursors_check(p_colonia, ARRAY[p_tipo])) THEN RETURN false; END IF;
     -- The holder keeps the row: only a new token makes it read the cursors again.
@@ -547,6 +548,14 @@ BEGIN
     IF to_regclass(format('%I.consumer_offset', home)) IS NULL THEN
         DELETE FROM core.colony_schema s WHERE s.colonia = p_colonia;
         PERFORM core.cursors_prepare(p_colonia, home);
+    END IF;
+    EXECUTE format('SELECT EXISTS (SELECT FROM %I.consumer_offset o WHERE o.tipo_evento = $1 AND o.last_sequence >= $2 '
+        'AND EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = $3 AND a.tipo = $1 AND a.last_sequence >= $2))', home)
+        INTO replays USING p_tipo, p_sequence, p_colonia;
+    IF replays THEN
+        WITH forgotten AS (DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = p_tipo RETURNING p.event_id)
+        DELETE FROM core.dead_letter_queue d USING forgotten f
+        WHERE d.event_id = f.event_id AND d.colonia = p_colonia AND d.status = 'resolved' AND d.tentativas = 0;
     END IF;
     INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
     VALUES (p_colonia, p_tipo, p_sequence,
@@ -3392,7 +3401,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'dead_letters_take(text, text[], bigint[], bigint, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'dead_letter_settle(bigint, bigint, boolean, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'dead_letter_extend(bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
-    ('function', 'dead_letters_recover()', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letters_recover()', 'writer,operator', 'EXECUTE', ''),
     ('function', 'request_waiting(text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'request_take(text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'request_settle(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
@@ -4409,6 +4418,7 @@ REVOKE ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_
 GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_recover() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) TO trilha_operator;

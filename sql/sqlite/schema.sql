@@ -177,7 +177,7 @@ BEGIN
     FROM core_consumer_progress p JOIN core_cursor_anchor a ON a.colonia = p.colonia AND a.tipo = p.tipo
     WHERE p.colonia = NEW.colonia AND instr(NEW.types, '"' || replace(replace(p.tipo, '\', '\\'), '"', '\"') || '"') > 0
         AND p.finished AND p.sequence_number > a.last_sequence
-        AND a.last_sequence >= a.progress_after AND EXISTS (SELECT 1 FROM core_event_log e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
+        AND a.last_sequence >= a.progress_after AND EXISTS (SELECT 1 FROM core_event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
         AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = p.event_id AND d.colonia = p.colonia);
 END;
 
