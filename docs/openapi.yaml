@@ -1914,6 +1914,7 @@ components:
         seen_at: {type: [string, 'null']}
         partial: {type: boolean, description: serve.only or serve.skip leaves out a part of its file}
         file_changed: {type: boolean, description: The configuration file differs from the one that runs}
+        file_missing: {type: [string, 'null'], description: The setting whose file the instance can no longer read}
         reloading: {type: boolean}
         reloads: {type: integer}
         reload:

@@ -136,6 +136,17 @@ static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
   }
 }
 
+static void check_files(trilha_doctor *d, const trilha_instance_state *instance) {
+  if (instance->file_missing == NULL) return;
+  d->about = (trilha_finding_about){.kind = "file_missing", .instance = trilha_text_of(instance->name)};
+  trilha_doctor_fix_configured(d, "config check");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "%s can no longer read the file of %s, so its next reload or start fails. Put the file back",
+      "%s não consegue mais ler o arquivo de %s, e sua próxima recarga ou partida falhará. Restaure o arquivo",
+      instance->name, instance->file_missing);
+}
+
 static void check_reload(trilha_doctor *d, const trilha_instance_state *instance) {
   if (instance->reloading) return;
   if (instance->reload_code != NULL) {
@@ -203,6 +214,7 @@ void trilha_doctor_service(trilha_doctor *d) {
     const trilha_instance_state *instance = d->instances->items[i];
     if (instance->silent) continue;
     check_reload(d, instance);
+    check_files(d, instance);
     for (size_t k = 0; k < instance->part_count; k++) check_part(d, &instance->parts[k]);
   }
 }

@@ -23,8 +23,9 @@ struct trilha_instance_state {
   const char *name, *host, *version, *started_at, *seen_at;
   int64_t pid;
   bool silent;
-  bool partial;      /* serve.only or serve.skip leaves out a part of its file */
-  bool file_changed; /* since it was last read */
+  bool partial;             /* serve.only or serve.skip leaves out a part of its file */
+  bool file_changed;        /* since it was last read */
+  const char *file_missing; /* the setting whose file has gone since then; NULL: none */
   bool reloading;
   int64_t reloads;                                    /* tried so far */
   const char *reload_at, *reload_code, *reload_cause; /* of the last; no code: it was applied */

@@ -41,6 +41,7 @@ void trilha_instance_view(trilha_buffer *out, const trilha_instance_state *insta
   trilha_view_string(out, "seen_at", instance->seen_at);
   trilha_view_bool(out, "partial", instance->partial);
   trilha_view_bool(out, "file_changed", instance->file_changed);
+  trilha_view_string(out, "file_missing", instance->file_missing);
   trilha_view_bool(out, "reloading", instance->reloading);
   trilha_view_number(out, "reloads", instance->reloads);
   trilha_view_name(out, "reload");
@@ -134,6 +135,7 @@ static trilha_instance_state *read_instance(reader *r, const trilha_json_value *
                                       .silent = trilha_json_is(member(v, "status", TRILHA_JSON_STRING), "silent"),
                                       .partial = is_true(v, "partial"),
                                       .file_changed = is_true(v, "file_changed"),
+                                      .file_missing = string_of(r, v, "file_missing", NULL),
                                       .reloading = is_true(v, "reloading"),
                                       .reloads = number_of(v, "reloads"),
                                       .reload_at = string_of(r, reload, "at", NULL),

@@ -269,6 +269,24 @@ def test_a_part_that_keeps_failing_after_some_seconds_stays_failing():
 
 
 @ON_SQLITE
+def test_a_deleted_file_is_a_problem_for_every_reader_until_it_is_back():
+    with Clinic() as site:
+        handler = site.folder.path / "handler"
+        handler.write_text("#!/bin/sh\ncat >/dev/null\n")
+        handler.chmod(0o755)
+        site.configure(consumers=consumer("ledger", "order.paid", "./handler"))
+        site.run("init")
+        site.register_type("order.paid")
+        instance = site.start()
+        instance.until(lambda: overview(instance)["state"] == "fine" and instance.parts()["consumer/ledger"]["state"] == "running")
+        handler.rename(handler.with_name("away"))
+        instance.until(lambda: "file_missing" in kinds(overview(instance)["findings"]))
+        assert overview(instance)["state"] == "broken"
+        handler.with_name("away").rename(handler)
+        instance.until(lambda: overview(instance)["state"] == "fine")
+
+
+@ON_SQLITE
 def test_a_consumer_with_a_name_and_a_pattern_runs_with_a_warning():
     with Clinic() as site:
         site.configure(consumers=consumer("ledger", "order.paid, 'invoice.*'", "sh, -c, 'cat >>got'"))

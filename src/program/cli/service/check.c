@@ -19,6 +19,7 @@ typedef struct checker {
   trilha_check_visit visit;
   void *user;
   size_t problems;
+  bool opens_nothing;
 } checker;
 
 static void report(checker *c, const char *subject, const char *path, trilha_status status, const trilha_error *error) {
@@ -55,7 +56,7 @@ typedef trilha_status (*opener)(const char *path, trilha_error *error);
 
 static void check_file(checker *c, const char *subject, const char *path, opener open_it) {
   trilha_error error = {0};
-  if (path != NULL) report(c, subject, path, open_it(path, &error), &error);
+  if (path != NULL) report(c, subject, path, c->opens_nothing ? TRILHA_OK : open_it(path, &error), &error);
 }
 
 static void check_node(checker *c, const trilha_config_node *node, trilha_buffer *subject) {
@@ -101,12 +102,19 @@ static void check_settings(checker *c, const trilha_config *config) {
   if (count > 0) check_file(c, trilha_setting_name(TRILHA_SETTING_ALERTS_COMMAND), list[0].data, trilha_cli_exec_find);
 }
 
-size_t trilha_check_files(const trilha_config *config, trilha_check_visit visit, void *user) {
-  checker c = {visit, user, 0};
+static size_t walk_files(checker c, const trilha_config *config) {
   TRILHA_BUFFER_SCOPED subject = {0};
   check_settings(&c, config);
   if (trilha_config_root(config) != NULL) check_node(&c, trilha_config_root(config), &subject);
   return c.problems;
+}
+
+size_t trilha_check_files(const trilha_config *config, trilha_check_visit visit, void *user) {
+  return walk_files((checker){.visit = visit, .user = user}, config);
+}
+
+void trilha_list_files(const trilha_config *config, trilha_check_visit visit, void *user) {
+  (void)walk_files((checker){.visit = visit, .user = user, .opens_nothing = true}, config);
 }
 
 trilha_status trilha_check_start(const trilha_plan *plan, trilha_config *config, trilha_error *error) {

@@ -11,6 +11,8 @@ typedef void (*trilha_check_visit)(void *user, const char *subject, const char *
 
 /* Opens every file and looks up every program that the configuration names. Returns the number of problems. */
 size_t trilha_check_files(const trilha_config *config, trilha_check_visit visit, void *user);
+/* Visits the same files and programs without opening them. */
+void trilha_list_files(const trilha_config *config, trilha_check_visit visit, void *user);
 /* What `trilha serve` validates before it connects: its stores' URLs, its listeners and its access rules. */
 trilha_status trilha_check_start(const trilha_plan *plan, trilha_config *config, trilha_error *error) TRILHA_MUST_USE;
 /* That, and every part that `trilha serve` would run here, as a reload does. Returns the number of problems. */

@@ -12,15 +12,17 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "base/wait.h"
+#include "cli/service/check.h"
 #include "doctor/instances.h"
 #include "trilha/instances.h"
 #include "view/object.h"
 
-enum { HOST_SIZE = 48, NAME_SIZE = 96, SPACING_MS = 100, FILE_BYTES_MAX = 1 << 20 };
+enum { HOST_SIZE = 48, NAME_SIZE = 96, SETTING_SIZE = 128, SPACING_MS = 100, FILE_BYTES_MAX = 1 << 20 };
 
 typedef struct reload_state {
   trilha_file_digest loaded;
   bool file_changed, under_way, partial;
+  char missing[SETTING_SIZE]; /* the first setting whose file can no longer be read; "": none */
   int64_t count;
   char at[TRILHA_TIMESTAMP_SIZE];
   trilha_error refusal; /* of the last one */
@@ -39,6 +41,7 @@ struct trilha_reporter {
   pthread_cond_t changed;
   bool ended, outdated;
   reload_state reload;
+  trilha_buffer files; /* of the running configuration: a setting and its path, each terminated */
 };
 
 trilha_file_digest trilha_file_digest_of(const char *path) {
@@ -94,6 +97,24 @@ void trilha_reporter_end_reload(trilha_reporter *r, trilha_file_digest digest, c
   announce_and_unlock(r);
 }
 
+static void add_if_readable(void *files, const char *setting, const char *path, const trilha_error *problem) {
+  struct stat about;
+  if (stat(path, &about) != 0 || !S_ISREG(about.st_mode) || access(path, R_OK) != 0) return;
+  trilha_buffer_append(files, setting, strlen(setting) + 1);
+  trilha_buffer_append(files, path, strlen(path) + 1);
+}
+
+void trilha_reporter_watch_files(trilha_reporter *r, const trilha_config *config) {
+  trilha_buffer files = {0};
+  trilha_list_files(config, add_if_readable, &files);
+  if (files.failed != TRILHA_OK) trilha_buffer_clear(&files);
+  pthread_mutex_lock(&r->mutex);
+  trilha_buffer_done(&r->files);
+  r->files = files;
+  r->reload.missing[0] = '\0';
+  pthread_mutex_unlock(&r->mutex);
+}
+
 bool trilha_reporter_reload_refused(trilha_reporter *r) {
   return reload_of(r).refusal.status != TRILHA_OK;
 }
@@ -116,6 +137,7 @@ static bool write_report(trilha_reporter *r, trilha_buffer *out) {
                                        .pid = getpid(),
                                        .partial = reload.partial,
                                        .file_changed = reload.file_changed,
+                                       .file_missing = reload.missing[0] == '\0' ? NULL : reload.missing,
                                        .reloading = reload.under_way,
                                        .reloads = reload.count,
                                        .reload_at = reload.count == 0 ? NULL : reload.at,
@@ -143,6 +165,27 @@ static void compare_file(trilha_reporter *r) {
       now.known && reload->loaded.known && memcmp(now.bytes, reload->loaded.bytes, sizeof now.bytes) != 0;
   if (reload->count == reloads && differs != reload->file_changed) {
     reload->file_changed = differs;
+    r->outdated = true;
+  }
+  pthread_mutex_unlock(&r->mutex);
+}
+
+/* The process has what it read, so it would fail only at its next start. A slow file system must not hold the mutex. */
+static void find_missing_file(trilha_reporter *r) {
+  TRILHA_BUFFER_SCOPED files = {0};
+  pthread_mutex_lock(&r->mutex);
+  const int64_t reloads = r->reload.count;
+  trilha_buffer_add_text(&files, trilha_buffer_text(&r->files));
+  pthread_mutex_unlock(&r->mutex);
+  const char *missing = "";
+  for (size_t at = 0; files.failed == TRILHA_OK && at < files.size && *missing == '\0';) {
+    const char *setting = files.data + at, *path = setting + strlen(setting) + 1;
+    if (access(path, R_OK) != 0) missing = setting;
+    at += strlen(setting) + strlen(path) + 2;
+  }
+  pthread_mutex_lock(&r->mutex);
+  if (r->reload.count == reloads && strncmp(missing, r->reload.missing, SETTING_SIZE - 1) != 0) {
+    snprintf(r->reload.missing, SETTING_SIZE, "%s", missing);
     r->outdated = true;
   }
   pthread_mutex_unlock(&r->mutex);
@@ -190,6 +233,7 @@ static void *report_loop(void *user) {
   trilha_reporter *r = user;
   for (bool ended = false; !ended;) {
     compare_file(r);
+    find_missing_file(r);
     pthread_mutex_lock(&r->mutex);
     const bool outdated = r->outdated;
     r->outdated = false;
@@ -247,6 +291,7 @@ void trilha_reporter_stop(trilha_reporter *r) {
 
 void trilha_reporter_free(trilha_reporter *r) {
   if (r == NULL) return;
+  trilha_buffer_done(&r->files);
   pthread_cond_destroy(&r->changed);
   pthread_mutex_destroy(&r->mutex);
   free(r);

@@ -39,6 +39,8 @@ const char *trilha_reporter_name(const trilha_reporter *reporter);
 void trilha_reporter_write(trilha_reporter *reporter, trilha_buffer *out);
 /* Whether the instance leaves out a part of its file. */
 void trilha_reporter_set_partial(trilha_reporter *reporter, bool partial);
+/* From now on, reports when a file that this configuration names, and that is readable now, goes away. */
+void trilha_reporter_watch_files(trilha_reporter *reporter, const trilha_config *config);
 void trilha_reporter_begin_reload(trilha_reporter *reporter);
 /* `refusal` is NULL if the file of this digest was applied. */
 void trilha_reporter_end_reload(trilha_reporter *reporter, trilha_file_digest digest, const trilha_error *refusal);

@@ -87,6 +87,7 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   if (status == TRILHA_OK)
     status = trilha_reporter_new(service->supervisor, service->cli->config_path, service->file, &service->diagnostics,
                                  &service->reporter, error);
+  if (status == TRILHA_OK) trilha_reporter_watch_files(service->reporter, take_config);
   if (status == TRILHA_OK) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
@@ -197,6 +198,7 @@ void trilha_service_reload(trilha_service *service, trilha_config *config, trilh
       warn_of_restart(service, "archive");
     warn_of_fixed_settings(service, &plan);
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
+    trilha_reporter_watch_files(service->reporter, config);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }
   trilha_reporter_end_reload(service->reporter, file, status == TRILHA_OK ? NULL : &error);
