@@ -79,8 +79,8 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
   if (lanes + standing->dead == 0 && !lists(&s->routed, standing->destination)) return s->known.failed;
   const trilha_instance_part *part = trilha_instances_part(d->instances, "worker", d->where->name, name);
   const bool ended = trilha_instance_part_ended(part), failing = part != NULL && part->failing;
-  /* With nothing waiting, the finding about the part is enough. */
-  if (trilha_instances_settling(d->instances, part) || (lanes == 0 && (ended || failing))) return s->known.failed;
+  /* With nothing waiting, the part's own state is enough: one that runs may be slow to write its first heartbeat. */
+  if (trilha_instances_settling(d->instances, part) || (lanes == 0 && part != NULL)) return s->known.failed;
   d->about = (trilha_finding_about){.kind = "no_worker", .destination = standing->destination, .count = lanes};
   if (ended || failing) {
     trilha_doctor_fix_by_part(d, part);

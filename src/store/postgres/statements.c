@@ -71,6 +71,7 @@ static trilha_status visit_rows(const PGresult *r, const trilha_statement_call *
   trilha_status status = TRILHA_OK;
   for (int row = 0; status == TRILHA_OK && call->visit != NULL && row < PQntuples(r); row++) {
     trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
+    cells[0] = (trilha_cell){.is_null = true}; /* for a statement without columns */
     for (int i = 0; i < count; i++) read_cell(r, row, i, columns != NULL ? columns[i] : '*', &cells[i]);
     status = call->visit(call->user, cells, err);
   }

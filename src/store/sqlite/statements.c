@@ -90,6 +90,7 @@ static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, 
   trilha_status status = trilha_sqlite_step(c, s, &row, err);
   while (status == TRILHA_OK && row) {
     trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
+    cells[0] = (trilha_cell){.is_null = true}; /* for a statement without columns */
     for (int i = 0; status == TRILHA_OK && i < count; i++)
       status = read_cell(s, i, columns != NULL ? columns[i] : '*', &cells[i], err);
     if (status == TRILHA_OK && call->visit != NULL) status = call->visit(call->user, cells, err);

@@ -49,7 +49,7 @@ def test_every_answer_to_generated_requests_is_one_that_the_document_tells():
         for line in said.splitlines():
             if re.search(r"Test cases|generated|passed", line):
                 print("# " + line.strip())
-        assert done.returncode == 0, said[-6000:] + done.stderr[-2000:]
+        assert done.returncode == 0, re.sub(r"(?m)^(.{400}).+", r"\1…", said.partition(" WARNINGS ")[0])[-6000:] + done.stderr[-2000:]
         assert server.get("/api/events").json()["total"] == 20 and outbox.messages() == 2 and server.stop() == 0
 
 

@@ -137,7 +137,7 @@ static void *realloc_or_fail(void *old, int size) {
 static void any_allocation_of_the_database_may_fail_and_nothing_is_half_stored(void **state) {
   fixture *f = *state;
   /* Every one of the first, then one in seven, until appends succeed: all allocations were reached. */
-  enum { MOST = 5000, EVERY = 200, STRIDE = 7, QUIET = 5 };
+  enum { MOST = 20000, EVERY = 200, STRIDE = 7, QUIET = 5 };
   int failures = 0, quiet = 0;
   uint64_t next = 1;
   for (long n = 0; n < MOST && quiet < QUIET; n += n < EVERY ? 1 : STRIDE, next += 3) {
