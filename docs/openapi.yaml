@@ -37,7 +37,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/events/{eventId}:
     get:
@@ -119,7 +121,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/{id}:
     get:
@@ -167,7 +171,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/consumers:
     get:
@@ -183,7 +189,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/audit-logs:
     get:
@@ -205,7 +213,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/error-codes:
     get:
@@ -266,7 +276,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/check:
     get:
@@ -323,7 +335,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/retry:
     post:
@@ -393,7 +407,9 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/inbox/conflicts:
     get:
@@ -416,7 +432,9 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/breakers:
     get:
@@ -749,7 +767,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/instances/{instance}/start:
     post:
@@ -813,7 +833,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/events:
     get:
@@ -842,7 +864,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/events/search:
     post:
@@ -955,7 +979,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/groups:
     get:
@@ -971,7 +997,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/search:
     get:
@@ -995,7 +1023,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/retry:
     post:
@@ -1218,7 +1248,9 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/gauges:
     get:
@@ -1238,7 +1270,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/routes:
     get:
@@ -1396,7 +1430,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/lane:
     get:
@@ -1416,7 +1452,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/tenants:
     get:
@@ -1435,7 +1473,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/operations:
     get:
@@ -1454,7 +1494,9 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/delayed:
     get:
@@ -1480,8 +1522,10 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/cancel:
     post:
@@ -1537,9 +1581,11 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '422': {$ref: '#/components/responses/Wrong'}
         '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/attempts:
     get:
@@ -1579,7 +1625,9 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '409': {$ref: '#/components/responses/Conflicting'}
+        '414': {$ref: '#/components/responses/TooLong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '431': {$ref: '#/components/responses/TooLong'}
         '503': {$ref: '#/components/responses/Unavailable'}
 components:
   securitySchemes:
@@ -1590,6 +1638,8 @@ components:
       name: webhook-signature
       description: Standard Webhooks 1.0.0, with webhook-id and webhook-timestamp
   responses:
+    TooLong:
+      description: The URL, or the URL with the headers, is too long. The body is not JSON
     Wrong:
       description: The request is invalid; see detail
       content:
