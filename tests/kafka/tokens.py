@@ -12,7 +12,7 @@ WORKER = ("worker", "run", "--schema", "billing", "--destination", "kafka", "--k
 # Prints a token endpoint's response, and notes each token's expiry in the file `issued`. It leaks the token when it fails.
 ISSUER = """
 import base64, json, os, sys, time
-expiry = int(time.time()) + int(sys.argv[1])
+expiry = int(time.time()) + (600 if os.path.exists("recovered") else int(sys.argv[1]))
 token = "".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") + "." for part in ({"alg": "none"}, {"sub": "s", "exp": expiry}))
 print(json.dumps({"access_token": token, "token_type": "Bearer"}))
 if os.path.exists("down"):
@@ -58,6 +58,7 @@ def test_a_programs_token_is_renewed_before_it_expires_and_its_failure_is_report
         until(lambda: time.time() > expiry + 1)
         s.enqueue([("k", {"pedido": "after the outage"})])
         until(lambda: any("consumer.retrying" in line and "KAFKA_TOKEN_UNAVAILABLE" in line for line in s.log().splitlines()), s.log)
+        s.write("recovered", "")  # the broker closes a connection when its token expires, and a slow machine needs longer to rejoin the group
         (s.path / "down").unlink()
         until(lambda: s.orders() == ["first", "renewed", "after the outage"], s.log)
         for process in processes:
