@@ -479,7 +479,8 @@ static void a_holder_that_lost_its_lease_commits_nothing(void **state) {
   loop *l = open_with(state, "ab");
   consume(l, 2);
   delivery stale = expect(l, 1), done = commit_effect(l, expect(l, 2));
-  move(l, 0);
+  loop_sql(l, l->f->is_postgres ? "UPDATE core.consumer_lease SET token = token + 1"
+                                : "UPDATE core_consumer_lease SET token = token + 1");
   loop_sql(l, "BEGIN");
   REFUSED(trilha_async_advance_in(l->async, stale->delivery, l->connection, error), "LEASE_LOST");
   loop_sql(l, "ROLLBACK");

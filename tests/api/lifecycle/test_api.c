@@ -66,7 +66,7 @@ static trilha_status count_message(void *user, trilha_text message_id, trilha_er
   "WITH RECURSIVE n (i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n WHERE i < 5003) INSERT INTO {p}outbox_message " \
   "SELECT aggregate_id, i, destinations, " created ", " id                                                         \
   ", tenant_id, NULL, aggregate_type, aggregate_key, "                                                             \
-  "message_type, version, origin, correlation_id, NULL, NULL, " occurred ", payload FROM {p}outbox_message, n"
+  "message_type, version, origin, correlation_id, NULL, NULL, " occurred ", payload, NULL FROM {p}outbox_message, n"
 
 static void steps_check_their_options_and_every_unsettled_message_is_listed(void **state) {
   enum { MESSAGES = 5003 }; /* more than one page */
