@@ -19,7 +19,9 @@ def test_commands_that_need_the_upgrade_name_it_and_change_no_lane():
     with Deployment(STORE, PROGRAM) as site:
         site.load_fixture()
         lanes = site.query("SELECT * FROM {p}outbox_lane")
-        site.write("trilha.yaml", "serve: {api: {port: 0}, status: {port: 0}}\n")
+        for words in (("init",), ("token", "issue", "dev.pem")):
+            site.run(*words, "--store", "sqlite:other.db")
+        site.write("trilha.yaml", "serve: {access: {keys: [dev.pem.pub]}, api: {port: 0}, status: {port: 0}}\n")
         for words in ((*CONSUME, "--once", "--each", "--shell", "true"), ("serve", "--dev"), ("restore", "begin", *REASON)):
             refused(site, words, "trilha init", "STORE_OUTDATED")
         for words in ((*worker_for(site, "erp"), "--stdout"), ("outbox", "breakers", *OUTBOX), ("outbox", "probe", "--destination", "erp", *OUTBOX),

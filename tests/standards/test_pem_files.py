@@ -26,7 +26,9 @@ def test_a_webhook_names_the_cause_before_it_sends_and_accepts_a_byte_order_mark
 def test_the_configuration_names_the_cause_and_stops_no_command():
     with Store() as store, Receiver() as collector:
         text = pathlib.Path(certificate(store, "ca")[0]).read_text()
-        store.write("trilha.yaml", f"serve: {{access: {{jwks_ca: jwks.pem}}}}\ntelemetry: {{otlp: {{endpoint: '{collector.url}', certificate: otlp.pem}}}}\n")
+        assert store.run("token", "issue", "dev.pem").status == 0
+        store.write("trilha.yaml", f"serve: {{access: {{keys: [dev.pem.pub], jwks_ca: jwks.pem}}}}\n"
+                                   f"telemetry: {{otlp: {{endpoint: '{collector.url}', certificate: otlp.pem}}}}\n")
         for save, cause in UNREADABLE:
             for name in ("jwks.pem", "otlp.pem"):
                 store.write(name, save(text))
