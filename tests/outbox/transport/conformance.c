@@ -11,6 +11,8 @@
 
 #include <cmocka.h>
 
+#include "trilha/repair.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -122,6 +124,7 @@ void transport_say(transport_bench *bench, const char *key, const char *payload)
 typedef struct lane_search {
   const char *key;
   transport_lane *lane;
+  char message_id[37];
 } lane_search;
 
 static void put(char *out, size_t size, trilha_text text) {
@@ -129,7 +132,7 @@ static void put(char *out, size_t size, trilha_text text) {
 }
 
 static trilha_status note_lane(void *user, const trilha_outbox_lane *lane) {
-  const lane_search *s = user;
+  lane_search *s = user;
   if (lane->aggregate_key.size != strlen(s->key) || memcmp(lane->aggregate_key.data, s->key, strlen(s->key)) != 0)
     return TRILHA_OK;
   s->lane->found = true;
@@ -138,13 +141,30 @@ static trilha_status note_lane(void *user, const trilha_outbox_lane *lane) {
   put(s->lane->status, sizeof s->lane->status, lane->status);
   put(s->lane->error_code, sizeof s->lane->error_code, lane->error_code);
   put(s->lane->error_text, sizeof s->lane->error_text, lane->error_text);
+  put(s->message_id, sizeof s->message_id, lane->message_id);
+  return TRILHA_OK;
+}
+
+/* A lane shows only the part of an error text that everyone may see. */
+static trilha_status note_whole_text(void *user, const trilha_outbox_attempt *attempt) {
+  transport_lane *lane = user;
+  put(lane->error_text, sizeof lane->error_text, attempt->error_text);
+  return TRILHA_OK;
+}
+
+static trilha_status ignore_answer(void *user, const trilha_outbox_answer *answer) {
+  (void)user;
+  (void)answer;
   return TRILHA_OK;
 }
 
 transport_lane transport_lane_of(transport_bench *bench, const char *key) {
   transport_lane lane = {0};
-  lane_search search = {key, &lane};
+  lane_search search = {key, &lane, ""};
   MUST(trilha_outbox_lanes(bench->outbox, NULL, note_lane, &search, error));
+  const trilha_text id = {search.message_id, strlen(search.message_id)}, who = {"test", 4};
+  if (lane.found && lane.attempts > 0 && lane.error_code[0] != '\0')
+    MUST(trilha_outbox_reveal_attempts(bench->outbox, id, who, who, note_whole_text, ignore_answer, &lane, error));
   return lane;
 }
 
