@@ -11,8 +11,6 @@
 
 #include <cmocka.h>
 
-#include "trilha/repair.h"
-
 #include <dirent.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -23,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "trilha/repair.h"
 #include "trilha/sqlite.h"
 
 extern char **environ;
