@@ -31,6 +31,9 @@ def jwt(life_s, **claims):
 def login(**sasl):
     if "oauth" not in cluster():
         tap.skip("the broker of TRILHA_TEST_KAFKA has no OAUTHBEARER listener")
+    # librdkafka calls strndup on the broker's refusal, which has no terminator. That is valid, but a strict string check stops it.
+    # Any login can be refused, since a token may expire on its way. This group of cases has a process of its own.
+    os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":strict_string_checks=0"
     return {"brokers": [cluster()["oauth"]], "tls": {"ca_file": str(cluster()["folder"] / "cert.pem")}, "sasl": sasl}
 
 
@@ -42,7 +45,7 @@ def test_a_programs_token_is_renewed_before_it_expires_and_its_failure_is_report
     topic = Topic(1)
     with Service(topic.settings(consume={}, properties=["session.timeout.ms=2000", "heartbeat.interval.ms=200"]), schema=SCHEMA) as s:
         s.write("issuer.py", ISSUER)
-        s.configure(**login(token_command=[sys.executable, "-S", "issuer.py", "6"], extensions=["logicalCluster=lkc-1"]))
+        s.configure(**login(token_command=[sys.executable, "-S", "issuer.py", "16"], extensions=["logicalCluster=lkc-1"]))
         s.install_outbox()
         processes = [s.spawn(*consume("--from", "start")), s.spawn(*WORKER)]
         s.enqueue([("k", {"pedido": "first"})])
@@ -75,12 +78,10 @@ def test_a_token_file_serves_the_forwarder_the_consumer_and_admin_calls_and_each
         s.ok("kafka", "forward", "--once")
         s.ok(*consume("--from", "start", "--once"))
         assert s.orders() == ["A"] and s.rows("kafka", "topics")[0]["exists"]
-        # librdkafka calls strndup on the broker's refusal, which has no terminator. That is valid, but a strict string check stops it.
-        lenient = os.environ.get("ASAN_OPTIONS", "") + ":strict_string_checks=0"
         for content, words in ((jwt(600), "KAFKA_DENIED"), (jwt(-5, sub="s"), "has expired"), ("", "gave no token"),
                                (f"Bearer {jwt(600, sub='s')}", "gave no token"), ('{"error": "invalid_client"}', "gave no token")):
             s.write("token", content)
-            refused = s.run("kafka", "topics", ASAN_OPTIONS=lenient)
+            refused = s.run("kafka", "topics")
             assert refused.status != 0 and words in refused.err and HEADER not in refused.err, (content, refused)
         for sasl, words in (({"token_file": "absent"}, "cannot be read"), ({"token_command": ["./absent"]}, "cannot run ./absent"),
                             ({"token_command": ["yes"]}, "wrote more than"), ({"mechanism": "OAUTHBEARER"}, "token_file or token_command")):
