@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -114,6 +114,13 @@ fault-kafka: ## 100,000 messages through three brokers, while brokers, workers a
 	@ninja -C build-test --quiet trilha tests/kafka/kafka_member
 	@$(if $(SEED),TRILHA_FAULT_SEED=$(SEED)) tools/private-postgres run "$$(mktemp -u)" --no-fsync -- \
 	  python3 tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
+
+simulate: ## random histories of the whole system against a model (SEED=N, HISTORIES=N, PROGRAM=PATH, FLAGS=…; tests/simulate/README.md)
+	@tools/install-deps build core
+	@test -f $(TEST_BUILD)/build.ninja || meson setup $(TEST_BUILD) -Dfault_points=true -Ddebug=false -Doptimization=2 $(MESON_FLAGS) >/dev/null
+	@$(if $(PROGRAM),,ninja -C $(TEST_BUILD) --quiet trilha)
+	@$(if $(TRILHA_TEST_POSTGRES_URL),,tools/private-postgres run "$$(mktemp -u)" --no-fsync --) \
+	  python3 tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha) $(if $(SEED),--seed $(SEED)) $(if $(HISTORIES),--histories $(HISTORIES)) $(FLAGS)
 
 handover: ## a durable consumer from 260,000 events behind to live, killed at random, on both stores (minutes)
 	@TRILHA_HANDOVER_EVENTS=260000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 consumer-handover-sqlite consumer-handover-postgresql

@@ -1,0 +1,42 @@
+"""Lets time pass by moving stored times. This is the only file that knows Trilha's tables; no check reads them."""
+from model import OUTBOXES
+
+NOW_US = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) * 1000"
+
+
+def change(world, sqlite, postgresql, outboxes=("",)):
+    statement = sqlite if world.store.kind == "sqlite" else postgresql
+    world.store.sql(*(statement.replace("{outbox}", f"{{{outbox}}}") for outbox in outboxes))
+
+
+def unlocked_lanes(condition):
+    """Skips locked lanes, so that the statement cannot deadlock with a worker."""
+    return f"ctid = ANY (ARRAY(SELECT ctid FROM {{outbox}}outbox_lane WHERE {condition} FOR UPDATE SKIP LOCKED))"
+
+
+def end_backoffs(world):
+    change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US}",
+           "UPDATE {outbox}outbox_lane SET due_at = now() WHERE "
+           + unlocked_lanes("state = 'R' AND failed_at IS NOT NULL AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
+    if world.has("0.2.0"):
+        change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
+               "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
+
+
+def end_leases(world):
+    """Ends the leases and heartbeats of killed processes. No process may be running."""
+    change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'L'",
+           "UPDATE {outbox}outbox_lane SET due_at = now() WHERE state = 'L'", OUTBOXES)
+    change(world, "UPDATE {outbox}outbox_worker SET seen_us = seen_us - 600000000, expected_us = expected_us - 600000000",
+           "UPDATE {outbox}outbox_worker SET seen_at = seen_at - interval '10 min', expected_by = expected_by - interval '10 min'", OUTBOXES)
+    for table in ("consumer_lease", "dead_letter_lease"):
+        change(world, f"UPDATE {{core}}{table} SET boot_us = 0", f"UPDATE {{core}}{table} SET expires_at = now() WHERE expires_at > now()")
+    if world.has("0.3.0"):
+        change(world, "UPDATE {core}service_instance SET seen_us = seen_us - 60000000",
+               "UPDATE {core}service_instance SET seen_at = seen_at - interval '1 min'")
+
+
+def pass_days(world, days):
+    """Brings delayed messages closer to their due time."""
+    change(world, f"UPDATE {{outbox}}outbox_delayed SET due_us = due_us - {days * 86400 * 10**6}",
+           f"SELECT FROM {{outbox}}outbox_delayed_advance({days * 86400 * 1000})", OUTBOXES)

@@ -1,0 +1,90 @@
+"""Properties 6 and 7: `trilha doctor` has a problem exactly when the model has one, and its commands lead back to health."""
+import shlex
+
+import properties
+from model import OUTBOXES, Violation, require
+from registry import HOOKS
+
+ROUNDS = 6
+LANE_CHECKS = {"lanes", "workers"}
+CONSUMER_CHECKS = {"dead letters", "cursors"}
+
+
+def findings(world):
+    """Problems, warnings and checks that could not run."""
+    configuration = ("--config", world.services[-1].file) if world.services else ()
+    result = world.run("doctor", "--json", *configuration, may_fail=True, quiet=True)
+    found = [row for row in result.rows if row["level"] != "ok"]
+    require(result.rows and result.returncode == any(row["level"] == "problem" for row in found), 6,
+            "the exit status of `trilha doctor` does not match its findings", result.text[-1500:])
+    return found
+
+
+def describe(found):
+    return "\n".join(f"{row['level']}: {row['subject']}, {row['check']}: {row['text']}\n    {row['fix']}" for row in found)
+
+
+def expectations(world):
+    """Yields (what is wrong, subject or None, checks that may report it, levels that are enough)."""
+    model = world.model
+    for colony in (each for each in model.colonies if model.owed(each)):
+        yield "a consumer is behind", "log", CONSUMER_CHECKS, ("problem", "warning") if colony in model.paused else ("problem",)
+    for destination in model.destinations():
+        for outbox in (each for each in OUTBOXES if any(item.outbox == each for item in model.owed(destination))):
+            levels = ("problem", "warning") if (outbox, destination) in model.paused else ("problem",)
+            yield f"messages for {destination} are stuck", f"outbox {outbox}", LANE_CHECKS, levels
+    for name, cause in world.causes.items():
+        if cause.shows:
+            yield name, None, {cause.shows}, ("problem",)
+
+
+def check_honest(world):
+    """Call it after `properties.check_quiet`."""
+    found = findings(world)
+    problems = [row for row in found if row["level"] == "problem"]
+    world.model.doubts &= {row["check"] for row in problems}
+    explained = world.model.doubts | {check for cause in world.causes.values() for check in cause.may_show}
+    unexplained = [row for row in problems if row["check"] not in explained]
+    for what, subject, checks, levels in expectations(world):
+        matching = [row for row in found if row["check"] in checks and subject in (None, row["subject"])]
+        halted = subject and properties.is_halted(world)
+        require(halted or any(row["level"] in levels for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
+        unexplained = [row for row in unexplained if row not in matching]
+    if unexplained:
+        raise Violation(6, f"`trilha doctor` has a problem of the check '{unexplained[0]['check']}', and nothing is wrong", describe(unexplained))
+
+
+def follow(world, finding):
+    """Runs a finding's command as it is printed. The operator supplies only transports and handlers."""
+    if any(each(world, finding) for each in HOOKS["advice"]):
+        return
+    for command in (finding["fix"] or "").split(" && "):
+        words = shlex.split(command)
+        if words[:1] != ["trilha"] or words[1] in ("worker", "consume"):  # the next drain runs these two
+            continue
+        if words[1:3] == ["dlq", "reprocess"] and not world.services:
+            words += world.handler(words[words.index("--colony") + 1])
+        result = world.run(*words[1:], may_fail=True)
+        if result.returncode:
+            world.commands.append(f"  failed: {result.stderr.strip()[-300:]}")
+        elif words[2:3] == ["resume"]:
+            value = dict(zip(words, words[1:], strict=False))
+            world.model.paused.discard(value.get("--colony") or (value["--source"], value["--destination"]))
+
+
+def recover(world):
+    """Removes every outside cause, and follows the advice until nothing is wrong."""
+    while world.causes:
+        world.causes.popitem()[1].remove()
+    for _ in range(ROUNDS + len(world.model.items) // 2):
+        world.drain()
+        found = findings(world)
+        todo = [row for row in found if row["level"] == "problem" or (world.model.paused and " resume " in (row["fix"] or ""))]
+        if not todo:
+            break
+        for finding in todo:
+            follow(world, finding)
+    else:
+        raise Violation(7, f"the advice of the check '{todo[0]['check']}' does not end its {todo[0]['level']}", describe(todo))
+    properties.check_quiet(world)
+    check_honest(world)

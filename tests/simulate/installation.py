@@ -1,0 +1,85 @@
+"""What the histories of a run share: the programs, the PostgreSQL server, and an installed database to copy."""
+import contextlib
+import json
+import os
+import pathlib
+import tempfile
+
+from model import BILLED, DESTINATIONS, GRANTED, OUTBOXES, PLACED, SEALED
+from program import Program
+from stores import Server, Sqlite
+
+
+def type_file(name, version="1.0.0"):
+    fields = {"n": {"type": "integer", "x-redacao": "manter"}, "note": {"type": "string", "x-redacao": "manter"}}
+    if name == SEALED:
+        fields |= {field: {"type": "string", "x-redacao": {"selar": {"titular": "/person"}}} for field in ("person", "text")}
+    return json.dumps({"tipo": name, "versao": version, "descricao": "A simulated event.", "schema": {"type": "object", "properties": fields}})
+
+
+def register(run, folder, name, version="1.0.0"):
+    (folder / "type.json").write_text(type_file(name, version))
+    run("registry", "apply", "type.json")
+
+
+def register_sealed(run, folder):
+    register(run, folder, SEALED)
+    run("subject", "grant", GRANTED, "--type", SEALED, "--reason", "reads the text")
+
+
+def install(program, folder, store):
+    """Creates the keyring in `folder`, and in `store` the log, the outboxes and the application's table."""
+    def run(*words):
+        program.run(folder, words, {"TRILHA_STORE": store.url, "TRILHA_KEYRING": "file:keys"})
+    run("keyring", "add", "keys", "--kid", "k1")
+    run("init")
+    for name in (PLACED, BILLED):
+        register(run, folder, name)
+    if program.has("0.2.0"):
+        register_sealed(run, folder)
+    for outbox in OUTBOXES:
+        run("outbox", "install", "--schema", outbox)
+        for destination in DESTINATIONS:
+            run("outbox", "route", "*", destination, "--schema", outbox)
+    store.sql("CREATE TABLE orders (number integer PRIMARY KEY)")
+
+
+class Installation(contextlib.ExitStack):
+    """`releases` has the programs of earlier releases, from which a history may upgrade. `package` is the npm package's folder."""
+
+    def __init__(self, program, releases=(), package=None):
+        super().__init__()
+        self.program, self.package = Program(program), package and pathlib.Path(package).resolve()
+        self.releases = {each.release: each for each in map(Program, releases)}
+        memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="trilha-simulate-", dir=memory)))
+        self.shared = {}
+
+    def once(self, name, make):
+        """Returns the thing with this name, which `make()` creates at its first use. Register its end with `callback`."""
+        if name not in self.shared:
+            self.shared[name] = make()
+        return self.shared[name]
+
+    def new_folder(self):
+        return pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+
+    def server(self):
+        return self.once("server", lambda: self.enter_context(contextlib.closing(Server(os.environ["TRILHA_TEST_POSTGRES_URL"]))))
+
+    def template(self, program, kind, server=None):
+        """A folder with a keyring, and an installed database."""
+        def make():
+            folder = self.new_folder()
+            store = Sqlite(folder / "app.db") if kind == "sqlite" else (server or self.server()).create()
+            install(program, folder, store)
+            return folder, store
+        return self.once(("template", program, kind, server), make)
+
+    def inbox_template(self, program):
+        def make():
+            store = Sqlite(self.new_folder() / "erp.db")
+            program.run(store.path.parent, ("outbox", "install", "--schema", "erp"), {"TRILHA_STORE": store.url})
+            store.sql("CREATE TABLE effect (number integer)")
+            return store
+        return self.once(("inbox", program), make)

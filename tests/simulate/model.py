@@ -1,0 +1,132 @@
+"""What the application, its handlers and its receiver know. Nothing here reads Trilha or knows its tables."""
+import collections
+import dataclasses
+import os
+import re
+import time
+import uuid
+
+PLACED, BILLED, SEALED = "order.placed", "order.billed", "complaint.received"
+TYPES = (PLACED, SEALED, BILLED)
+TENANTS = ("acme", "beta")
+PEOPLE = ("ana", "bia")
+KEYS = ("a", "b", "c")
+OUTBOXES = ("billing", "shipping")
+LOG, WEBHOOK = "log", "erp"
+DESTINATIONS = (LOG, WEBHOOK)
+GRANTED = "triage"  # the colony that may open sealed fields
+COLONIES = (GRANTED, "ledger")
+
+COMMITTED, DELAYED, ABSENT, LOST = "committed", "delayed", "absent", "lost"
+PROPERTIES = {0: "a command works", 1: "nothing is lost in silence", 2: "order holds and effects happen once",
+              3: "maintenance changes no read", 4: "erasure reaches one person and nobody else",
+              5: "the application's rows and tenants are untouched", 6: "the health report is honest", 7: "the advice works"}
+
+
+class Violation(Exception):
+    """`summary` identifies the fault while a history is shrunk, so it has no number, id or time."""
+
+    def __init__(self, number, summary, detail=""):
+        super().__init__(f"property {number} ({PROPERTIES[number]}): {summary}")
+        self.detail = str(detail)
+
+
+def require(condition, number, summary, detail=""):
+    if not condition:
+        raise Violation(number, summary, detail)
+
+
+def new_id():
+    """Version 7, like the default id of a message."""
+    return str(uuid.UUID(int=time.time_ns() // 10**6 << 80 | 7 << 76 | 2 << 62 | int.from_bytes(os.urandom(7))))
+
+
+def canaries_in(text):
+    """The numbers of the items whose sealed text occurs, in any letter case and with any punctuation."""
+    return {int(number) for number in re.findall(r"zq(\d{4})x9kw", re.sub(r"[^a-z0-9]", "", text.lower()))}
+
+
+@dataclasses.dataclass(eq=False, repr=False)
+class Item:
+    """A published event, or a message of `outbox`. ABSENT means rolled back, refused or cancelled. LOST means undone by an accident."""
+    number: int
+    type: str
+    tenant: str
+    key: str
+    person: str
+    outbox: str | None
+    destinations: tuple
+    version: str = "1.0.0"
+    id: str = dataclasses.field(default_factory=new_id)
+    state: str = ABSENT
+    position: int = 0  # in the order of commits
+    sequence: int | None = None  # in the log, once it was acknowledged or read
+    erased: bool = False
+    delay_key: str | None = None
+    excused: set = dataclasses.field(default_factory=set)  # destinations and colonies for which an operator gave it up
+
+    def __repr__(self):
+        return f"item {self.number} ({self.type}, {self.tenant}/{self.key}, {self.outbox or 'published'}, {self.id})"
+
+    @property
+    def lane(self):
+        return self.outbox, self.tenant, self.key
+
+    def payload(self):
+        sealed = {"person": self.person, "text": f"zq-{self.number:04}.x9-kw"} if self.type == SEALED else {}
+        return {"n": self.number, **sealed}
+
+
+@dataclasses.dataclass
+class Call:
+    """One delivery to a colony's handler or to a destination. `types` and `ordered_by` are the colony's at that time."""
+    sink: str
+    item: Item
+    succeeded: bool
+    types: tuple = ()
+    ordered_by: str = "log"
+
+
+class Model:
+    def __init__(self):
+        self.items, self.by_id, self.commits = [], {}, 0
+        self.routes = {outbox: set(DESTINATIONS) for outbox in OUTBOXES}
+        self.colonies = {colony: (PLACED, SEALED) for colony in COLONIES}
+        self.versions = {name: "1.0.0" for name in TYPES}
+        self.calls = []
+        self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
+        self.paused = set()  # colonies, and (outbox, destination)
+        self.doubts = set()  # checks of `trilha doctor` whose result depends on the moment at which a process died
+
+    def new(self, type, tenant, key="a", person="ana", outbox=None):
+        destinations = tuple(sorted(self.routes[outbox])) if outbox else (LOG,)
+        item = Item(len(self.items) + 1, type, tenant, key, person, outbox, destinations, self.versions[type])
+        self.items.append(item)
+        self.by_id[item.id] = item
+        return item
+
+    def commit(self, item):
+        self.commits += 1
+        item.state, item.position = COMMITTED, self.commits
+
+    def having(self, *states):
+        return sorted((item for item in self.items if item.state in states), key=lambda item: item.position)
+
+    def erase(self, person, tenant):
+        for item in self.items:
+            item.erased |= item.type == SEALED and (item.person, item.tenant) == (person, tenant)
+
+    def record(self, call):
+        self.calls.append(call)
+        (self.done[call.sink].add if call.succeeded else self.done[call.sink].discard)(call.item)
+
+    def owed(self, sink):
+        """The items that the sink has not received and that nobody gave up. A colony is owed only what the log has."""
+        if sink in self.colonies:
+            due = [item for item in self.having(COMMITTED) if item in self.done[LOG] and item.type in self.colonies[sink]]
+        else:
+            due = [item for item in self.having(COMMITTED) if sink in item.destinations]
+        return [item for item in due if item not in self.done[sink] and sink not in item.excused]
+
+    def destinations(self):
+        return sorted({*DESTINATIONS, *(name for item in self.items for name in item.destinations)})

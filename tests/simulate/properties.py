@@ -1,0 +1,135 @@
+"""Properties 1 to 5: the model against what public interfaces show. health.py has 6 and 7."""
+import collections
+import difflib
+import json
+
+from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEALED, TENANTS, Violation, canaries_in, require
+from registry import HOOKS
+
+
+def replay(world):
+    """Compares the log with the model, and returns its items in order."""
+    model = world.model
+    rows = [row for row in world.read("events", "replay", *(("--colony", GRANTED) if world.has("0.2.0") else ())) if row["origem"] != "trilha"]
+    logged = []
+    for row in rows:
+        item, sequence = model.by_id.get(row["event_id"]), int(row["sequence_number"])
+        require(item and item.state not in (ABSENT, DELAYED), 1, "the log has an event that was never committed", row)
+        require(item not in logged, 2, "the log has an event twice", item)
+        require(item.sequence in (None, sequence), 2, "an event changed its sequence number", (item, item.sequence, sequence))
+        require(not logged or logged[-1].sequence < sequence, 2, "a replay is out of order", item)
+        require((row.get("tenant_id"), row["payload"].get("n")) == (item.tenant, item.number), 5, "an event has another tenant or payload", row)
+        if item.type == SEALED:
+            readable = canaries_in(json.dumps(row))
+            require(not (item.erased and readable), 4, "a replay shows an erased value", item)
+            require(item.erased or readable == {item.number}, 4, "a replay lacks a value that was not erased", row)
+        item.sequence = sequence
+        logged.append(item)
+    missing = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item not in logged]
+    require(not missing, 1, "a replay lacks an event that the log had", missing)
+    model.done[LOG].update(logged)
+    require_lane_order([item for item in logged if item.outbox], "the log")
+    return logged
+
+
+def require_lane_order(items, where):
+    last = {}
+    for item in (each for each in items if each.state != LOST):
+        previous = last.get(item.lane)
+        require(not previous or previous.position < item.position, 2, f"{where} has an aggregate's messages out of order", (previous, item))
+        last[item.lane] = item
+
+
+def check_order(world, logged):
+    effects = world.outside.effects()
+    repeated = [item for item, count in collections.Counter(effects).items() if count > 1]
+    require(not repeated, 2, "an inbox let an effect happen twice", repeated)
+    require_lane_order(effects, "the receiver")
+    started = collections.defaultdict(set)
+    for call in (each for each in world.model.calls if each.types and each.item in logged):
+        if call.item not in started[call.sink]:
+            overtaken = [item for item in logged[:logged.index(call.item)]
+                         if item.type in call.types and item not in started[call.sink] and call.sink not in item.excused
+                         and (call.ordered_by == "log" or item.tenant == call.item.tenant)]
+            require(not overtaken, 2, "a consumer got an event before an earlier one", f"{call.sink}: {call.item} before {overtaken}")
+        started[call.sink].add(call.item)
+
+
+def check_named(world):
+    """Whatever has not arrived after a drain is a dead letter, is in a listed lane, or waits for a reason that the model knows."""
+    model = world.model
+    named = {(row["colonia"], row["event_id"]) for row in world.dead_letters()}
+    for colony in model.colonies:
+        silent = [item for item in model.owed(colony) if (colony, item.id) not in named]
+        require(not silent or colony in model.paused or is_halted(world), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
+    for outbox in OUTBOXES:
+        owed = [(destination, item) for destination in model.destinations() for item in model.owed(destination) if item.outbox == outbox]
+        lanes = {(lane["destination"], lane["tenant_id"], lane["aggregate_key"]) for lane in world.lanes(outbox)} if owed else ()
+        for destination, item in owed:
+            require((destination, item.tenant, item.key) in lanes, 1, f"a message did not reach {destination} and is in no lane", item)
+
+
+def is_halted(world):
+    """Whether something is broken for which Trilha refuses to go on, and that the health report must show."""
+    return any(cause.shows for cause in world.causes.values())
+
+
+def check_erasure(world):
+    """Reads whatever could still quote an erased person."""
+    erased = [item for item in world.model.having(COMMITTED, DELAYED) if item.erased]
+    if not erased:
+        return
+    reveal = ("--reveal", "--reason", "audit")
+    commands = [("events", "list", "--limit", "500"), ("dlq", "list", "--limit", "500"), ("audit", "list"), ("doctor",)]
+    commands += [("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ())) for row in world.read("dlq", "list", "--limit", "500")
+                 if world.model.by_id.get(row["event_id"]) in erased][:4]
+    commands += [("subject", "export", person, "--tenant", tenant, "--reason", "audit") for person, tenant in sorted({(e.person, e.tenant) for e in erased})]
+    for item in [each for each in erased if each.outbox][:4]:
+        show = ("outbox", "show", item.id, "--source", item.outbox)
+        commands += [(*show, *reveal), ("outbox", "lanes", "--source", item.outbox)]
+        commands += [(*show, "--answers", "--reason", "audit")] if world.has("0.3.0") else []
+    for words in dict.fromkeys(commands):
+        found = canaries_in(world.run(*words, "--json", may_fail=True, quiet=True).text) & {item.number for item in erased}
+        require(not found, 4, f"`trilha {' '.join(words[:2])}` shows an erased value", f"items {sorted(found)}")
+
+
+def check_application(world, logged):
+    rows = {int(number) for number, in world.store.sql("SELECT number FROM orders")}
+    expected = {item.number for item in world.model.having(COMMITTED) if item.outbox and not item.delay_key}
+    require(rows == expected, 5, "the application's rows changed", f"items {sorted(rows ^ expected)}")
+    if logged and world.has("0.2.0"):
+        item = logged[len(logged) // 2]
+        for tenant in TENANTS:
+            [page] = world.read("events", "list", "--where", f"n={item.number}", "--tenant", tenant)
+            found = [row["event_id"] for row in page["linhas"]]
+            require(found == [item.id] * (tenant == item.tenant), 5, "a search in one tenant gives the wrong events", (item, tenant, found))
+
+
+def check_quiet(world):
+    """Call it after a drain."""
+    logged = replay(world)
+    check_order(world, logged)
+    check_named(world)
+    check_erasure(world)
+    check_application(world, logged)
+    for each in HOOKS["check"]:
+        each(world)
+
+
+def reads(world):
+    """Answers that maintenance must not change."""
+    commands = [("events", "replay"), ("events", "replay", "--colony", GRANTED), ("events", "list", "--limit", "500"),
+                ("events", "list", "--newest-first", "--limit", "3", "--type", SEALED), ("events", "list", "--where", "n=2"),
+                ("dlq", "list", "--limit", "500")]
+    commands += [("events", "show", item.id) for item in world.model.having(COMMITTED)[:1] if item in world.model.done[LOG]]
+    answers = {"trilha " + " ".join(words[:2] if words[1] == "show" else words): world.run(*words, "--json", quiet=True, may_fail=True).stdout
+               for words in commands}
+    for each in HOOKS["reads"]:
+        answers.update(each(world))
+    return answers
+
+
+def require_same_reads(before, after):
+    for name in (each for each in before if before[each] != after.get(each)):
+        difference = difflib.unified_diff(str(before[name]).splitlines(), str(after.get(name)).splitlines(), "before", "after", n=0, lineterm="")
+        raise Violation(3, f"`{name}` gives another answer", "\n".join(list(difference)[:12]))

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Runs seeded histories, or scripts, against a program. Prints each failure as a shrunk script, and exits with 1 if there was one."""
+import argparse
+import functools
+import os
+import pathlib
+import random
+import signal
+import sys
+
+import history
+import registry
+from installation import Installation
+from pairs import Pairs
+from shrink import shrink
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("program", help="the trilha to test")
+    add("scripts", nargs="*", type=pathlib.Path, help="run these instead of drawing histories")
+    add("--seed", type=int, help="of the first history; the next ones count up; default: a fresh one")
+    add("--histories", type=int, help="default: 1 with --seed, otherwise 20")
+    add("--steps", type=int, default=history.STEPS)
+    add("--store", choices=registry.STORES, help="default: each seed draws one; PostgreSQL needs TRILHA_TEST_POSTGRES_URL")
+    add("--release", action="append", default=[], metavar="PROGRAM", help="an earlier release, from which some histories upgrade; may be repeated")
+    add("--package", metavar="FOLDER", help="the unpacked npm package of the program")
+    add("--without", default="", metavar="NAMES", help="operations and options that are not drawn, separated by commas")
+    add("--no-shrink", action="store_true")
+    add("--keep", type=pathlib.Path, metavar="FOLDER", help="also write each failure there, as SEED.history")
+    add("--pairs", type=pathlib.Path, metavar="FILE", help="count the covered pairs over several runs in this file")
+    add("--list", action="store_true", help="print the operations, and the pairs that are impossible or not covered")
+    add("--verbose", action="store_true", help="also print the histories that pass")
+    arguments = parser.parse_intermixed_args()
+    if arguments.store != "sqlite" and not (arguments.list or arguments.scripts or os.environ.get("TRILHA_TEST_POSTGRES_URL")):
+        parser.error("set TRILHA_TEST_POSTGRES_URL, as `make simulate` does, or pass --store sqlite")
+    unknown = set(arguments.without.split(",")) - {"", *registry.OPERATIONS, *(name for each in registry.OPERATIONS.values() for name in each.options)}
+    if unknown:
+        parser.error(f"--without: no operation or option is named {', '.join(sorted(unknown))}; see --list")
+    return arguments
+
+
+def histories(installation, arguments):
+    """Yields a label and a finished history."""
+    for path in arguments.scripts:
+        yield path.stem, history.repeat(installation, history.parse(path.read_text()))
+    first = random.randrange(10**9) if arguments.seed is None else arguments.seed
+    stores = (arguments.store,) if arguments.store else registry.STORES
+    for seed in range(first, first + (arguments.histories or (20 if arguments.seed is None else 1))) if not arguments.scripts else ():
+        yield str(seed), history.generate(installation, seed, stores, arguments.steps, frozenset(arguments.without.split(",")))
+
+
+def main():
+    registry.load()
+    arguments = parse_arguments()
+    pairs = Pairs(arguments.pairs)
+    if arguments.list:
+        for name, each in registry.OPERATIONS.items():
+            print(f"{name}({', '.join(each.choices)}): {(each.run.__doc__ or '').strip()}")
+        print(pairs.report(detailed=True))
+        return 0
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    seen, count, failed = set(), 0, 0
+    with Installation(arguments.program, arguments.release, arguments.package) as installation:
+        for label, result in histories(installation, arguments):
+            count, failed = count + 1, failed + bool(result.violation)
+            print(f"{label}: {result.setup.store}, {len(result.steps)} steps: {result.violation or 'ok'}", flush=True)
+            if not result.violation:
+                pairs.add(result)
+            elif str(result.violation) in seen and not arguments.scripts:
+                continue
+            elif not arguments.no_shrink:
+                result = shrink(result, functools.partial(history.repeat, installation))
+            if result.violation or arguments.verbose:
+                seen.add(str(result.violation))
+                print(f"\n{result.script()}", flush=True)
+            if result.violation and arguments.keep:
+                arguments.keep.mkdir(parents=True, exist_ok=True)
+                (arguments.keep / f"{label}.history").write_text(result.script())
+    print(f"{count - failed} of {count} histories passed\n{pairs.report()}")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

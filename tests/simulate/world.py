@@ -1,0 +1,186 @@
+"""One history's installation, with the actions that many operations share."""
+import base64
+import contextlib
+import dataclasses
+import json
+import shlex
+import shutil
+from collections.abc import Callable
+
+import clock
+from model import COLONIES, COMMITTED, LOG, OUTBOXES, SEALED, WEBHOOK, Model, require
+from outside import Outside
+from registry import HOOKS
+
+ATTEMPTS = 3
+TIMEOUT_S = 600  # of a handler and a send: a slow machine must not fail them
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    store: str = "sqlite"
+    release: str | None = None  # the earlier release that is installed at the start
+    options: tuple = ()
+
+
+@dataclasses.dataclass
+class Cause:
+    """Something outside Trilha that is broken. `trilha doctor` must have a problem of the check `shows`, and may have one of `may_show`."""
+    remove: Callable
+    shows: str | None = None
+    may_show: tuple = ()
+
+
+class World(contextlib.ExitStack):
+    def __init__(self, installation, setup):
+        super().__init__()
+        self.installation, self.setup, self.model = installation, setup, Model()
+        self.program = installation.releases[setup.release] if setup.release else installation.program
+        self.performed, self.commands, self.causes, self.state = [], [], {}, {}
+        self.variables, self.settings, self.consumer_flags = {}, {}, {colony: {} for colony in COLONIES}
+        self.services, self.process = [], None
+        self.folder = self.store = self.outside = None
+
+    def open(self):
+        self.folder = self.installation.new_folder()
+        self.callback(shutil.rmtree, self.folder, ignore_errors=True)
+        server = next(filter(None, (each(self) for each in HOOKS["server"])), None)
+        template, store = self.installation.template(self.program, self.setup.store, server)
+        shutil.copytree(template, self.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("app.db*"))
+        self.store = store.copy(self.folder / "app.db")
+        self.callback(lambda: self.store.drop())
+        self.outside = Outside(self.model, self.installation.inbox_template(self.program).copy(self.folder / "erp.db"))
+        self.callback(self.outside.close)
+        self.write_secret(self.outside.secret)
+        self.write_configuration()
+        if self.store.kind == "postgresql" and self.has("0.2.0"):
+            self.run("restore", "acknowledge", "--reason", "copied from a template")
+        for each in HOOKS["open"]:
+            each(self)
+        self.callback(lambda: [service.kill() for service in self.services])
+
+    @property
+    def upgraded(self):
+        return self.program is self.installation.program
+
+    def has(self, release):
+        return self.program.has(release)
+
+    def write_secret(self, secret):
+        (self.folder / "erp.secret").touch(0o600)
+        (self.folder / "erp.secret").write_text(f"whsec_{base64.b64encode(secret).decode()}\n")
+
+    def configuration(self):
+        sources = [{"name": outbox, "store": self.store.url, "schema": outbox, "attempts": ATTEMPTS, "timeout_ms": TIMEOUT_S * 1000,
+                    "lease_ms": TIMEOUT_S * 1000 + 10000, "scan_ms": 50} for outbox in OUTBOXES]
+        return {"store": self.store.url, "keyring": "file:keys", "sources": sources, **self.settings}
+
+    def write_configuration(self):
+        """Call it after a change to `store` or `settings`."""
+        (self.folder / "trilha.yaml").write_text(json.dumps(self.configuration(), indent=1))
+
+    def environment(self):
+        return {"TRILHA_STORE": self.store.url, "TRILHA_KEYRING": "file:keys", **self.variables}
+
+    def run(self, *words, input="", may_fail=False, variables=None, quiet=False):
+        """Runs `trilha WORDS`. A failure is a violation unless `may_fail`. A `quiet` command is left out of the printed script."""
+        words = [str(word) for word in words]
+        if not quiet:
+            self.commands.append("trilha " + shlex.join("HANDLER" if "/dev/tcp" in word else word for word in words))
+        try:
+            return self.program.run(self.folder, words, self.environment() | (variables or {}), input, may_fail,
+                                    started=lambda process: setattr(self, "process", process))
+        finally:
+            self.raise_outside_errors()
+
+    def raise_outside_errors(self):
+        if self.outside.errors:
+            raise self.outside.errors[0]
+
+    def read(self, *words, **more):
+        """The rows of `trilha WORDS --json`."""
+        return self.run(*words, "--json", quiet=True, **more).rows
+
+    def request(self, item):
+        return {"tipo": item.type, "versao_schema": item.version, "origem": "app", "event_id": item.id, "tenant_id": item.tenant,
+                "aggregate_type": "cart", "aggregate_key": item.key, "payload": item.payload()}
+
+    def acknowledge(self, item, sequence):
+        """Records that a publish returned this sequence number."""
+        earlier = max((other.sequence or 0 for other in self.model.having(COMMITTED)), default=0)
+        require(sequence > earlier, 2, "a publish was acknowledged with a number that is not the highest", f"{item} got {sequence} after {earlier}")
+        item.sequence = sequence
+        self.model.done[LOG].add(item)
+
+    def publish(self, *items, **more):
+        for item in items:
+            self.model.commit(item)  # first: a running consumer may get it before the answer arrives
+        lines = "".join(json.dumps(self.request(item)) + "\n" for item in items)
+        for item, answer in zip(items, self.run("publish", "--ndjson", "--json", input=lines, **more).rows, strict=True):
+            self.acknowledge(item, int(answer["sequence_number"]))
+
+    def enqueue_statement(self, item, function="outbox_enqueue", **more):
+        return self.store.call(f"{{{item.outbox}}}{function}", tenant_id=item.tenant, aggregate_type="order", aggregate_key=item.key,
+                               message_type=item.type, version=item.version, payload=json.dumps(item.payload()), origin="app",
+                               correlation_id=item.id, message_id=item.id, **more)
+
+    def enqueue(self, *items, commit=True):
+        """One business transaction, with a row of the application's and a message for each item."""
+        statements = [each for item in items for each in (f"INSERT INTO orders VALUES ({item.number})", self.enqueue_statement(item))]
+        for item in items if commit else ():
+            self.model.commit(item)
+        self.store.sql(*statements, commit=commit)
+
+    def transport(self, destination):
+        known = {LOG: ["--bus"], WEBHOOK: ["--webhook", self.outside.url, "--allow-network", "127.0.0.1/32", "--secret-file", "erp.secret"]}
+        return known.get(destination) or next(filter(None, (each(self, destination) for each in HOOKS["transport"])))
+
+    def deliver(self, outbox, destination, **more):
+        """One run of a worker, after every backoff has passed."""
+        clock.end_backoffs(self)
+        more.setdefault("may_fail", bool(self.causes))
+        return self.run("worker", "run", "--source", outbox, "--destination", destination, "--once", *self.transport(destination), **more)
+
+    def handler(self, colony, timeout_s=TIMEOUT_S):
+        return ["--each", "--timeout", timeout_s, "--exec", *self.outside.command(colony)]
+
+    def consume(self, colony, timeout_s=TIMEOUT_S, **more):
+        """One run of a consumer, to the end of the log. A paused one would wait."""
+        if colony in self.model.paused:
+            return None
+        types = [word for name in self.model.colonies[colony] if name != SEALED or self.has("0.2.0") for word in ("--type", name)]
+        flags = [word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value)]
+        more.setdefault("may_fail", bool(self.causes))
+        return self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s), **more)
+
+    def lanes(self, outbox):
+        return self.read("outbox", "lanes", "--source", outbox)
+
+    def dead_letters(self):
+        """The open ones."""
+        return [row for row in self.read("dlq", "list", "--limit", "500") if row["status"] != "resolvido" and not row["resolvido_em"]]
+
+    def drain(self):
+        """Runs workers and consumers until they can do no more. Running services do that themselves."""
+        for outbox in OUTBOXES if not self.services else ():
+            self.drain_outbox(outbox)
+        for each in HOOKS["drain"]:
+            each(self)
+        for colony in COLONIES if not self.services else ():
+            self.consume(colony, quiet=True)
+
+    def drain_outbox(self, outbox):
+        """Ends when all lanes are dead or gone, or when as many runs as a message has attempts moved no head."""
+        heads, unchanged = None, 0
+        while unchanged < ATTEMPTS:
+            lanes = [lane for lane in self.lanes(outbox) if lane["status"] != "DeadLettered" and (outbox, lane["destination"]) not in self.model.paused]
+            if not lanes:
+                return
+            previous, heads = heads, {(lane["destination"], lane.get("message_id")) for lane in lanes}
+            unchanged = unchanged + 1 if heads == previous else 0
+            for destination in sorted({lane["destination"] for lane in lanes}):
+                self.deliver(outbox, destination, quiet=True)
+
+    def stop_services(self):
+        while self.services:
+            self.services.pop().stop()
