@@ -768,6 +768,8 @@ BEGIN
         'ON CONFLICT (tipo_evento) DO NOTHING RETURNING tipo_evento::text) SELECT array_agg(tipo_evento) FROM inserted',
         (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia)) INTO seeded USING p_types, p_sequences, p_token, p_colonia;
     IF seeded IS NULL THEN RETURN 0; END IF;
+    -- The events that were finished beyond a deleted cursor are due again.
+    UPDATE core.cursor_anchor a SET progress_after = NULL WHERE a.colonia = p_colonia AND a.tipo = ANY (seeded);
     INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
     SELECT p_colonia, t.tipo, t.last_sequence,
         (SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= t.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp()
@@ -1592,7 +1594,8 @@ CREATE TABLE core.kafka_position (
     lost_records bigint DEFAULT 0 NOT NULL,
     moved_from bigint,
     replay_until bigint DEFAULT 0 NOT NULL,
-    types_mark text
+    types_mark text,
+    server_started timestamp with time zone
 );
 CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1603,7 +1606,8 @@ DECLARE
 BEGIN
     INSERT INTO core.kafka_position (colonia, grupo, topic, part) VALUES (p_colonia, p_grupo, p_topic, p_part) ON CONFLICT DO NOTHING;
     SELECT * INTO before FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
-    UPDATE core.kafka_position p SET token = greatest(p.token + 1, p_token), member = p_member, types_mark = substr(p_member, 21, 8)
+    UPDATE core.kafka_position p SET token = greatest(p.token + 1, p_token), member = p_member, types_mark = substr(p_member, 21, 8),
+        server_started = pg_postmaster_start_time()
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
     IF before.types_mark <> substr(p_member, 21, 8) THEN
         UPDATE core.kafka_type t SET next_offset = greatest(t.next_offset, before.next_offset), active = false
@@ -1641,7 +1645,7 @@ BEGIN
     ON CONFLICT ON CONSTRAINT kafka_window_pkey DO UPDATE SET finished = true WHERE NOT w.finished AND w.failed_calls < p_call;
     IF FOUND THEN
         PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token)
-            AND p.next_offset <= p_offset FOR KEY SHARE;
+            AND p.next_offset <= p_offset AND p.server_started = pg_postmaster_start_time() FOR KEY SHARE;
     END IF;
     IF FOUND AND p_deduplicate THEN
         INSERT INTO core.kafka_inbox (event_id, colonia) VALUES (p_event_id, core.kafka_inbox_name(p_colonia, p_grupo)) ON CONFLICT DO NOTHING;
@@ -1906,10 +1910,15 @@ CREATE FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_p
     AS $$
 DECLARE
     before bigint;
+    begins_replay boolean;
 BEGIN
-    SELECT p.next_offset INTO before FROM core.kafka_position p
+    SELECT p.next_offset, p.moved_from >= p.next_offset INTO before, begins_replay FROM core.kafka_position p
     WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) FOR UPDATE;
     IF NOT FOUND THEN RETURN false; END IF;
+    IF p_reset >= 0 OR begins_replay THEN
+        DELETE FROM core.kafka_window w
+        WHERE (w.colonia, w.grupo, w.topic, w.part) = (p_colonia, p_grupo, p_topic, p_part) AND (p_reset >= 0 OR w.record_offset < p_replay_until);
+    END IF;
     UPDATE core.kafka_type t SET next_offset = coalesce(nullif(p_reset, -1), greatest(t.next_offset, before)), active = false
     WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part) AND (t.active OR p_reset >= 0);
     INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, p_part, t.tipo, t.at, true FROM unnest(p_types, p_offsets) t (tipo, at)
@@ -1965,9 +1974,9 @@ CREATE FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic t
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     DELETE FROM core.kafka_window w WHERE (w.colonia, w.grupo, w.topic, w.part) = (p_colonia, p_grupo, p_topic, p_part) AND w.record_offset < p_below
-        AND (p_types IS NULL OR (p_types ? w.tipo AND (w.failed_calls = 0 OR w.created_at < now() - interval '1 day')))
+        AND p_types ? w.tipo AND (w.failed_calls = 0 OR w.created_at < now() - interval '1 day')
         AND EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token)
-            AND (p_types IS NULL OR p.next_offset >= p_below))
+            AND p.next_offset >= p_below)
 $$;
 CREATE FUNCTION core.kafka_window_store(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_records jsonb) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3693,7 +3702,8 @@ BEGIN
             AND d.tentativas = 0;
         DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND (p.sequence_number <= c.at
             OR NOT (p.finished OR p.crashes > 0)
-            OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = c.tipo AND a.progress_after <= c.at)
+            OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = c.tipo AND a.progress_after <= c.at
+                AND a.last_sequence <= c.at)
             OR NOT EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id));
         UPDATE core.consumer_progress p SET fences = 0 WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND p.fences > 0;
     END LOOP;

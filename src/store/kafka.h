@@ -66,7 +66,8 @@ typedef struct trilha_kafka_move {
   trilha_kafka_anchors anchors;
   bool in_kafka; /* Kafka has had a committed offset of this partition */
   bool release;
-  bool unflushed; /* commit without waiting for fsync or a standby */
+  bool unflushed;   /* commit without waiting for fsync or a standby */
+  bool same_server; /* refuse it if the store has failed over or restarted since the claim */
   trilha_kafka_ids handled;
 } trilha_kafka_move;
 
@@ -96,7 +97,8 @@ typedef struct trilha_kafka_seeds {
   size_t partitions;
 } trilha_kafka_seeds;
 
-/* How a new holder starts. Other types than its own wait at the position that it found. */
+/* How a new holder starts. Other types than its own wait at the position that it found. A reset removes the
+ * partition's window entries in the same transaction, and so does the first start after a move that was not forward. */
 typedef struct trilha_kafka_start_at {
   const trilha_kafka_move *at;
   trilha_kafka_types types;
@@ -123,7 +125,8 @@ typedef struct trilha_kafka_operations {
   trilha_status (*advance)(trilha_store *store, const trilha_kafka_move *move, trilha_error *err);
   /* The same in the caller's open transaction (PGconn * or sqlite3 *). Also refused if the events were handled. */
   trilha_status (*advance_in)(trilha_store *store, void *connection, const trilha_kafka_move *move, trilha_error *err);
-  /* In the caller's open transaction. Refused if the record is finished, or this call of it was fenced. */
+  /* In the caller's open transaction. Refused if the record is finished, this call of it was fenced, or the store has
+   * failed over or restarted since the claim. */
   trilha_status (*finish_in)(trilha_store *store, void *connection, const trilha_kafka_finish *record,
                              trilha_error *err);
   /* Waits for open transactions, and adds 1 to the token so that no late one commits. */

@@ -117,7 +117,7 @@ enum {
   X(kafka_window_read, false, "nunnn") /* partition: offset, event id, finished, failed calls, attempt */ \
   X(kafka_window_finished, false, "n") /* partition, token, entries as JSON: how many are finished */ \
   X(kafka_window_store, true, "n") /* the same; -1: a row is locked; NULL or no row: another token has the position */ \
-  X(kafka_window_remove, true, "") /* partition, token, types as JSON or NULL, below this offset */ \
+  X(kafka_window_remove, true, "") /* partition, token, types as JSON, below this offset */ \
   X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \
   X(kafka_settle_set_aside, true, "nn") /* colony, code, topic, number, offset, discard, audit */ \
   /* A person's data, in queries/person.sql. The first five run on the log or the key store. */ \

@@ -151,7 +151,7 @@ class Topic:
 
 
 class Service(Folder):
-    """A folder with a store and a trilha.yaml. What it started is killed afterwards."""
+    """A folder with a store and a trilha.yaml. What it started is killed afterwards. `postgres` may be the URL of an empty database."""
 
     def __init__(self, settings, postgres=False, schema=None, **more):
         super().__init__()
@@ -159,7 +159,9 @@ class Service(Folder):
         self.stack, self.started, self.url = contextlib.ExitStack(), [], f"sqlite:{self.path}/trilha.db"
 
     def __enter__(self):
-        if self.postgres:
+        if isinstance(self.postgres, str):
+            self.url = self.postgres
+        elif self.postgres:
             self.url = self.stack.enter_context(Database(migrated=True)).url
         self.configure()
         self.write("handler.py", HANDLER)

@@ -6,9 +6,12 @@ import contextlib
 import json
 import sys
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, tap, until
+from cluster import ROOT, SCHEMA, TYPE, Service, Topic, consume, tap, until
 from feeds import effects, open_letters
 from pending import register, send
+
+sys.path.insert(0, str(ROOT / "tests/failover"))
+import pair
 
 # As cluster.HANDLER, but it records only successes. SLOW waits for the file `go`, and MEET until four copies of the program have such an event.
 HANDLER = """
@@ -99,6 +102,9 @@ def a_replay_from_the_start_includes_what_was_finished_beyond_the_position(feed)
             s.write("fixed", "")
             s.write("handled", "")
             s.ok("consumers", "move", "--colony", "stock", "--type", listed(s)[0]["tipo"], "--after", "start", "--reason", "rebuild")
+            if feed == "kafka":
+                assert s.run(*consume("--once"), TRILHA_FAULT="kafka.position.before_start=kill").status == -9
+                expire_leases(s)
             s.ok(*consume("--once"))
             assert s.orders() == orders, s.orders()
 
@@ -195,6 +201,23 @@ def test_an_event_without_a_key_does_not_run_beside_its_own_reprocessing():
         assert s.orders() == ["other", "FAIL"] and not open_letters(s), s.orders()
 
 
+def test_a_cursor_that_is_deleted_or_set_back_by_hand_replays_what_was_finished_ahead():
+    orders = ["FAIL", "a", "b"]
+    set_back = "UPDATE core.cursor_anchor SET last_sequence = 1"  # the consumer had moved its cursor there, and was killed before the next checkpoint
+    for postgres in (False, True):
+        cursors = "stock.consumer_offset" if postgres else "stock_consumer_offset"
+        for statement in (f"DELETE FROM {cursors}", set_back):
+            with backlog("log", postgres, orders, keys=3) as s:
+                consumer = s.spawn(*consume(*FOUR, *RETRYING))
+                until(lambda: len(s.orders()) == 2, s.log)  # noqa: B023
+                s.stop(consumer)
+                s.write("fixed", "")
+                s.write("handled", "")
+                s.sql(statement)
+                s.ok(*consume("--once", "--from", "start"))
+                assert s.orders() == orders, (statement, s.orders())
+
+
 def test_a_payload_without_the_key_is_logged_once():
     with backlog("log", False, ["a", "b"], keys=2) as s:
         assert s.ok(*consume(*FOUR, "--once", "--order-by", "/pedidos")).err.count("consumer.order_key_missing") == 1
@@ -260,6 +283,66 @@ def a_commit_that_a_failover_lost_is_delivered_again():
         until(lambda: sorted(effects(s)) == ["a", "b", "c"], s.log)
 
 
+def a_failover_loses_no_dead_letter_and_keeps_the_order_of_a_key():
+    topic = Topic(1)
+    with pair.CLEANUP:
+        servers = pair.Pair()
+        with Service(topic.settings(consume={"colonies": ["stock", "mail"]}, properties=QUICK_TAKEOVER), servers.both()) as s:
+            def write(key, order):
+                return topic.write({"pedido": order}, subject=key)
+
+            def applied():
+                return [event_id for event_id, in s.sql("SELECT event_id FROM effect ORDER BY id")]
+
+            def colonies_with_dead_letter():
+                return s.sql("SELECT colonia FROM core.dead_letter_queue ORDER BY 1")
+
+            s.write("handler.py", HANDLER)
+            s.create_effects()
+            ready = write("k", "ready")
+            s.member(sys.argv[2], "atomic", "0", CONCURRENCY="4", GO=str(s.path / "go"))
+            s.spawn(*(word.replace("stock", "mail") for word in consume(*FOUR)))
+            until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("1",), ("1",)], s.log)
+            servers.cut_standby()
+            holds_position, lost, follows, _ = write("other", "SLOW"), write("k", "lost"), write("k", "SLOW"), write("third", "FAIL")
+            until(lambda: lost in applied() and len(colonies_with_dead_letter()) == 2, s.log)
+            servers.fail_over()
+            s.write("go", "")
+            until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("5",), ("5",)], s.log)
+            assert colonies_with_dead_letter() == [("mail",), ("stock",)], s.log()
+            assert [each for each in applied() if each != holds_position] == [ready, lost, follows] and len(applied()) == 4, s.log()
+
+
+def a_lost_position_makes_no_dead_letter_without_concurrency():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), True) as s:
+        s.create_effects()
+        ids = [topic.write({"pedido": order}) for order in ("lost", "SLOW")]
+        s.member(sys.argv[2], "atomic", "0", GO=str(s.path / "go"))
+        until(lambda: s.sql("SELECT 1 FROM effect"), s.log)
+        s.sql("DELETE FROM effect; DELETE FROM core.kafka_inbox; UPDATE core.kafka_position SET next_offset = 0")
+        s.write("go", "")
+        until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("2",)], s.log)
+        assert s.sql("SELECT event_id FROM effect ORDER BY id") == [(each,) for each in ids] and not s.sql("SELECT id FROM core.dead_letter_queue"), s.log()
+
+
+def a_replay_includes_a_type_that_was_ahead_of_the_position():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        s.write("handler.py", HANDLER)
+        s.ok(*consume("--type", "pedido.pago", "--from", "start", "--once"))
+        topic.write({"pedido": "FAIL"}, type="pedido.pago")
+        topic.write({"pedido": "a"})
+        s.ok(*consume("--once"))
+        consumer = s.spawn(*consume("--type", "pedido.pago", *RETRYING))
+        until(lambda: any(row["state"] == "retrying" for row in listed(s)), s.log)
+        s.stop(consumer)
+        s.write("fixed", "")
+        s.ok("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}/0", "--after", "start", "--reason", "rebuild")
+        s.ok(*consume("--type", "pedido.pago", "--once"))
+        assert s.orders() == ["a", "FAIL", "a"], s.orders()
+
+
 def records_that_wait_for_their_version_keep_their_order():
     topic = Topic(1)
     with Service(topic.settings(consume={}), False, SCHEMA) as s:
@@ -280,7 +363,8 @@ def cases(feed):
               a_slow_reprocessed_event_holds_only_its_key)
     own = (a_full_window_stops_reading_and_skips_nothing, members_that_join_and_leave_repeat_nothing,
            a_repeat_of_a_running_record_is_dropped_and_a_move_back_delivers_again, a_commit_that_a_failover_lost_is_delivered_again,
-           records_that_wait_for_their_version_keep_their_order)
+           a_failover_loses_no_dead_letter_and_keeps_the_order_of_a_key, a_lost_position_makes_no_dead_letter_without_concurrency,
+           a_replay_includes_a_type_that_was_ahead_of_the_position, records_that_wait_for_their_version_keep_their_order)
     found = {f"test_{check.__name__}_on_{feed}": lambda check=check: check(feed) for check in checks}
     return {**found, **({f"test_{check.__name__}": check for check in own} if feed == "kafka" else globals())}
 

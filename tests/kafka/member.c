@@ -7,7 +7,8 @@
  * ignores an error that ends the transaction, and REGRET commits and then fails. With FAIL_FIRST in the environment,
  * every first attempt fails. BATCH 0 means a handler of single events. RETRY_ATTEMPTS and RETRY_DELAY_MS ask
  * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists.
- * CONCURRENCY asks for so many calls at once. STALL hangs, except with `once`. */
+ * CONCURRENCY asks for so many calls at once. STALL hangs, except with `once`. SLOW waits for the file that GO
+ * names. */
 #include <libpq-fe.h>
 #include <pthread.h>
 #include <signal.h>
@@ -61,7 +62,7 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
   bool commits = true, aborts = false, regrets = false;
   if (getenv("FAIL_FIRST") != NULL && trilha_delivery_attempt(delivery) == 1)
     return trilha_delivery_fail(delivery, "not yet");
-  const char *down = getenv("DOWN");
+  const char *down = getenv("DOWN"), *go = getenv("GO");
   if (down != NULL && access(down, F_OK) == 0) return trilha_delivery_fail(delivery, "down");
   for (size_t i = 0; i < count; i++) {
     const trilha_event *e = &events[i];
@@ -71,6 +72,7 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
     }
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
     if (strstr(e->payload, "HANG") != NULL || (strstr(e->payload, "STALL") != NULL && !once)) pause();
+    while (go != NULL && strstr(e->payload, "SLOW") != NULL && access(go, F_OK) != 0) usleep(10000);
     if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
     aborts |= strstr(e->payload, "ABORT") != NULL;
     regrets |= strstr(e->payload, "REGRET") != NULL;
@@ -80,6 +82,7 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
   }
   trilha_error error = {0};
   connection *c = take_connection();
+  if (go != NULL && c->pg != NULL) PQreset(c->pg); /* the server may have failed over meanwhile */
   bool ok =
       run(c, c->db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(c, sql) &&
       (!atomic || trilha_delivery_advance_in(delivery, c->db != NULL ? (void *)c->db : c->pg, &error) == TRILHA_OK);

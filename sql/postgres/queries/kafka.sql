@@ -19,20 +19,24 @@ SELECT coalesce((SELECT CASE WHEN t.active THEN greatest(t.next_offset, p.next_o
 FROM pg_catalog.unnest($5::text[]) WITH ORDINALITY i (tipo, n) ORDER BY i.n;
 
 -- name: start
--- Locks the position's row. Index: kafka_type_pkey.
+-- Locks the position's row. Index: kafka_type_pkey, kafka_window_pkey.
 SELECT core.kafka_start($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::int8, $10::int8, $11::int8, $12::int8[],
     $13::text, $14::text, $15::text[], $16::int8[]);
 
 -- name: advance
--- Locks the position's row. Index: kafka_inbox_pkey, one descent for each id without a sequence number.
+-- Locks the position's row. Index: kafka_inbox_pkey, one descent for each id without a sequence number. With $16, no row unless this server granted the claim.
 SELECT core.kafka_step($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::int8, $10::int8, $11::bool, $12::bool,
-    $13::int8[], $14::uuid[], $15::int8[], false);
+    $13::int8[], $14::uuid[], $15::int8[], false)
+WHERE NOT $16::bool OR (SELECT p.server_started = pg_catalog.pg_postmaster_start_time() FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = ($1::text, $2::text, $3::text, $4::int8));
 
 -- name: advance_unflushed
 -- The same. The next flushed commit makes it durable.
 /* acknowledges nothing */
 SELECT core.kafka_step($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::int8, $10::int8, $11::bool, $12::bool,
-    $13::int8[], $14::uuid[], $15::int8[], false), pg_catalog.set_config('synchronous_commit', 'off', true);
+    $13::int8[], $14::uuid[], $15::int8[], false), pg_catalog.set_config('synchronous_commit', 'off', true)
+WHERE NOT $16::bool OR (SELECT p.server_started = pg_catalog.pg_postmaster_start_time() FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = ($1::text, $2::text, $3::text, $4::int8));
 
 -- name: advance_in
 -- The same, in a handler's transaction.

@@ -104,8 +104,9 @@ WHERE $5::int8 > 0 AND (SELECT w.finished FROM core.kafka_window w
     WHERE (w.colonia, w.grupo, w.topic, w.part, w.record_offset, w.event_id) = ($1::text, $2::text, $3::text, $4::int8, r.record_offset, r.event_id));
 
 -- name: kafka_window_store
--- Locks the records' rows, and the key of the position's row. Index: kafka_window_pkey.
-SELECT core.kafka_window_store($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text::jsonb);
+-- Locks the records' rows, and the key of the position's row. Index: kafka_position_pkey, kafka_window_pkey. No row: another server granted the claim.
+SELECT core.kafka_window_store($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text::jsonb) FROM core.kafka_position p
+WHERE (p.colonia, p.grupo, p.topic, p.part) = ($1::text, $2::text, $3::text, $4::int8) AND p.server_started = pg_catalog.pg_postmaster_start_time();
 
 -- name: kafka_window_remove
 -- Locks the rows that it removes. Index: kafka_window_pkey.

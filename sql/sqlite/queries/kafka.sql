@@ -51,6 +51,11 @@ WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND tipo = ?5;
 UPDATE core_kafka_type SET next_offset = iif(?5 >= 0, ?5, max(next_offset, (SELECT p.next_offset FROM core_kafka_position p WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4))), active = 0
 WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND (active OR ?5 >= 0);
 
+-- name: forget_window
+-- Index: core_kafka_window's and core_kafka_position's own. ?5 the offset of a reset, or -1; ?6 replay_until.
+DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND (?5 >= 0 OR record_offset < ?6
+    AND EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND moved_from >= next_offset));
+
 -- name: start
 -- ?5 token, ?6 next, ?7 end, ?8 attempt, ?9 now, ?10 to ?14 the anchors, ?15 replay_until, ?16 lost records, ?17 cluster, ?18 problem.
 UPDATE core_kafka_position SET next_offset = ?6, end_offset = max(?7, ?6), attempt = ?8, behind_since_us = iif(?7 > ?6, coalesce(behind_since_us, ?9), NULL),

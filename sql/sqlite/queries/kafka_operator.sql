@@ -162,5 +162,5 @@ FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?
 
 -- name: kafka_window_remove
 -- Needs the write transaction. Index: core_kafka_window's own. A writer never has an old snapshot here, so rows with failed calls need not stay.
-DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND record_offset < ?7 AND (?6 IS NULL OR tipo IN (SELECT value FROM json_each(?6)))
-    AND EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5) AND (?6 IS NULL OR next_offset >= ?7));
+DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND record_offset < ?7 AND tipo IN (SELECT value FROM json_each(?6))
+    AND EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5) AND next_offset >= ?7);

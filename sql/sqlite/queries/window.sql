@@ -18,7 +18,7 @@ DELETE FROM core_consumer_progress AS p WHERE p.colonia = ?1 AND p.tipo IN (SELE
     AND NOT ((p.finished OR p.crashes > 0)
         AND EXISTS (SELECT 1 FROM core_event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
         AND EXISTS (SELECT 1 FROM json_each(?4) j JOIN core_cursor_anchor a ON a.colonia = ?1 AND a.tipo = p.tipo
-            WHERE json_extract(j.value, '$[0]') = p.tipo AND json_extract(j.value, '$[1]') BETWEEN a.progress_after AND p.sequence_number - 1));
+            WHERE json_extract(j.value, '$[0]') = p.tipo AND json_extract(j.value, '$[1]') BETWEEN max(a.progress_after, a.last_sequence) AND p.sequence_number - 1));
 UPDATE core_consumer_progress SET fences = 0 WHERE colonia = ?1 AND fences > 0 AND tipo IN (SELECT json_extract(j.value, '$[0]') FROM json_each(?4) j)
     AND EXISTS (SELECT 1 FROM core_consumer_lease WHERE colonia = ?1 AND grupo = ?2 AND token = ?3);
 SELECT tipo, sequence_number, finished, crashes FROM core_consumer_progress WHERE colonia = ?1 AND tipo IN (SELECT json_extract(j.value, '$[0]') FROM json_each(?4) j)

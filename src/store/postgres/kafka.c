@@ -121,7 +121,8 @@ static trilha_status write_fenced(trilha_store *store, const char *sql, const tr
                                   trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   const trilha_status status = write_one(store, sql, p, &r, err);
-  return status == TRILHA_OK && !trilha_pg_get_bool(r, 0, 0) ? trilha_pg_lease_lost(err) : status;
+  const bool refused = status == TRILHA_OK && (PQntuples(r) == 0 || !trilha_pg_get_bool(r, 0, 0));
+  return refused ? trilha_pg_lease_lost(err) : status;
 }
 
 static trilha_status start(trilha_store *store, const trilha_kafka_start_at *s, trilha_error *err) {
@@ -152,6 +153,7 @@ static void begin_with_move(trilha_pg_parameters *p, const trilha_kafka_move *mo
 static trilha_status advance(trilha_store *store, const trilha_kafka_move *move, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   begin_with_move(&p, move);
+  trilha_pg_add_bool(&p, move->same_server);
   const char *sql = move->unflushed ? trilha_sql_postgres_kafka_advance_unflushed : trilha_sql_postgres_kafka_advance;
   return write_fenced(store, sql, &p, err);
 }

@@ -61,6 +61,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227190100_lag_without_letters.sql',
     '../../../sql/postgres/migrations/20261227200000_repairs.sql',
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
+    '../../../sql/postgres/migrations/20261227230000_replay_finished.sql',
+    '../../../sql/postgres/migrations/20261227230100_kafka_server.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -188,9 +188,8 @@ static trilha_status has_cursor(trilha_sqlite_connection *c, trilha_text colonia
   return status;
 }
 
-/* Forgets the events that a concurrent consumer has finished beyond the cursor. */
-static trilha_status forget_finished(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
-                                     trilha_text tipo, trilha_error *err) {
+trilha_status trilha_sqlite_forget_finished(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                            trilha_text tipo, trilha_error *err) {
   const char *const steps[] = {trilha_sql_sqlite_colony_forget_markers, trilha_sql_sqlite_colony_forget_progress};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < sizeof steps / sizeof *steps; i++) {
@@ -222,7 +221,7 @@ trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia,
   if (status != TRILHA_OK || !*ret_found) return trilha_sqlite_write_end(s, status, err);
   const bool replays = before.problem == TRILHA_CURSOR_FITS && cursor->last_sequence <= before.last_sequence;
   status = void_token(c, colonia, cursor->tipo, err);
-  if (status == TRILHA_OK && replays) status = forget_finished(c, colonia, schema, cursor->tipo, err);
+  if (status == TRILHA_OK && replays) status = trilha_sqlite_forget_finished(c, colonia, schema, cursor->tipo, err);
   if (status == TRILHA_OK) status = write_cursor(c, schema, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_anchor_put(c, &nobody, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_audit_write(c, audit, m.now, err);

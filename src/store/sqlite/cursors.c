@@ -141,6 +141,8 @@ trilha_status trilha_sqlite_cursors_seed(trilha_store *store, const trilha_lease
   for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
     const int before = changed;
     status = write_cursors(c, trilha_sql_sqlite_colony_offset_seed, schema, &cursors[i], 1, m.now, &changed, err);
+    if (status == TRILHA_OK && changed > before)
+      status = trilha_sqlite_forget_finished(c, lease->colonia, schema, cursors[i].tipo, err);
     if (status == TRILHA_OK && lease->token == 0 && changed > before)
       status = trilha_sqlite_anchor_put(c, lease, &cursors[i], m.now, err);
   }

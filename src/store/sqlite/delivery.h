@@ -137,6 +137,9 @@ trilha_status trilha_sqlite_dead_letter_resolve_in(trilha_store *store, void *co
                                                    trilha_error *err);
 trilha_status trilha_sqlite_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
                                         trilha_deadline deadline, trilha_error *err);
+/* Forgets the events that a concurrent consumer has finished beyond the cursor. */
+trilha_status trilha_sqlite_forget_finished(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                            trilha_text tipo, trilha_error *err);
 trilha_status trilha_sqlite_event_finish_in(trilha_store *store, void *connection, const trilha_lease *lease,
                                             const trilha_finish *finish, trilha_error *err);
 trilha_status trilha_sqlite_cursors_advance_in(trilha_store *store, void *connection, const trilha_lease *lease,

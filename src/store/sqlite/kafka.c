@@ -194,16 +194,21 @@ static trilha_status prepare_move(trilha_sqlite_connection *c, const char *sql, 
 
 static trilha_status apply_start(trilha_sqlite_connection *c, const trilha_kafka_start_at *s, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *park = NULL;
+  TRILHA_SQLITE_SCOPED *forget = NULL;
   TRILHA_SQLITE_SCOPED *update = NULL;
   int changes = 0;
   trilha_status status = prepare_for(c, trilha_sql_sqlite_kafka_park_types, &s->at->partition, &park, err);
+  if (status == TRILHA_OK)
+    status = prepare_for(c, trilha_sql_sqlite_kafka_forget_window, &s->at->partition, &forget, err);
   if (status == TRILHA_OK) status = prepare_move(c, trilha_sql_sqlite_kafka_start, s->at, &update, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(park, 5, s->reset);
+  bind_numbers(forget, 5, (const int64_t[]){s->reset, s->replay_until}, 2);
   bind_numbers(update, 15, (const int64_t[]){s->replay_until, s->lost_records}, 2);
   trilha_sqlite_bind(update, 17, s->cluster);
   trilha_sqlite_bind(update, 18, s->problem);
   status = trilha_sqlite_execute(c, park, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_execute(c, forget, err);
   if (status == TRILHA_OK) status = trilha_sqlite_change(c, update, &changes, err);
   if (status == TRILHA_OK && changes == 0) return lease_lost(err);
   for (size_t i = 0; status == TRILHA_OK && i < s->types.count; i++)

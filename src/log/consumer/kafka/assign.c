@@ -18,6 +18,7 @@ trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a,
   const size_t settled = f->settled_count;
   const bool steps = f->window != NULL ? settled > 0 : f->consumer->options.batch_max == 1 && settled == 1;
   move.unflushed = steps && !trilha_deadline_passed(f->flush_at);
+  move.same_server = f->window != NULL;
   f->id_count = f->settled_count = 0;
   const trilha_status status = settled > 0 && TRILHA_FAULT("kafka.position.before_store")
                                    ? trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point")

@@ -145,6 +145,8 @@ static trilha_status fence(const trilha_call *call, bool *ret_committed, trilha_
   const trilha_status status = d->feed->op->fence(d->feed->consumer->store, &at->partition, at->token, &stored, err);
   if (status != TRILHA_OK) return status;
   at->token++;
+  if (stored < d->from->stored_next) /* that is why the handler's transaction was refused */
+    return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST", "the store has lost the last moves of a position");
   *ret_committed = stored >= item->next_offset;
   return item->again ? is_recorded(call, ret_committed, err) : TRILHA_OK;
 }

@@ -96,8 +96,9 @@ trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafk
   if (status != TRILHA_OK || *ret_finished >= 0) return status;
   if (*ret_finished == ROW_LOCKED)
     return trilha_error_set(err, TRILHA_TIMEOUT, "TRANSACTION_OPEN", "the handler's transaction is still open");
-  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
-                          "another member took a partition over, or an operator moved its position");
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "LEASE_LOST",
+      "another member took a partition over, an operator moved its position, or the store restarted or failed over");
 }
 
 trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
@@ -112,17 +113,6 @@ static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *er
   return TRILHA_OK;
 }
 
-static trilha_status remove_below(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
-                                  const trilha_buffer *types, int64_t offset, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, ignore, NULL};
-  return run(f, a, call, types, offset, err);
-}
-
-trilha_status trilha_kafka_entries_discard(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t below,
-                                           trilha_error *err) {
-  return remove_below(f, a, NULL, below, err);
-}
-
 /* A type that this member does not have resumes at an earlier offset, so its entries stay. */
 trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
   if (!a->has_entries || a->trimmed_below >= a->stored_next) return TRILHA_OK;
@@ -133,5 +123,6 @@ trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka
   }
   trilha_buffer_add_char(&types, ']');
   a->trimmed_below = a->stored_next;
-  return remove_below(f, a, &types, a->stored_next, err);
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, ignore, NULL};
+  return run(f, a, call, &types, a->stored_next, err);
 }

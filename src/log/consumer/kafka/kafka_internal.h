@@ -321,9 +321,6 @@ trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafk
                                          int64_t *ret_finished, trilha_error *err);
 trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
                                                   trilha_buffer *list, int64_t *ret_finished, trilha_error *err);
-/* Removes those of records that must be delivered again. */
-trilha_status trilha_kafka_entries_discard(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t below,
-                                           trilha_error *err);
 /* Removes those that the stored position has passed. */
 trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/fault.h"
 #include "consumer/kafka/kafka_internal.h"
 
 /* librdkafka retries most fetch errors without reporting them, after a pause of 500 ms. So a partition is checked
@@ -180,6 +181,8 @@ static trilha_status resume_moved(resumption *r, bool same_records, trilha_error
     restart_at(r, r->stored->next_offset);
   } else if (is_replay(r->stored)) {
     int64_t reached = r->stored->moved_from; /* a concurrent member may have finished records beyond its position */
+    for (size_t i = 0; i < r->start.types.count; i++)
+      if (r->offsets[i] > reached) reached = r->offsets[i]; /* the position was behind it for another type */
     const trilha_status status = trilha_kafka_entries_reach(r->f, r->a, &reached, err);
     if (status != TRILHA_OK) return status;
     if (reached > r->stored->next_offset && reached > r->start.replay_until) r->start.replay_until = reached;
@@ -278,8 +281,8 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   if (r.problem.status == TRILHA_OK) note_checked(&next);
   if (next.at.next_offset != stored->next_offset) next.crashed_attempt = next.at.attempt = 0;
   if (r.start.reset >= 0) status = trilha_kafka_lose_pending(f, a, err);
-  if (status == TRILHA_OK && (r.start.reset >= 0 || is_replay(stored)))
-    status = trilha_kafka_entries_discard(f, a, r.start.reset >= 0 ? INT64_MAX : r.start.replay_until, err);
+  if (status == TRILHA_OK && TRILHA_FAULT("kafka.position.before_start"))
+    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   if (status == TRILHA_OK) status = f->op->start(f->consumer->store, &r.start, err);
   if (status != TRILHA_OK) return status;
   keep_type_offsets(&r);

@@ -189,11 +189,14 @@ static trilha_status check_confirmed(const trilha_kafka_feed *f, const trilha_ka
 
 /* A stored id has no offset, but a move back must know how far its replay has to ignore the ids. So an entry without
  * an event marks the last record read, whenever a job is finished beyond the previous mark. */
-static void mark_reach(trilha_kafka_assigned *a, trilha_buffer *entries) {
-  const trilha_kafka_job *job = a->unstored_jobs, *last = (const trilha_kafka_job *)a->stream.last;
-  while (job != NULL && (job->passed || job->confirmed || !job->has_id || job->entry.offset < a->marked_below))
-    job = job->next_unstored;
-  if (job == NULL) return;
+static void mark_reach(trilha_kafka_assigned *a, bool ids_go_first, trilha_buffer *entries) {
+  const trilha_kafka_job *last = NULL;
+  for (const trilha_kafka_job *job = a->unstored_jobs; job != NULL; job = job->next_unstored) {
+    const bool is_ahead = job->has_id && !job->confirmed && (ids_go_first || !job->passed);
+    if (is_ahead && job->entry.offset >= (last == NULL ? a->marked_below : last->entry.offset)) last = job;
+  }
+  if (last == NULL) return;
+  if (a->stream.last != NULL) last = (const trilha_kafka_job *)a->stream.last;
   trilha_kafka_entry_add(entries, &(trilha_kafka_entry){.offset = last->entry.offset}, last->tipo, false);
   a->marked_below = last->entry.offset + 1;
 }
@@ -206,7 +209,7 @@ static trilha_status store_finished(trilha_kafka_feed *f, trilha_kafka_assigned 
   for (const trilha_kafka_job *job = a->unstored_jobs; job != NULL; job = job->next_unstored)
     if (!job->confirmed && !job->has_id && !job->passed)
       trilha_kafka_entry_add(&entries, &job->entry, job->tipo, false);
-  mark_reach(a, &entries);
+  mark_reach(a, f->window->unstored > TRILHA_KAFKA_RUN_RECORDS, &entries);
   if (entries.size > 0) status = trilha_kafka_entries_store(f, a, &entries, &finished, err);
   for (const trilha_kafka_job *job = a->unstored_jobs; job != NULL; job = job->next_unstored) {
     if (status == TRILHA_OK && f->id_count == TRILHA_KAFKA_RUN_RECORDS) status = trilha_kafka_store(f, a, err);
