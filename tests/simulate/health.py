@@ -1,4 +1,5 @@
 """Properties 6 and 7: `trilha doctor` has a problem exactly when the model has one, and its commands lead back to health."""
+import re
 import shlex
 
 import properties
@@ -47,11 +48,24 @@ def check_honest(world):
     unexplained = [row for row in problems if row["check"] not in explained]
     for what, subject, checks, levels in expectations(world):
         matching = [row for row in found if row["check"] in checks and subject in (None, row["subject"])]
-        halted = subject and properties.is_halted(world)
+        halted = subject and world.is_halted()
         require(halted or any(row["level"] in levels for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
         unexplained = [row for row in unexplained if row not in matching]
+    for outbox, routes in world.model.routes.items():
+        idle = [name for name in world.model.destinations() if name not in routes and not any(name in item.destinations for item in world.model.items)]
+        advised = [row for row in found if row["check"] == "workers" and row["subject"] == f"outbox {outbox}" and set(idle) & set((row["fix"] or "").split())]
+        require(not advised, 6, "`trilha doctor` asks for a worker of a destination without routes and messages", describe(advised))
     if unexplained:
         raise Violation(6, f"`trilha doctor` has a problem of the check '{unexplained[0]['check']}', and nothing is wrong", describe(unexplained))
+
+
+def check(world):
+    """Properties 1 to 6, once all that can be delivered is delivered."""
+    def check_all():
+        world.drain()
+        properties.check_quiet(world)
+        check_honest(world)
+    world.eventually(check_all)
 
 
 def follow(world, finding):
@@ -59,14 +73,16 @@ def follow(world, finding):
     if any(each(world, finding) for each in HOOKS["advice"]):
         return
     for command in (finding["fix"] or "").split(" && "):
-        words = shlex.split(command)
+        words, variables = shlex.split(command), {}
+        while words and re.match(r"[A-Z_]+=", words[0]):
+            variables.update([words.pop(0).split("=", 1)])
         if words[:1] != ["trilha"] or words[1] in ("worker", "consume"):  # the next drain runs these two
             continue
         if words[1:3] == ["dlq", "reprocess"] and not world.services:
             words += world.handler(words[words.index("--colony") + 1])
-        result = world.run(*words[1:], may_fail=True)
+        result = world.run(*words[1:], may_fail=True, variables=variables)
         if result.returncode:
-            world.commands.append(f"  failed: {result.stderr.strip()[-300:]}")
+            world.commands.append(f"  failed: {' '.join(result.stderr.split())[-300:]}")
         elif words[2:3] == ["resume"]:
             value = dict(zip(words, words[1:], strict=False))
             world.model.paused.discard(value.get("--colony") or (value["--source"], value["--destination"]))
@@ -76,15 +92,17 @@ def recover(world):
     """Removes every outside cause, and follows the advice until nothing is wrong."""
     while world.causes:
         world.causes.popitem()[1].remove()
-    for _ in range(ROUNDS + len(world.model.items) // 2):
+    world.eventually(lambda: follow_until_healthy(world))
+    check(world)
+
+
+def follow_until_healthy(world):
+    for _ in range(ROUNDS):
         world.drain()
         found = findings(world)
         todo = [row for row in found if row["level"] == "problem" or (world.model.paused and " resume " in (row["fix"] or ""))]
         if not todo:
-            break
+            return
         for finding in todo:
             follow(world, finding)
-    else:
-        raise Violation(7, f"the advice of the check '{todo[0]['check']}' does not end its {todo[0]['level']}", describe(todo))
-    properties.check_quiet(world)
-    check_honest(world)
+    raise Violation(7, f"the advice of the check '{todo[0]['check']}' does not end its {todo[0]['level']}", describe(todo))

@@ -101,12 +101,6 @@ def perform(world, step):
         properties.require_same_reads(before, properties.reads(world))
 
 
-def check(world):
-    world.drain()
-    properties.check_quiet(world)
-    health.check_honest(world)
-
-
 def run(installation, setup, steps_for):
     """Performs those of `steps_for(world)` that apply. Then checks, recovers, and checks again."""
     history = History(setup)
@@ -120,7 +114,7 @@ def run(installation, setup, steps_for):
             world.commands = history.final_commands
             for each in HOOKS["end"]:
                 each(world)
-            check(world)
+            health.check(world)
             health.recover(world)
         except Violation as violation:
             history.violation = violation

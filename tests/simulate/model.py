@@ -62,7 +62,9 @@ class Item:
     position: int = 0  # in the order of commits
     sequence: int | None = None  # in the log, once it was acknowledged or read
     erased: bool = False
+    corrected: bool = False
     delay_key: str | None = None
+    due_days: int = 0
     excused: set = dataclasses.field(default_factory=set)  # destinations and colonies for which an operator gave it up
 
     def __repr__(self):

@@ -11,8 +11,8 @@ import urllib.parse
 from model import ABSENT, DELAYED, GRANTED, LOG, SEALED, WEBHOOK, Call, Violation, canaries_in, require
 
 # Passes the event to the simulator, which answers with an exit status and a text for standard error.
-HANDLER = ('IFS= read -r event; exec 3<>"/dev/tcp/127.0.0.1/$0"; printf "%s %s\\n" "$1" "$event" >&3; '
-           'read -r status text <&3; [ -z "$text" ] || printf "%s\\n" "$text" >&2; exit "${status:-1}"')
+HANDLER = ('IFS= read -r event; exec 3<>"/dev/tcp/127.0.0.1/$0"; printf "%s %s %s\\n" "$1" "$2" "$event" >&3; '
+           'read -r status text <&3 || exit 1; [ -z "$text" ] || printf "%s\\n" "$text" >&2; [ "$status" != hang ] || exec sleep 60; exit "$status"')
 
 
 class Server(socketserver.ThreadingTCPServer):
@@ -29,11 +29,19 @@ class Outside:
     def __init__(self, model, inbox):
         self.model, self.inbox, self.lock = model, inbox, threading.RLock()
         self.handlers, self.receiver, self.ordered_by = {}, None, {}
-        self.secret, self.errors = b"s" * 32, []
+        self.secret, self.errors, self.generation = b"s" * 32, [], 0
         self.servers = [Server(("127.0.0.1", 0), each) for each in (self.handler_protocol(), self.webhook_protocol())]
         for server in self.servers:
             threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        self.url = f"http://127.0.0.1:{self.servers[1].server_address[1]}/"
+
+    @property
+    def url(self):
+        return f"http://127.0.0.1:{self.servers[1].server_address[1]}/{self.generation}"
+
+    def ignore_running_processes(self):
+        """A killed process can leave requests and handlers behind, which must not arrive during a later step."""
+        with self.lock:
+            self.generation += 1
 
     def close(self):
         for server in self.servers:
@@ -41,13 +49,13 @@ class Outside:
             server.server_close()
 
     def command(self, colony):
-        return ["bash", "-c", HANDLER, str(self.servers[0].server_address[1]), colony]
+        return ["bash", "-c", HANDLER, str(self.servers[0].server_address[1]), str(self.generation), colony]
 
-    def guarded(self, function, *arguments, otherwise):
+    def guarded(self, generation, function, *arguments, otherwise):
         """Keeps an exception for the main thread."""
         with self.lock:
             try:
-                return function(*arguments)
+                return function(*arguments) if int(generation) == self.generation else otherwise
             except Exception as error:
                 self.errors.append(error)
                 return otherwise
@@ -113,8 +121,8 @@ class Outside:
             def handle(self):
                 line = self.rfile.readline().decode()
                 if line.endswith("}\n"):  # otherwise the consumer was killed while it wrote
-                    colony, _, event = line.partition(" ")
-                    status, text = outside.guarded(outside.handle, colony, json.loads(event), otherwise=(0, ""))
+                    generation, colony, event = line.split(" ", 2)
+                    status, text = outside.guarded(generation, outside.handle, colony, json.loads(event), otherwise=(1, ""))
                     self.wfile.write(f"{status} {text}\n".encode())
         return Protocol
 
@@ -128,7 +136,7 @@ class Outside:
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 if len(body) < int(self.headers["Content-Length"]):
                     raise ConnectionResetError
-                status, text = outside.guarded(outside.receive, self.headers, body, otherwise=(200, ""))
+                status, text = outside.guarded(self.path[1:], outside.receive, self.headers, body, otherwise=(503, ""))
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(text.encode())))
                 self.end_headers()

@@ -46,10 +46,11 @@ def check_order(world, logged):
     require(not repeated, 2, "an inbox let an effect happen twice", repeated)
     require_lane_order(effects, "the receiver")
     started = collections.defaultdict(set)
+    failed = {(row["colonia"], row["event_id"]) for row in world.read("dlq", "list", "--limit", "500")}
     for call in (each for each in world.model.calls if each.types and each.item in logged):
         if call.item not in started[call.sink]:
             overtaken = [item for item in logged[:logged.index(call.item)]
-                         if item.type in call.types and item not in started[call.sink] and call.sink not in item.excused
+                         if item.type in call.types and item not in started[call.sink] and call.sink not in item.excused and (call.sink, item.id) not in failed
                          and (call.ordered_by == "log" or item.tenant == call.item.tenant)]
             require(not overtaken, 2, "a consumer got an event before an earlier one", f"{call.sink}: {call.item} before {overtaken}")
         started[call.sink].add(call.item)
@@ -61,17 +62,15 @@ def check_named(world):
     named = {(row["colonia"], row["event_id"]) for row in world.dead_letters()}
     for colony in model.colonies:
         silent = [item for item in model.owed(colony) if (colony, item.id) not in named]
-        require(not silent or colony in model.paused or is_halted(world), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
+        require(not silent or colony in model.paused or world.is_halted(), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
     for outbox in OUTBOXES:
         owed = [(destination, item) for destination in model.destinations() for item in model.owed(destination) if item.outbox == outbox]
-        lanes = {(lane["destination"], lane["tenant_id"], lane["aggregate_key"]) for lane in world.lanes(outbox)} if owed else ()
+        lanes = {(lane["destination"], lane["tenant_id"], lane["aggregate_key"]): lane for lane in world.lanes(outbox)} if owed else {}
         for destination, item in owed:
-            require((destination, item.tenant, item.key) in lanes, 1, f"a message did not reach {destination} and is in no lane", item)
-
-
-def is_halted(world):
-    """Whether something is broken for which Trilha refuses to go on, and that the health report must show."""
-    return any(cause.shows for cause in world.causes.values())
+            lane = lanes.get((destination, item.tenant, item.key))
+            require(lane, 1, f"a message did not reach {destination} and is in no lane", item)
+            require(lane["status"] == "DeadLettered" or (outbox, destination) in model.paused or world.is_blocked(lane), 1,
+                    f"a message waits although {destination} would accept it", (item, lane))
 
 
 def check_erasure(world):

@@ -71,7 +71,9 @@ def main():
             elif str(result.violation) in seen and not arguments.scripts:
                 continue
             elif not arguments.no_shrink:
+                patience_s, installation.patience_s = installation.patience_s, 7
                 result = shrink(result, functools.partial(history.repeat, installation))
+                installation.patience_s = patience_s
             if result.violation or arguments.verbose:
                 seen.add(str(result.violation))
                 print(f"\n{result.script()}", flush=True)

@@ -5,10 +5,11 @@ import dataclasses
 import json
 import shlex
 import shutil
+import time
 from collections.abc import Callable
 
 import clock
-from model import COLONIES, COMMITTED, LOG, OUTBOXES, SEALED, WEBHOOK, Model, require
+from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, require
 from outside import Outside
 from registry import HOOKS
 
@@ -25,10 +26,15 @@ class Setup:
 
 @dataclasses.dataclass
 class Cause:
-    """Something outside Trilha that is broken. `trilha doctor` must have a problem of the check `shows`, and may have one of `may_show`."""
+    """Something outside Trilha that is broken. `trilha doctor` must have a problem of the check `shows`, and may have one of `may_show`.
+
+    Unless `commands_work`, workers and consumers may fail, and with `shows` all delivery may stop.
+    `blocks(item)` says which messages the webhook cannot get."""
     remove: Callable
     shows: str | None = None
     may_show: tuple = ()
+    commands_work: bool = False
+    blocks: Callable = lambda item: False
 
 
 class World(contextlib.ExitStack):
@@ -61,10 +67,40 @@ class World(contextlib.ExitStack):
 
     @property
     def upgraded(self):
-        return self.program is self.installation.program
+        """Whether no earlier release is installed or running."""
+        return all(each.program is self.installation.program for each in (self, *self.services))
 
     def has(self, release):
         return self.program.has(release)
+
+    def commands_may_fail(self):
+        return any(not cause.commands_work for cause in self.causes.values())
+
+    def is_halted(self):
+        """Whether something is broken for which Trilha refuses to go on, and that the health report must show."""
+        return any(cause.shows and not cause.commands_work for cause in self.causes.values())
+
+    def is_blocked(self, lane):
+        """Whether an outside cause keeps the lane's head from its destination."""
+        head = self.model.by_id.get(lane.get("message_id"))
+        return self.commands_may_fail() or (lane["destination"] == WEBHOOK and any(not head or cause.blocks(head) for cause in self.causes.values()))
+
+    def eventually(self, check):
+        """Calls `check()` until it raises no violation, if a service is running that can still change the result."""
+        end, pause_s = time.monotonic() + self.installation.patience_s, 0.03
+        while True:
+            try:
+                return check()
+            except Violation:
+                if not self.services or self.outside.errors or time.monotonic() > end:
+                    raise
+            time.sleep(pause_s)
+            pause_s = min(pause_s * 1.5, 1)
+
+    def kill_process(self):
+        """Kills the running command. A handler or the receiver calls it."""
+        self.process.kill()
+        self.outside.ignore_running_processes()
 
     def write_secret(self, secret):
         (self.folder / "erp.secret").touch(0o600)
@@ -138,10 +174,10 @@ class World(contextlib.ExitStack):
     def deliver(self, outbox, destination, **more):
         """One run of a worker, after every backoff has passed."""
         clock.end_backoffs(self)
-        more.setdefault("may_fail", bool(self.causes))
+        more.setdefault("may_fail", self.commands_may_fail())
         return self.run("worker", "run", "--source", outbox, "--destination", destination, "--once", *self.transport(destination), **more)
 
-    def handler(self, colony, timeout_s=TIMEOUT_S):
+    def handler(self, colony, timeout_s=100):
         return ["--each", "--timeout", timeout_s, "--exec", *self.outside.command(colony)]
 
     def consume(self, colony, timeout_s=TIMEOUT_S, **more):
@@ -150,19 +186,22 @@ class World(contextlib.ExitStack):
             return None
         types = [word for name in self.model.colonies[colony] if name != SEALED or self.has("0.2.0") for word in ("--type", name)]
         flags = [word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value)]
-        more.setdefault("may_fail", bool(self.causes))
+        more.setdefault("may_fail", self.commands_may_fail())
         return self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s), **more)
 
     def lanes(self, outbox):
         return self.read("outbox", "lanes", "--source", outbox)
 
+    def movable_lanes(self, outbox):
+        return [lane for lane in self.lanes(outbox) if lane["status"] != "DeadLettered" and (outbox, lane["destination"]) not in self.model.paused]
+
     def dead_letters(self):
         """The open ones."""
-        return [row for row in self.read("dlq", "list", "--limit", "500") if row["status"] != "resolvido" and not row["resolvido_em"]]
+        return [row for row in self.read("dlq", "list", "--limit", "500") if not row["resolvido_em"]]
 
     def drain(self):
         """Runs workers and consumers until they can do no more. Running services do that themselves."""
-        for outbox in OUTBOXES if not self.services else ():
+        for outbox in OUTBOXES:
             self.drain_outbox(outbox)
         for each in HOOKS["drain"]:
             each(self)
@@ -173,7 +212,7 @@ class World(contextlib.ExitStack):
         """Ends when all lanes are dead or gone, or when as many runs as a message has attempts moved no head."""
         heads, unchanged = None, 0
         while unchanged < ATTEMPTS:
-            lanes = [lane for lane in self.lanes(outbox) if lane["status"] != "DeadLettered" and (outbox, lane["destination"]) not in self.model.paused]
+            lanes = [lane for lane in self.movable_lanes(outbox) if not (self.services and lane["destination"] in DESTINATIONS)]
             if not lanes:
                 return
             previous, heads = heads, {(lane["destination"], lane.get("message_id")) for lane in lanes}

@@ -1,13 +1,12 @@
 """The checks that end every history can also come in its middle."""
 import health
-import history
 from registry import operation
 
 
 @operation(always=True, weight=0.4)
 def check(world):
     """Delivers all that can be delivered, and checks properties 1 to 6."""
-    history.check(world)
+    health.check(world)
 
 
 @operation(weight=0.5)

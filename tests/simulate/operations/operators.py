@@ -1,10 +1,169 @@
 """What operators do on purpose."""
-from model import PEOPLE, TENANTS
-from registry import operation
+import json
+
+from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK
+from operations.deploys import restart_services
+from registry import hook, operation
+from world import Cause
+
+REASON = ("--reason", "ticket 7")
+STALE_KEYRING = "the services lack a root key"
 
 
-@operation(since="0.2.0", weight=0.7, person=PEOPLE, tenant=TENANTS)
+def works(world):
+    return not world.commands_may_fail()
+
+
+def dead_heads(world, outbox):
+    """(destination, item) for each dead lane, oldest first."""
+    heads = [(lane["destination"], world.model.by_id[lane["message_id"]]) for lane in world.lanes(outbox) if lane["status"] == "DeadLettered"]
+    return sorted(heads, key=lambda head: (head[1].number, head[0]))
+
+
+def discard(world, destination, item):
+    with world.outside.lock:  # a running worker sends the next message at once
+        if not world.run("outbox", "discard", item.id, "--source", item.outbox, "--destination", destination, "--override", *REASON,
+                         may_fail=bool(world.services)).returncode:
+            item.excused.add(destination)
+
+
+@operation(when=works, needs=("receiver_refuses",), before_upgrade=True, outbox=OUTBOXES)
+def retry_messages(world, outbox):
+    """Retries every dead message."""
+    for destination, item in dead_heads(world, outbox):
+        world.run("outbox", "retry", item.id, "--source", outbox, "--destination", destination, *REASON, may_fail=bool(world.services))
+
+
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
+def discard_message(world, outbox):
+    """Discards the oldest head of a lane to the webhook, dead or not."""
+    heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")]
+    if heads:
+        discard(world, WEBHOOK, min(heads, key=lambda item: item.number))
+
+
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
+def correct_message(world, outbox):
+    """Corrects the oldest dead message, unless its person was erased."""
+    for item in [item for _, item in dead_heads(world, outbox) if not item.erased][:1]:
+        payload = json.dumps(item.payload() | {"note": f"correction {len(world.performed)}"})
+        item.corrected = True
+        world.run("outbox", "correct", item.id, "-", "--source", outbox, *REASON, input=payload, may_fail=bool(world.services))
+
+
+@hook("advice")
+def discard_what_arrived_before_its_correction(world, finding):
+    """The finding offers a discard, and a retry cannot end a conflict with the earlier content."""
+    if finding["check"] == "lanes" and (outbox := finding["subject"].removeprefix("outbox ")) in OUTBOXES:
+        arrived = {LOG: world.model.done[LOG], WEBHOOK: world.outside.effects()}
+        for destination, item in dead_heads(world, outbox):
+            if item.corrected and item in arrived.get(destination, ()):
+                discard(world, destination, item)
+
+
+@operation(when=works, since="0.3.0", outbox=OUTBOXES, destination=DESTINATIONS)
+def resend(world, outbox, destination):
+    """Sends everything again that a destination has received."""
+    world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON, may_fail=True)
+    if (outbox, destination) in world.model.paused or any(item.corrected for item in world.model.items):
+        world.model.doubts |= {"lanes", "workers"}
+
+
+def open_dead_letters(world, colony):
+    return sorted((row for row in world.dead_letters() if row["colonia"] == colony), key=lambda row: int(row["sequence_number"]))
+
+
+@operation(when=works, needs=("handler_fails",), before_upgrade=True, colony=COLONIES)
+def reprocess(world, colony):
+    """Runs a colony's dead letters again, by its running consumer if there is one."""
+    if not (world.services and colony in world.model.paused):
+        world.run("dlq", "reprocess", "--colony", colony, *(() if world.services else world.handler(colony)), may_fail=True)
+
+
+@operation(when=works, needs=("handler_fails",), since="0.3.0", colony=COLONIES)
+def dismiss(world, colony):
+    """Gives up the oldest dead letter."""
+    for row in open_dead_letters(world, colony)[:1]:
+        world.run("dlq", "dismiss", row["id"], *REASON)
+        world.model.by_id[row["event_id"]].excused.add(colony)
+
+
+@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
+def rewind_consumer(world, colony, type):
+    """Moves a cursor to the start of the log."""
+    world.state.setdefault("rewound", set()).add(colony)
+    world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "start", *REASON, may_fail=True)
+
+
+@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES)
+def pause_consumer(world, colony):
+    """Pauses a colony."""
+    if not world.run("consumers", "pause", "--colony", colony, *REASON, may_fail=True).returncode:
+        world.model.paused.add(colony)
+
+
+@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)
+def pause_destination(world, outbox, destination):
+    """Pauses a destination."""
+    world.run("outbox", "pause", "--source", outbox, "--destination", destination, *REASON)
+    world.model.paused.add((outbox, destination))
+
+
+@operation(when=lambda world: works(world) and world.model.paused, needs=("pause_consumer", "pause_destination"))
+def resume(world):
+    """Ends every pause."""
+    for paused in sorted(world.model.paused, key=str):
+        if isinstance(paused, str):
+            world.run("consumers", "resume", "--colony", paused, *REASON)
+        else:
+            world.run("outbox", "resume", "--source", paused[0], "--destination", paused[1], *REASON)
+    world.model.paused.clear()
+
+
+@operation(when=works, maintenance=True, before_upgrade=True, outbox=OUTBOXES)
+def purge(world, outbox):
+    """Deletes every settled message."""
+    world.run("purge", "run", "--source", outbox, "--messages", "0s", "--inbox", "0s", "--retry", "0s", "--restore", "0s", *REASON)
+
+
+@operation(when=works, maintenance=True)
+def purge_inbox(world):
+    """Deletes the rows of the receiver's inbox, whose order must still stop repeats."""
+    with world.outside.lock:
+        world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", "--messages", "0s", "--inbox", "0s", "--retry", "0s",
+                  "--restore", "0s", *REASON)
+
+
+def has_sealed(world):
+    return works(world) and any(item.type == SEALED and item in world.model.done[LOG] for item in world.model.having(COMMITTED))
+
+
+@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
 def erase(world, person, tenant):
     """Erases a person."""
-    world.run("subject", "erase", person, "--tenant", tenant, "--reason", "request", "--yes", *(("--force",) if world.has("0.3.0") else ()))
+    world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
     world.model.erase(person, tenant)
+
+
+@operation(when=works, since="0.3.0", weight=0.5, tenant=TENANTS)
+def erase_tenant(world, tenant):
+    """Erases all people of a tenant."""
+    world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON)
+    for person in PEOPLE:
+        world.model.erase(person, tenant)
+
+
+@operation(when=works, since="0.2.0", maintenance=True)
+def add_root_key(world):
+    """Adds a root key, which running services do not have until they restart."""
+    world.run("keyring", "add", "keys", "--kid", f"k{len(world.performed) + 2}")
+    if world.services:
+        world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True)
+
+
+@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True)
+def rotate_keys(world):
+    """Restarts the services, and wraps all subject keys with the newest root key."""
+    if STALE_KEYRING in world.causes:
+        world.causes.pop(STALE_KEYRING).remove()
+    world.run("subject", "rotate", *["--upgrade"] * world.has("0.3.0"))

@@ -1,5 +1,8 @@
 """The application publishes and enqueues; workers and consumers run."""
-from model import COLONIES, DESTINATIONS, KEYS, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES
+import json
+
+import clock
+from model import ABSENT, COLONIES, COMMITTED, DELAYED, DESTINATIONS, KEYS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES, require
 from registry import operation
 
 ITEM = {"type": (*TYPES, SEALED), "tenant": TENANTS, "key": KEYS, "person": PEOPLE}
@@ -42,3 +45,81 @@ def deliver(world, outbox, destination):
 def consume(world, colony):
     """Runs a consumer to the end of the log."""
     world.consume(colony)
+
+
+@operation(before_upgrade=True, weight=0.5, outbox=OUTBOXES, type=(PLACED, SEALED), aggregates=(1, 12))
+def enqueue_many(world, outbox, type, aggregates):
+    """Commits one transaction with several messages: of one aggregate, or of enough to open a circuit breaker."""
+    world.enqueue(*(new(world, type, tenant=TENANTS[index >= 8], key=f"k{index % aggregates}", person=PEOPLE[index % 2], outbox=outbox)
+                    for index in range(max(aggregates, 4))))
+
+
+@operation(before_upgrade=True, weight=0.5, tenant=TENANTS)
+def publish_many(world, tenant):
+    """Publishes a stream with every type and person."""
+    world.publish(*(new(world, type, tenant=tenant, person=person) for type in TYPES for person in PEOPLE))
+
+
+@operation(when=lambda world: not world.commands_may_fail(), which=(0, -1))
+def publish_again(world, which):
+    """Repeats the first or the last publish, as after a lost answer."""
+    if published := [item for item in world.model.having(COMMITTED) if not item.outbox and item.sequence]:
+        item = published[which]
+        [answer] = world.run("publish", "--ndjson", "--json", input=json.dumps(world.request(item)) + "\n").rows
+        require(answer["duplicate"] and int(answer["sequence_number"]) == item.sequence, 2, "a repeated publish is not a duplicate", (item, answer))
+
+
+@operation(before_upgrade=True, weight=0.5, tenant=TENANTS)
+def publish_invalid(world, tenant):
+    """Publishes a payload that does not fit its schema."""
+    request = world.request(new(world, PLACED, tenant=tenant)) | {"payload": {"n": "text"}}
+    require(world.run("publish", "--ndjson", input=json.dumps(request) + "\n", may_fail=True).returncode, 1, "an invalid payload was accepted")
+
+
+def waiting(world, outbox, tenant, delay_key):
+    return [item for item in world.model.having(DELAYED) if (item.outbox, item.tenant, item.delay_key) == (outbox, tenant, delay_key)]
+
+
+@operation(since="0.3.0", needs=("pass_a_day",), outbox=OUTBOXES, days=(1, 2), delay_key=("x", "y"), **ITEM)
+def enqueue_delayed(world, days, delay_key, **fields):
+    """Enqueues a delayed message, which replaces a waiting one with its key."""
+    item = new(world, **fields)
+    hours = days * 24 - 12
+    due = {"delay_ms": hours * 3600 * 1000} if world.store.kind == "sqlite" else {"due_at": world.store.sql(f"SELECT now() + interval '{hours} h'")[0][0]}
+    world.store.sql(world.enqueue_statement(item, "outbox_enqueue_delayed", delay_key=delay_key, **due))
+    for replaced in waiting(world, item.outbox, item.tenant, delay_key):
+        replaced.state = ABSENT
+    item.state, item.delay_key, item.due_days = DELAYED, delay_key, days
+
+
+@operation(when=lambda world: world.model.having(DELAYED), needs=("enqueue_delayed",), by=("application", "operator"))
+def cancel_delayed(world, by):
+    """Cancels the oldest waiting message."""
+    item = world.model.having(DELAYED)[0]
+    if by == "operator":
+        world.run("outbox", "cancel", item.id, "--source", item.outbox, "--reason", "obsolete")
+    elif world.store.kind == "sqlite":
+        world.store.sql(f"DELETE FROM {{{item.outbox}}}outbox_delayed WHERE tenant_id = '{item.tenant}' AND delay_key = '{item.delay_key}'")
+    else:
+        world.store.sql(world.store.call(f"{{{item.outbox}}}outbox_cancel_delayed", tenant_id=item.tenant, delay_key=item.delay_key))
+    item.state = ABSENT
+
+
+@operation(when=lambda world: world.model.having(DELAYED) and not world.commands_may_fail(), needs=("enqueue_delayed",))
+def pass_a_day(world):
+    """Delayed messages come a day closer, and a worker promotes those that are due."""
+    for item in world.model.having(DELAYED):
+        item.due_days -= 1
+    due = [item for item in world.model.having(DELAYED) if item.due_days <= 0]
+    for item in sorted(due, key=lambda item: (item.due_days, item.number)):
+        item.destinations = tuple(sorted(world.model.routes[item.outbox]))
+        world.model.commit(item)
+    clock.pass_days(world, 1)
+    for outbox in sorted({item.outbox for item in due}):
+        if not world.services:
+            world.deliver(outbox, LOG)
+
+        def require_promoted(outbox=outbox):
+            listed = world.run("outbox", "delayed", "--source", outbox, "--json", quiet=True).stdout
+            require(not any(item.id in listed for item in due), 1, "a delayed message that is due was not promoted", listed)
+        world.eventually(require_promoted)
