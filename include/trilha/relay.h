@@ -32,7 +32,7 @@ typedef struct trilha_relay_options {
   const trilha_transport
       *transports;        /**< one a destination; destinations that are not named are left to other relays */
   size_t transport_count; /**< 1 to TRILHA_OUTBOX_DESTINATIONS_MAX */
-  unsigned workers;       /**< threads, each with a connection of its own; default 1 */
+  unsigned workers;       /**< threads; on PostgreSQL they share the process's pool; default 1 */
   unsigned lanes;         /**< most lanes that one worker has in flight for one destination; default: 16, and up to
                              TRILHA_RELAY_LANES_MAX while a backlog is delivered at once */
   unsigned run;           /**< most messages of a lane under one lease; default 16 */

@@ -42,7 +42,7 @@ SELECT pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false);
 -- name: session_of_relay
 -- $1 lock timeout in ms; $2 true where a read-only default may mark a demoted primary, and must hold.
 -- Direct connections only. No locks. What transaction_begin_write, transaction_settings and transaction_durable
--- give one transaction, for all of the session, whatever the defaults of the role or the database are. Change them together.
+-- give one transaction, for all of the session, whatever the defaults of the role or the database are. Change them and session_reset together.
 SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
     CASE WHEN NOT $2::bool THEN pg_catalog.set_config('default_transaction_read_only', 'off', false) END,
     pg_catalog.set_config('statement_timeout', '0', false), pg_catalog.set_config('lock_timeout', $1::int8::text, false),
@@ -52,6 +52,12 @@ SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', 
     pg_catalog.set_config('jit', 'off', false),
     pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) ANY ('{off,local}') THEN 'on'
         ELSE pg_catalog.current_setting('synchronous_commit') END, false);
+
+-- name: session_reset
+-- No locks. Undoes session_of_relay and core.event_log_settle(), before a store with other needs gets the session. NULL restores a default.
+SELECT pg_catalog.set_config(name, NULL, false) FROM pg_catalog.unnest(ARRAY['default_transaction_isolation', 'default_transaction_read_only',
+    'statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'plan_cache_mode', 'enable_seqscan', 'enable_bitmapscan',
+    'enable_hashjoin', 'enable_mergejoin', 'jit', 'synchronous_commit']) AS name;
 
 -- name: transaction_begin_read
 -- No locks. One snapshot for all that follows.

@@ -397,9 +397,10 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
   TRILHA_PG_RESULT_SCOPED *answer = NULL;
   trilha_pg_reach reach;
   const trilha_pg_step step = {.sql = append_query(one, b->sealed), .parameters = &p};
+  if (m.stay) c->profile = s->profile;
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
   if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)
-    trilha_pg_disconnect(c); /* a new session moves it */
+    trilha_pg_renew_sessions(s); /* a new session moves it */
   if (status != TRILHA_OK && m.flush_late && strstr(err->text, "pg_logical_emit_message") != NULL) {
     c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED; /* revoked meanwhile; it is called after the commit */
     reach = TRILHA_PG_LOST;
@@ -434,7 +435,7 @@ trilha_status trilha_pg_append(trilha_store *store, const trilha_event_row *rows
   TRILHA_ASSERT(count > 0);
   if (!find_firsts(&b)) return trilha_error_no_memory(err);
   trilha_pg_connection *c = NULL;
-  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
+  trilha_status status = trilha_pg_take(s, TRILHA_PG_APPEND, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   appended done = {0};
   if (TRILHA_FAULT("postgres.append.before_send"))
@@ -443,12 +444,12 @@ trilha_status trilha_pg_append(trilha_store *store, const trilha_event_row *rows
     status = exchange_batch(s, c, &b, deadline, &done, err);
   if (status == TRILHA_OK) {
     fill_repeats(&b);
-    status = trilha_pg_remember_append(s, results, count, deadline, err);
+    status = trilha_pg_remember_append(s, c, results, count, deadline, err);
   }
   trilha_pg_give_back(s, c);
   if (status != TRILHA_OK) return status;
   *ret_registry_revision = done.registry_revision;
   trilha_pg_learn_durable(s, done.largest);
-  trilha_pg_signals_stored(s->signals, done.largest);
+  trilha_pg_signals_stored(s, done.largest);
   return TRILHA_OK;
 }

@@ -27,6 +27,7 @@ void trilha_pg_disconnect(trilha_pg_connection *c) {
   c->pg = NULL;
   c->pooled = c->hung_up = c->settled = c->without_positions = c->without_messages = false;
   c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED;
+  c->profile = 0;
   memset(c->prepared, 0, sizeof c->prepared);
 }
 

@@ -15,8 +15,8 @@ trilha_status trilha_pg_lease_lost(trilha_error *err) {
 
 /* --- writing in one round trip --------------------------------------------------------------------------------- */
 
-trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *given, size_t count, size_t with_rows,
-                                    trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
+trilha_status trilha_pg_write_on(trilha_pg_store *s, trilha_pg_connection *c, const trilha_pg_step *given, size_t count,
+                                 size_t with_rows, trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
   enum { BEGIN_STEPS = 3 };
   const size_t all = BEGIN_STEPS + count + 1;
   trilha_pg_write_transaction w;
@@ -25,12 +25,7 @@ trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *gi
   trilha_pg_begin_writing(s, deadline, &w, steps);
   memcpy(steps + BEGIN_STEPS, given, count * sizeof *given);
   steps[all - 1] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
-  trilha_pg_connection *c = NULL;
-  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
-  if (status == TRILHA_OK) {
-    status = trilha_pg_commit(c, steps, all, s->durable, deadline, results, err);
-    trilha_pg_give_back(s, c);
-  }
+  const trilha_status status = trilha_pg_commit(c, steps, all, s->durable, deadline, results, err);
   trilha_pg_write_transaction_done(&w);
   if (status == TRILHA_OK) {
     *ret_result = results[BEGIN_STEPS + with_rows];
@@ -40,9 +35,19 @@ trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *gi
   return status;
 }
 
+trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *given, size_t count, size_t with_rows,
+                                    trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  trilha_status status = trilha_pg_take(s, given[0].renews ? TRILHA_PG_RENEW : TRILHA_PG_WRITE, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_pg_write_on(s, c, given, count, with_rows, deadline, ret_result, err);
+  trilha_pg_give_back(s, c);
+  return status;
+}
+
 trilha_status trilha_pg_write_one(trilha_pg_store *s, const char *sql, const trilha_pg_parameters *p,
                                   trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
-  const trilha_pg_step step = {.sql = sql, .parameters = p};
+  const trilha_pg_step step = {.sql = sql, .parameters = p, .renews = sql == trilha_sql_postgres_lease_renew};
   return trilha_pg_write_steps(s, &step, 1, 0, deadline, ret_result, err);
 }
 

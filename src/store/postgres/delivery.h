@@ -13,6 +13,9 @@ trilha_status trilha_pg_write_one(trilha_pg_store *s, const char *sql, const tri
 /* One transaction; the result is that of step `with_rows`. */
 trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *given, size_t count, size_t with_rows,
                                     trilha_deadline deadline, PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
+/* The same on a connection that the caller has taken. */
+trilha_status trilha_pg_write_on(trilha_pg_store *s, trilha_pg_connection *c, const trilha_pg_step *given, size_t count,
+                                 size_t with_rows, trilha_deadline deadline, PGresult **ret_result, trilha_error *err);
 static inline trilha_status trilha_pg_write_step(trilha_pg_store *s, const trilha_pg_step *step,
                                                  trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
   return trilha_pg_write_steps(s, step, 1, 0, deadline, ret_result, err);

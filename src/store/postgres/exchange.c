@@ -49,7 +49,7 @@ static bool send_step(trilha_pg_connection *c, const trilha_pg_step *step, int q
   char of_outbox[64]; /* the two lists have names in common */
   const char *name = query_at(query)->name;
   if (step->made_from != NULL) {
-    snprintf(of_outbox, sizeof of_outbox, "outbox_%s", name);
+    snprintf(of_outbox, sizeof of_outbox, "outbox_%s_%u", name, step->variant);
     name = of_outbox;
   }
   if (prepare_first && PQsendPrepare(c->pg, name, step->sql, p->count, p->types) != 1) return false;
@@ -118,14 +118,12 @@ typedef struct exchange {
 } exchange;
 
 static void note_prepared(exchange *x) {
-  bool prepared[TRILHA_PG_QUERY_COUNT];
-  memcpy(prepared, x->c->prepared, sizeof prepared);
   for (size_t i = 0; i < x->count; i++) {
     x->query[i] = 0;
     if (!prepares(x->c, &x->steps[i])) continue;
     x->query[i] = number_of_query(&x->steps[i]);
-    x->prepare[i] = !prepared[x->query[i]];
-    prepared[x->query[i]] = true;
+    x->prepare[i] = (x->c->prepared[x->query[i]] >> x->steps[i].variant & 1) == 0;
+    for (size_t k = 0; k < i; k++) x->prepare[i] = x->prepare[i] && !(x->prepare[k] && x->query[k] == x->query[i]);
   }
 }
 
@@ -155,7 +153,7 @@ static trilha_status receive_all(exchange *x) {
     if (x->prepare[i]) {
       trilha_status status = trilha_pg_read_statement(x->c->pg, x->deadline, &result);
       if (status != TRILHA_OK) return trilha_pg_clear(&result), status;
-      if (succeeded(result)) x->c->prepared[x->query[i]] = true;
+      if (succeeded(result)) x->c->prepared[x->query[i]] |= UINT64_C(1) << x->steps[i].variant;
       judge(x, result, NULL);
       result = NULL;
     }

@@ -28,8 +28,10 @@ static trilha_status visit_address(trilha_pg_outbox *o, trilha_fact_visit visit,
   trilha_buffer_init(&address, 0);
   trilha_buffer_add_format(&address, "%s:%s/%s", PQhost(c->pg), *PQport(c->pg) == '\0' ? "5432" : PQport(c->pg),
                            PQdb(c->pg));
+  const bool pooled = c->pooled;
   trilha_pg_give_back(o->s, c);
   status = trilha_buffer_check(&address, err);
+  if (status == TRILHA_OK && pooled) status = visit(user, "transaction_pooler", 1, (trilha_text){0});
   return status == TRILHA_OK ? visit(user, "address", 0, trilha_buffer_text(&address)) : status;
 }
 
@@ -41,7 +43,7 @@ trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspect
   trilha_status status = visit_facts(o, trilha_sql_postgres_inspect_database, false, visit, user, err);
   if (status == TRILHA_OK) status = visit_facts(o, trilha_sql_postgres_inspect_slots, true, visit, user, err);
   if (status == TRILHA_OK) status = visit_address(o, visit, user, err);
-  return status == TRILHA_OK ? trilha_pg_inspect_hosts(&o->s->target, visit, user, err) : status;
+  return status == TRILHA_OK ? trilha_pg_inspect_hosts(o->s->target, visit, user, err) : status;
 }
 
 trilha_status trilha_postgres_check_url(trilha_text url, trilha_error *err) {

@@ -77,7 +77,7 @@ static bool may_change_unseen(const trilha_pg_connection *c) {
 
 trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
                                      trilha_error *err) {
-  if (!is_new && (!may_change_unseen(c) || c == &s->writer)) return TRILHA_OK; /* an append checks afterwards */
+  if (!is_new && !may_change_unseen(c)) return TRILHA_OK;
   const trilha_pg_acknowledged last = last_acknowledged(s);
   const bool is_due = trilha_deadline_passed(last.trusted_until) && trilha_deadline_passed(last.next_check);
   if (last.sequence == 0 || (!is_new && !is_due)) return TRILHA_OK;
@@ -91,24 +91,24 @@ trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c
 
 /* The append may have reached another primary than the one before it. That shows as a pause, or as a
  * number that was given before. False: the earlier event could not be checked, and stays the one to check. */
-static bool check_after_append(trilha_pg_store *s, int64_t first_stored, trilha_deadline deadline) {
+static bool check_after_append(trilha_pg_store *s, trilha_pg_connection *c, int64_t first_stored,
+                               trilha_deadline deadline) {
   const trilha_pg_acknowledged last = last_acknowledged(s);
   const bool went_back = first_stored != 0 && first_stored <= last.sequence;
   if (last.sequence == 0 || (!went_back && !trilha_deadline_passed(last.trusted_until))) return true;
-  return check(s, &s->writer, &last, went_back ? first_stored : last.sequence, deadline, NULL) == TRILHA_OK;
+  return check(s, c, &last, went_back ? first_stored : last.sequence, deadline, NULL) == TRILHA_OK;
 }
 
 /* Numbers jump on a new primary and go back on a former one. Only then is the timeline worth reading behind a pooler.
  */
-static trilha_status check_timeline(trilha_pg_store *s, int64_t first_stored, trilha_deadline deadline,
-                                    trilha_error *err) {
+static trilha_status check_timeline(trilha_pg_store *s, trilha_pg_connection *c, int64_t first_stored,
+                                    trilha_deadline deadline, trilha_error *err) {
   const int64_t last = last_acknowledged(s).sequence;
   if (first_stored == 0 || (last != 0 && first_stored > last && first_stored - last < JUMP_MIN)) return TRILHA_OK;
-  trilha_pg_connection *c = &s->writer;
   trilha_error cause = {0};
   c->server.in_recovery = false; /* it has just written */
   if (trilha_pg_read_timeline(c, deadline, &cause) == TRILHA_OK &&
-      trilha_pg_follow_timeline(&s->target, &c->server, deadline, &cause) == TRILHA_OK)
+      trilha_pg_follow_timeline(s->target, &c->server, deadline, &cause) == TRILHA_OK)
     return TRILHA_OK;
   trilha_pg_disconnect(c);
   return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
@@ -116,8 +116,9 @@ static trilha_status check_timeline(trilha_pg_store *s, int64_t first_stored, tr
                           cause.text);
 }
 
-trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
-                                        trilha_deadline deadline, trilha_error *err) {
+trilha_status trilha_pg_remember_append(trilha_pg_store *s, trilha_pg_connection *c,
+                                        const trilha_append_result *results, size_t count, trilha_deadline deadline,
+                                        trilha_error *err) {
   const trilha_event_row *newest = &results[0].row;
   int64_t lowest = INT64_MAX, first_stored = 0;
   for (size_t i = 0; i < count; i++) {
@@ -127,9 +128,9 @@ trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_
     if (first_stored == 0 && results[i].stored) first_stored = sequence;
   }
   if (newest->sequence_number == 0) return TRILHA_OK; /* all are in the archive */
-  trilha_status status = s->writer.pooled ? check_timeline(s, first_stored, deadline, err) : TRILHA_OK;
+  trilha_status status = c->pooled ? check_timeline(s, c, first_stored, deadline, err) : TRILHA_OK;
   if (status != TRILHA_OK) return status;
-  if (may_change_unseen(&s->writer) && !check_after_append(s, first_stored, deadline)) return TRILHA_OK;
+  if (may_change_unseen(c) && !check_after_append(s, c, first_stored, deadline)) return TRILHA_OK;
   pthread_mutex_lock(&s->lock);
   trilha_pg_acknowledged *last = &s->acknowledged;
   if (last->first_sequence == 0 || lowest < last->first_sequence) last->first_sequence = lowest;
@@ -138,7 +139,7 @@ trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_
     last->stored_us = newest->criado_em_us;
     memcpy(last->event_id, newest->event_id, sizeof last->event_id);
   }
-  if (s->writer.pooled) last->trusted_until = trilha_deadline_in_ms(TRUSTED_MS);
+  if (c->pooled) last->trusted_until = trilha_deadline_in_ms(TRUSTED_MS);
   pthread_mutex_unlock(&s->lock);
   return TRILHA_OK;
 }

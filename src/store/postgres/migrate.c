@@ -243,11 +243,13 @@ trilha_status trilha_pg_migrate(trilha_store *store, bool dry_run,
                                 void (*report)(void *user, const char *name, const char *what), void *user,
                                 trilha_error *err) {
   migration_run m = {.s = trilha_pg_of(store), .dry_run = dry_run, .rights = {.dry_run = dry_run}};
-  trilha_status status = trilha_pg_take_writer(m.s, TRILHA_NO_DEADLINE, &m.c, err);
+  trilha_status status = trilha_pg_take(m.s, TRILHA_PG_MIGRATE, TRILHA_NO_DEADLINE, &m.c, err);
   if (status != TRILHA_OK) return status;
   status = run_in_transaction(&m, err);
-  /* The connection goes: it rolls back what is open, and its prepared statements may not fit what was altered. */
-  trilha_pg_disconnect(m.c);
+  trilha_pg_disconnect(m.c); /* rolls back what is open, and ends what the scripts left in the session */
+  bool applied = false;      /* then the statements that other sessions prepared may not fit */
+  for (int i = 0; i < MIGRATIONS; i++) applied = applied || m.fates[i] == APPLIED;
+  if (applied) trilha_pg_renew_sessions(m.s);
   trilha_pg_give_back(m.s, m.c);
   if (status == TRILHA_OK && !m.newer) trilha_pg_rights_report(&m.rights, &m.s->diagnostics);
   trilha_pg_rights_done(&m.rights);

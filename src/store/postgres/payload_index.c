@@ -86,7 +86,7 @@ static trilha_status run_steps(trilha_pg_connection *c, const trilha_search_inde
 
 trilha_status trilha_pg_payload_index(trilha_store *store, const trilha_search_index_job *job, trilha_error *err) {
   trilha_pg_connection c = {0};
-  trilha_status status = trilha_pg_connect(&trilha_pg_of(store)->target, &c, TRILHA_NO_DEADLINE, err);
+  trilha_status status = trilha_pg_connect(trilha_pg_of(store)->target, &c, TRILHA_NO_DEADLINE, err);
   if (status == TRILHA_OK) status = run_steps(&c, job, err);
   if (status == TRILHA_OK) status = trilha_pg_confirm(&c, trilha_deadline_in_ms(TRILHA_STATEMENT_MS), err);
   trilha_pg_disconnect(&c);

@@ -14,15 +14,17 @@
 #include "target.h"
 
 enum {
-  TRILHA_PG_PARAMETERS_MAX = 21,         /* of one statement */
-  TRILHA_PG_STEPS_MAX = 10,              /* statements of one pipeline */
-  TRILHA_PG_READERS_MAX = 64,            /* read connections of one store, whatever the option says */
+  TRILHA_PG_PARAMETERS_MAX = 21, /* of one statement */
+  TRILHA_PG_STEPS_MAX = 10,      /* statements of one pipeline */
+  TRILHA_PG_POOL_SIZE =
+      10, /* connections of one process for one connection string, listener aside; `config check` repeats it */
+  TRILHA_PG_VARIANTS_MAX = 64,           /* outbox schemas for which a session keeps prepared statements */
   TRILHA_PG_BATCH_BYTES_MAX = 512 << 20, /* of one statement's parameters: a message of PostgreSQL holds at most 1 GB */
   TRILHA_PG_GRACE_MS = 500, /* past a deadline: the server's own time-out answers first, and keeps the connection */
   TRILHA_PG_PAGE_ROWS_START = 250,     /* events_after: rows asked for at once before row sizes are known */
   TRILHA_PG_PAGE_BYTES_AIM = 8 << 20,  /* and what a page should weigh once they are */
   TRILHA_PG_ROLLBACK_MS = 2000,        /* to leave a failed transaction; then the connection is dropped */
-  TRILHA_PG_SIGNALS_CONNECT_MS = 2000, /* for the thread of signals.c: closing waits for it */
+  TRILHA_PG_SIGNALS_CONNECT_MS = 2000, /* for the thread of listener.c: closing waits for it */
   TRILHA_PG_SIGNALS_DELAY_MS = 20,     /* before that thread makes its connection */
   TRILHA_PG_NOTIFY_CLOSE_MS = 500,     /* for the last hint when the store closes */
   TRILHA_PG_UNFOLLOWED_MS = 100,       /* before it is asked again whether anybody listens */
@@ -142,18 +144,18 @@ typedef enum trilha_pg_late_flush {
 } trilha_pg_late_flush;
 
 struct trilha_pg_connection {
-  PGconn *pg;                           /* NULL: not connected */
-  bool pooled;                          /* a transaction-mode pooler is between: nothing may outlive a transaction */
-  uint64_t generation;                  /* raised by each connecting */
-  bool prepared[TRILHA_PG_QUERY_COUNT]; /* by their numbers, in this session */
-  bool hung_up;                         /* the server's last words were read while it lay idle */
-  bool wait_cancelled;                  /* since the last exchange began, a commit stopped waiting for the standby */
-  bool without_positions;               /* the server refuses to report WAL positions */
-  bool without_messages;                /* the server refuses the query wal_record */
+  PGconn *pg;          /* NULL: not connected */
+  bool pooled;         /* a transaction-mode pooler is between: nothing may outlive a transaction */
+  uint64_t generation; /* raised by each connecting */
+  uint64_t prepared[TRILHA_PG_QUERY_COUNT]; /* by their numbers, in this session: one bit for each variant */
+  bool hung_up;                             /* the server's last words were read while it lay idle */
+  bool wait_cancelled;    /* since the last exchange began, a commit stopped waiting for the standby */
+  bool without_positions; /* the server refuses to report WAL positions */
+  bool without_messages;  /* the server refuses the query wal_record */
   trilha_pg_late_flush late_flush;
-  bool settled; /* the session brings along what an append relies on (core.event_log_settle), or a relay
-                   (session_of_relay) */
-  bool busy;    /* handed out; guarded by the pool's mutex */
+  bool settled;    /* the session brings along what an append relies on (core.event_log_settle), or a relay
+                      (session_of_relay) */
+  int64_t profile; /* of the store that may have changed the session's settings; 0: they are the defaults */
   trilha_pg_server server;
   trilha_pg_watch watch;
 };
@@ -174,8 +176,9 @@ typedef struct trilha_pg_step {
   bool plan_anew;                         /* its plan depends on its values: prepared, and planned each time where
                                              the transaction's plan mode says so (trilha_pg_plan_mode) */
   bool once;             /* never prepared, so any text will do: asked seldom, or in no transaction of ours */
-  const char *made_from; /* the outbox's query of which `sql` is the text for one schema: the same in all steps of a
-                            connection */
+  const char *made_from; /* the outbox's query of which `sql` is the text for one schema */
+  unsigned variant; /* with made_from: that schema's number in the pool, below TRILHA_PG_VARIANTS_MAX unless `once` */
+  bool renews;      /* it keeps a lease or a heartbeat alive: see TRILHA_PG_RENEW */
 } trilha_pg_step;
 
 /* How far a failed exchange came. */
@@ -205,7 +208,22 @@ static inline void trilha_pg_clear(PGresult **result) {
 
 /* --- the store ---------------------------------------------------------------------------------------------- */
 
-typedef struct trilha_pg_signals trilha_pg_signals;
+typedef struct trilha_pg_pool trilha_pg_pool;
+
+enum { TRILHA_PG_LOG_CHANNEL = 1, TRILHA_PG_OUTBOX_CHANNEL = 2 };
+
+/* A store's side of the notifications. Guarded by the pool's members_lock. */
+typedef struct trilha_pg_signals {
+  unsigned channel; /* that it waits on; 0: none yet */
+  bool announces;   /* it has appended */
+  bool pending;     /* its next wait must not sleep */
+  /* The log: */
+  pthread_cond_t grown;
+  int64_t newest; /* largest sequence announced */
+  uint64_t gaps;  /* raised when notifications may have been missed */
+  /* An outbox: */
+  int wake_fd; /* an eventfd, readable while `pending`; -1: none yet */
+} trilha_pg_signals;
 
 /* The newest event that a store has acknowledged. */
 typedef struct trilha_pg_acknowledged {
@@ -219,19 +237,24 @@ typedef struct trilha_pg_acknowledged {
 
 typedef struct trilha_pg_store {
   trilha_store port; /* first */
-  trilha_pg_target target;
-  char *display_url;
+  trilha_pg_pool *pool;
+  struct trilha_pg_store *next_member;             /* guarded by the pool's members_lock */
+  trilha_pg_target *target;                        /* the pool's */
+  const char *display_url;                         /* the pool's */
+  char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1]; /* of an outbox; "": the log */
+  unsigned
+      variant; /* for trilha_pg_step; TRILHA_PG_VARIANTS_MAX: the pool has too many schemas to prepare for this one */
+  int64_t profile; /* not 0; equal for stores whose writers give a session the same settings */
+  unsigned reader_count;
+  uint64_t generations[TRILHA_PG_POOL_SIZE]; /* of each connection at its last use; for the thread that holds it */
+  atomic_bool behind_pooler;                 /* in transaction mode, at its last call */
   int64_t lock_timeout_ms, scan_interval_ms;
   bool durable;
   trilha_diagnostics diagnostics;
 
-  pthread_mutex_t lock; /* guards busy flags and the members down to `lost`; never held across I/O */
-  pthread_cond_t freed; /* a connection came back */
-  trilha_pg_connection writer;
-  trilha_pg_connection readers[TRILHA_PG_READERS_MAX];
-  unsigned reader_count;
-  int64_t page_rows;  /* what events_after asks for at once, learned from row sizes */
-  int64_t durable_to; /* rows up to this sequence are known to be on disk; 0: none */
+  pthread_mutex_t lock; /* guards the members down to `lost`; never held across I/O */
+  int64_t page_rows;    /* what events_after asks for at once, learned from row sizes */
+  int64_t durable_to;   /* rows up to this sequence are known to be on disk; 0: none */
   trilha_pg_acknowledged acknowledged;
   trilha_sequence_range lost;
 
@@ -239,7 +262,7 @@ typedef struct trilha_pg_store {
   int64_t last_appended; /* the largest number that an append of this store was given */
   unsigned undisturbed;  /* appends in a row whose numbers followed on those of the one before */
 
-  trilha_pg_signals *signals; /* signals.c */
+  trilha_pg_signals signals;
 
   struct trilha_archive_watch *archive_watch; /* store/archive.h; NULL: reads do not ask for the boundary */
 } trilha_pg_store;
@@ -248,18 +271,43 @@ static inline trilha_pg_store *trilha_pg_of(trilha_store *store) {
   return (trilha_pg_store *)store;
 }
 
-/* open.c. A store without the thread of signals.c and without a look at the schema core: a producer's database. */
+/* open.c. A store that does not check the schema core, and shares no connection with another. */
 trilha_status trilha_pg_open_bare(const trilha_store_options *options, trilha_pg_store **ret_store,
                                   trilha_error *err) TRILHA_MUST_USE;
+/* A store for the outbox in `schema`, on the process's shared connections. */
+trilha_status trilha_pg_open_for_outbox(const trilha_store_options *options, const char *schema,
+                                        trilha_pg_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_close(trilha_pg_store *take_store);
 
-/* pool.c. A connected connection of one's own until given back; TIMEOUT (STORE_BUSY) when none is free before the
- * deadline. */
-trilha_status trilha_pg_take_writer(trilha_pg_store *s, trilha_deadline deadline, trilha_pg_connection **ret_connection,
-                                    trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_pg_take_reader(trilha_pg_store *s, trilha_deadline deadline, trilha_pg_connection **ret_connection,
-                                    trilha_error *err) TRILHA_MUST_USE;
+/* What a connection is taken for. Uses that one lock can block are limited together. A store has one connection at a
+ * time for WRITE, APPEND and MIGRATE: its writer. */
+typedef enum trilha_pg_use {
+  TRILHA_PG_READ,
+  TRILHA_PG_READ_MORE, /* what the pool makes of a READ while the store has one */
+  TRILHA_PG_WRITE,
+  TRILHA_PG_APPEND,
+  TRILHA_PG_MIGRATE,
+  TRILHA_PG_RENEW /* served first, and has a connection in reserve */
+} trilha_pg_use;
+
+/* pool.c. Lends a connected connection; TIMEOUT (STORE_BUSY) when none is free before the deadline. Other stores use
+ * it afterwards. So take no second one before giving it back, leave no session lock on it, and before changing a
+ * setting of the session set c->profile to s->profile and list that setting in the query session_reset. */
+trilha_status trilha_pg_take(trilha_pg_store *s, trilha_pg_use use, trilha_deadline deadline,
+                             trilha_pg_connection **ret_connection, trilha_error *err) TRILHA_MUST_USE;
+static inline TRILHA_MUST_USE trilha_status trilha_pg_take_writer(trilha_pg_store *s, trilha_deadline deadline,
+                                                                  trilha_pg_connection **ret_connection,
+                                                                  trilha_error *err) {
+  return trilha_pg_take(s, TRILHA_PG_WRITE, deadline, ret_connection, err);
+}
+static inline TRILHA_MUST_USE trilha_status trilha_pg_take_reader(trilha_pg_store *s, trilha_deadline deadline,
+                                                                  trilha_pg_connection **ret_connection,
+                                                                  trilha_error *err) {
+  return trilha_pg_take(s, TRILHA_PG_READ, deadline, ret_connection, err);
+}
 void trilha_pg_give_back(trilha_pg_store *s, trilha_pg_connection *c);
+/* Makes every connection of the pool reconnect before its next use, when what its session remembers is outdated. */
+void trilha_pg_renew_sessions(trilha_pg_store *s);
 
 /* Transaction setting plan_cache_mode: plans that depend on their values, or plans made once. */
 static inline const char *trilha_pg_plan_mode(bool anew) {
@@ -311,13 +359,14 @@ trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline
 bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failure, trilha_deadline deadline);
 
 /* losses.c. Checks that the server of `c` has the last acknowledged event, and reports a loss. Call it on each new
- * connection (`is_new`), and before other uses of a connection, whose server may have changed unseen. */
+ * connection (`is_new`), and before other reads on a connection, whose server may have changed unseen. */
 trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
                                      trilha_error *err) TRILHA_MUST_USE;
-/* Remembers a successful append. Call it while holding the writer. OUTCOME_UNKNOWN: a pooler led it to a former
+/* Remembers a successful append. Call it while holding its connection `c`. OUTCOME_UNKNOWN: a pooler led it to a former
  * primary. */
-trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
-                                        trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pg_remember_append(trilha_pg_store *s, trilha_pg_connection *c,
+                                        const trilha_append_result *results, size_t count, trilha_deadline deadline,
+                                        trilha_error *err) TRILHA_MUST_USE;
 trilha_sequence_range trilha_pg_lost_events(trilha_store *store);
 
 /* read.c. Runs queries in one REPEATABLE READ, READ ONLY transaction: one snapshot, one round trip; a second one when
@@ -368,10 +417,10 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
                                      trilha_error *err) TRILHA_MUST_USE;
 
 /* signals.c: hints that events were stored, between threads and (LISTEN/NOTIFY) between processes. */
-trilha_status trilha_pg_signals_new(trilha_pg_store *s, trilha_pg_signals **ret_signals,
-                                    trilha_error *err) TRILHA_MUST_USE;
-void trilha_pg_signals_free(trilha_pg_signals *signals); /* sends the last hint, ends the thread */
-void trilha_pg_signals_stored(trilha_pg_signals *signals, int64_t sequence);
+void trilha_pg_signals_stored(trilha_pg_store *s, int64_t sequence);
+/* For an outbox's store: its operations `listen` and `hinted`. */
+int trilha_pg_signals_descriptor(trilha_pg_store *s);
+bool trilha_pg_signals_take(trilha_pg_store *s);
 /* The log went back: forgets the largest announced sequence, which would end every wait at once. */
 void trilha_pg_signals_rewind(trilha_pg_store *s);
 trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);

@@ -82,6 +82,19 @@ static trilha_pg_wanted read_wanted(const PQconninfoOption *given, const PQconni
   return strcmp(attributes, "any") == 0 && !is_set ? TRILHA_PG_WANTS_PRIMARY : TRILHA_PG_WANTS_AS_GIVEN;
 }
 
+/* effective_options() hides the sslmode. */
+static trilha_status take_digest(trilha_pg_target *target, const PQconninfoOption *effective, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED all = {0};
+  const char *sslmode = getenv("PGSSLMODE");
+  trilha_buffer_add_format(&all, "%d %s ", (int)target->wanted, target->conninfo);
+  if (sslmode != NULL) trilha_pg_conninfo_add(&all, "PGSSLMODE", sslmode);
+  for (const PQconninfoOption *option = effective; option->keyword != NULL; option++)
+    if (option->val != NULL) trilha_pg_conninfo_add(&all, option->keyword, option->val);
+  trilha_sha256(trilha_buffer_text(&all), target->digest);
+  if (all.data != NULL) explicit_bzero(all.data, all.size);
+  return trilha_buffer_check(&all, err);
+}
+
 static trilha_status read_options(trilha_pg_target *target, const PQconninfoOption *given,
                                   const PQconninfoOption *effective, trilha_error *err) {
   const char *password = trilha_pg_conninfo_value(given, "password");
@@ -93,7 +106,8 @@ static trilha_status read_options(trilha_pg_target *target, const PQconninfoOpti
   long seconds = strtol(value_of(effective, "connect_timeout"), NULL, 10);
   if (seconds > HOST_TIMEOUT_SECONDS_MAX) seconds = HOST_TIMEOUT_SECONDS_MAX;
   if (seconds > 0) target->host_timeout_ms = INT64_C(1000) * seconds;
-  return read_hosts(target, effective, err);
+  const trilha_status status = take_digest(target, effective, err);
+  return status == TRILHA_OK ? read_hosts(target, effective, err) : status;
 }
 
 trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *conninfo, int64_t connect_timeout_ms,

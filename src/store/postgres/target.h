@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/diagnostics.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "late_pq.h"
 #include "trilha/inspect.h"
@@ -39,7 +40,7 @@ typedef enum trilha_pg_wanted {
   TRILHA_PG_WANTS_AS_GIVEN       /* any, read-only or standby: libpq checks it */
 } trilha_pg_wanted;
 
-/* What the connections of one store share. Only the atomic members change once a connection exists. */
+/* What the connections of one pool share. Only the atomic members change once a connection exists. */
 typedef struct trilha_pg_target {
   char *conninfo;             /* in libpq's keyword/value syntax */
   char *password;             /* to be masked in messages; NULL: the string has none */
@@ -49,9 +50,10 @@ typedef struct trilha_pg_target {
   size_t host_count; /* 0: libpq chooses */
   char *host_texts;  /* what `hosts` points into */
   trilha_pg_wanted wanted;
-  bool declared_pooled;         /* pgbouncer=true */
-  bool detects_session_pooling; /* otherwise every pooler is treated as one in transaction mode */
-  trilha_pg_monitor *monitor;   /* NULL: connections are not monitored */
+  unsigned char digest[TRILHA_SHA256_SIZE]; /* of the string, and of what the environment and a service file add */
+  bool declared_pooled;                     /* pgbouncer=true */
+  bool detects_session_pooling;             /* otherwise every pooler is treated as one in transaction mode */
+  trilha_pg_monitor *monitor;               /* NULL: connections are not monitored */
 
   atomic_size_t preferred_host;        /* the last one that was accepted is tried first */
   _Atomic uint64_t preferred_address;  /* the same among a name's addresses, as a hash */

@@ -60,48 +60,43 @@ static void a_hint_from_c_or_sql_ends_a_sleep_of_an_hour(void **state) {
 
 /* --- what a store hears ------------------------------------------------------------------------------------------- */
 
-/* A round trip, which connects where that is needed. */
-static void ask(trilha_outbox_store *store) {
-  CHECKED(store->op->settle(store, TRILHA_TEXT("everything"), NULL, 0, error));
-}
-
-static void begin_listening(trilha_outbox_store *store) {
-  ask(store);
-  assert_true(store->op->listen(store) >= 0);
-  assert_true(store->op->hinted(store, false)); /* what was committed just before was told to nobody */
-  assert_false(store->op->hinted(store, false));
-}
-
-static trilha_outbox_store *listener(const trilha_producer *p) {
-  const trilha_store_options options = {.url = trilha_text_of(p->f->url)};
-  trilha_outbox_store *store = NULL;
-  CHECKED(trilha_postgres_outbox_open(&options, "billing", &store, error));
-  begin_listening(store);
-  return store;
-}
-
-/* Waits until the server says anything. */
+/* Waits for the next one. */
 static bool hears_hint(trilha_outbox_store *store) {
   struct pollfd fd = {.fd = store->op->listen(store), .events = POLLIN};
   assert_int_equal(poll(&fd, 1, PATIENCE_MS), 1);
   return store->op->hinted(store, true);
 }
 
+static trilha_outbox_store *listener_on(const trilha_producer *p, const char *schema) {
+  const trilha_store_options options = {.url = trilha_text_of(p->f->url)};
+  trilha_outbox_store *store = NULL;
+  CHECKED(trilha_postgres_outbox_open(&options, schema, &store, error));
+  assert_true(hears_hint(store)); /* what was committed just before was announced to nobody */
+  assert_false(store->op->hinted(store, false));
+  return store;
+}
+
+static trilha_outbox_store *listener(const trilha_producer *p) {
+  return listener_on(p, "billing");
+}
+
 static void neither_an_enqueue_nor_another_outbox_gives_a_hint(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox_store *store = listener(&p);
+  trilha_outbox_store *store = listener(&p), *shipping = listener_on(&p, "shipping");
   trilha_producer_say(&p, "acme", "1");
   trilha_producer_run(&p, "NOTIFY trilha_outbox, 'shipping'");
-  assert_false(hears_hint(store));
+  assert_true(hears_hint(shipping)); /* notifications keep their order */
+  assert_false(store->op->hinted(store, false));
+  shipping->op->close(shipping);
   store->op->close(store);
   trilha_producer_close(&p);
 }
 
-static void a_hint_that_comes_with_an_answer_is_not_lost(void **state) {
+static void a_store_hears_its_own_hint(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   trilha_outbox_store *store = listener(&p);
-  CHECKED(store->op->hint(store, error)); /* a session's own comes before the end of its answer */
-  assert_true(store->op->hinted(store, false));
+  CHECKED(store->op->hint(store, error));
+  assert_true(hears_hint(store));
   store->op->close(store);
   trilha_producer_close(&p);
 }
@@ -112,9 +107,7 @@ static void B19_a_session_that_was_ended_is_followed_by_one_that_listens(void **
   trilha_producer_run(&p,
                       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() "
                       "AND query LIKE '%LISTEN trilha_outbox%' AND pid <> pg_backend_pid()");
-  while (!hears_hint(store)) continue; /* its last words, then the end */
-  assert_int_equal(store->op->listen(store), -1);
-  begin_listening(store);
+  assert_true(hears_hint(store)); /* once it listens again */
   trilha_producer_run(&p, "NOTIFY trilha_outbox, 'billing'");
   assert_true(hears_hint(store));
   store->op->close(store);
@@ -254,7 +247,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(a_hint_from_c_or_sql_ends_a_sleep_of_an_hour),
       TEST(neither_an_enqueue_nor_another_outbox_gives_a_hint),
-      TEST(a_hint_that_comes_with_an_answer_is_not_lost),
+      TEST(a_store_hears_its_own_hint),
       TEST(B19_a_session_that_was_ended_is_followed_by_one_that_listens),
       TEST(whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint),
       TEST(the_defaults_of_a_database_weaken_no_claim_and_no_settlement),

@@ -141,9 +141,11 @@ static void claim_and_listen(const char *url) {
 static void nothing_of_ours_outlives_a_transaction_in_a_pooled_session(void **state) {
   pooled *p = *state;
   trilha_store *store = fixture_open(p->through);
-  assert_true(trilha_pg_of(store)->readers[0].pooled);
-  const bool *prepared = trilha_pg_of(store)->readers[0].prepared;
-  assert_null(memchr(prepared, true, sizeof trilha_pg_of(store)->readers[0].prepared));
+  trilha_pg_connection *c = NULL;
+  assert_int_equal(trilha_pg_take_reader(trilha_pg_of(store), TRILHA_NO_DEADLINE, &c, NULL), TRILHA_OK);
+  assert_true(c->pooled);
+  for (size_t i = 0; i < TRILHA_PG_QUERY_COUNT; i++) assert_int_equal(c->prepared[i], 0);
+  trilha_pg_give_back(trilha_pg_of(store), c);
   fixture_append_one(store, 500000);
   store->op->close(store);
   claim_and_listen(p->through);

@@ -68,6 +68,13 @@ static void await_listener(const fixture *f) {
     trilha_clock_sleep_ms(5);
 }
 
+/* Another connection string has its own pool, so only NOTIFY reaches a follower. */
+static trilha_store *open_as_another_process(const char *url) {
+  char own[2 * FIXTURE_URL_SIZE];
+  snprintf(own, sizeof own, "%s%capplication_name=publisher", url, strchr(url, '?') == NULL ? '?' : '&');
+  return fixture_open(own);
+}
+
 typedef struct late_publisher {
   const char *url;
   unsigned n;
@@ -77,7 +84,7 @@ typedef struct late_publisher {
 static void *publish_later(void *user) {
   const late_publisher *p = user;
   trilha_clock_sleep_ms(100);
-  trilha_store *store = fixture_open(p->url);
+  trilha_store *store = open_as_another_process(p->url);
   fixture_append_one(store, p->n);
   store->op->close(store);
   return NULL;
@@ -190,12 +197,12 @@ static void hints_are_sent_to_those_who_bear_the_mark_alone(void **state) {
   fixture *f = *state;
   PGconn *raw = fixture_session(f->url);
   fixture_run(raw, "LISTEN trilha_event_log");
-  trilha_store *store = fixture_open(f->url);
+  trilha_store *store = open_as_another_process(f->url);
   assert_int_equal(fixture_append_one(store, 1), 1);
   store->op->close(store); /* would have sent what it owed */
   assert_int_equal(first_hint(f, raw, 1001), 1001);
   fixture_run(raw, "SELECT pg_advisory_lock_shared(1953655148, 1)"); /* as query listen_mark does */
-  store = fixture_open(f->url);
+  store = open_as_another_process(f->url);
   assert_int_equal(fixture_append_one(store, 2), 2);
   store->op->close(store);
   assert_int_equal(first_hint(f, raw, 1002), 2);

@@ -1,8 +1,4 @@
-/* store/postgres/outbox/hints: NOTIFY trilha_outbox with a schema's name ends the sleep of that outbox's workers. Each
- * listens on the connection it claims with, so whatever brings that one back brings the listening back (field report
- * B19). An outbox has one owner, so its connection is looked at here without being taken. */
-#include <string.h>
-
+/* store/postgres/outbox/hints: NOTIFY trilha_outbox with a schema's name ends the sleep of that outbox's workers. */
 #include "store/postgres/outbox/outbox.h"
 
 trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *err) {
@@ -15,31 +11,9 @@ trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *er
 }
 
 int trilha_pg_outbox_listen(trilha_outbox_store *store) {
-  trilha_pg_outbox *o = trilha_pg_outbox_of(store);
-  trilha_pg_connection *c = &o->s->writer;
-  if (c->pg != NULL && !c->pooled && o->listens_in != c->generation) {
-    const trilha_pg_step step = {.sql = trilha_sql_postgres_outbox_listen, .once = true};
-    TRILHA_PG_RESULT_SCOPED *r = NULL;
-    trilha_pg_reach reach;
-    o->listens_in = c->generation; /* refused, it is not asked again: the scan interval holds */
-    o->hint_missed = trilha_pg_run(c, &step, 1, trilha_deadline_in_ms(o->timeout_ms), &r, &reach, NULL) == TRILHA_OK;
-  }
-  return c->pg == NULL || c->pooled ? -1 : PQsocket(c->pg);
+  return trilha_pg_signals_descriptor(trilha_pg_outbox_of(store)->s);
 }
 
 bool trilha_pg_outbox_hinted(trilha_outbox_store *store, bool readable) {
-  trilha_pg_outbox *o = trilha_pg_outbox_of(store);
-  trilha_pg_connection *c = &o->s->writer;
-  bool hinted = o->hint_missed;
-  o->hint_missed = false;
-  if (c->pg == NULL) return hinted;
-  if (readable && PQconsumeInput(c->pg) != 1) {
-    trilha_pg_disconnect(c);
-    return true; /* the look connects again, or says why it cannot */
-  }
-  for (PGnotify *note = PQnotifies(c->pg); note != NULL; note = PQnotifies(c->pg)) {
-    hinted = hinted || strcmp(note->extra, o->schema) == 0;
-    PQfreemem(note);
-  }
-  return hinted;
+  return trilha_pg_signals_take(trilha_pg_outbox_of(store)->s);
 }

@@ -89,10 +89,12 @@ trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run,
                                        void *user, trilha_error *err) {
   outbox_installation m = {.o = trilha_pg_outbox_of(store), .dry_run = dry_run};
   m.rights = (trilha_pg_rights){.outbox = m.o->schema, .dry_run = dry_run};
-  trilha_status status = trilha_pg_take_writer(m.o->s, TRILHA_NO_DEADLINE, &m.c, err);
+  trilha_status status = trilha_pg_take(m.o->s, TRILHA_PG_MIGRATE, TRILHA_NO_DEADLINE, &m.c, err);
   if (status != TRILHA_OK) return status;
   status = install_in(&m, err);
   trilha_pg_disconnect(m.c); /* rolls back what is open */
+  /* The statements that other sessions prepared may not fit an upgraded outbox. */
+  if (status == TRILHA_OK && !dry_run && m.present[0] && !m.present[MIGRATIONS - 1]) trilha_pg_renew_sessions(m.o->s);
   trilha_pg_give_back(m.o->s, m.c);
   if (status == TRILHA_OK && !m.newer) trilha_pg_rights_report(&m.rights, &m.o->s->diagnostics);
   trilha_pg_rights_done(&m.rights);

@@ -44,6 +44,7 @@ static trilha_status run_bare(trilha_pg_outbox *o, trilha_pg_connection *c, cons
     trilha_pg_add_i64(&p, o->timeout_ms);
     trilha_pg_add_bool(&p, c->server.follows_read_only);
     const trilha_pg_step settings = {.sql = trilha_sql_postgres_session_of_relay, .parameters = &p, .once = true};
+    c->profile = o->s->profile;
     trilha_status status = trilha_pg_run(c, &settings, 1, deadline, &made, &reach, err);
     if (status != TRILHA_OK) return status;
     c->settled = true;
@@ -56,10 +57,17 @@ static trilha_status run_often(trilha_pg_outbox *o, const trilha_pg_step *step, 
   trilha_pg_connection *c = NULL;
   trilha_status status = trilha_pg_take_writer(o->s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  bool pooled = c->pooled;
-  if (!pooled) status = run_bare(o, c, step, deadline, ret_result, err);
+  /* After a long wait for the connection, the session's lock timeout would end later than the deadline. */
+  const bool is_late = trilha_deadline_left_ms(deadline, o->timeout_ms) + TRILHA_PG_GRACE_MS / 2 < o->timeout_ms;
+  status = c->pooled || is_late ? trilha_pg_write_on(o->s, c, step, 1, 0, deadline, ret_result, err)
+                                : run_bare(o, c, step, deadline, ret_result, err);
   trilha_pg_give_back(o->s, c);
-  return pooled ? trilha_pg_write_step(o->s, step, deadline, ret_result, err) : status;
+  return status;
+}
+
+static bool renews(const char *query) {
+  return query == trilha_sql_postgres_outbox_renew || query == trilha_sql_postgres_outbox_worker_beat ||
+         query == trilha_sql_postgres_outbox_worker_beat_before;
 }
 
 static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, const trilha_pg_parameters *p,
@@ -70,7 +78,12 @@ static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, co
   trilha_outbox_sql(&sql, query, o->prefix);
   trilha_status status = trilha_pg_outbox_check_process(o->pid, &own);
   if (status == TRILHA_OK) status = trilha_buffer_check(&sql, &own);
-  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .made_from = query, .once = !often};
+  const trilha_pg_step step = {.sql = sql.data,
+                               .parameters = p,
+                               .made_from = query,
+                               .variant = o->s->variant,
+                               .once = !often || o->s->variant == TRILHA_PG_VARIANTS_MAX,
+                               .renews = renews(query)};
   trilha_deadline deadline = trilha_deadline_in_ms(o->timeout_ms);
   if (status == TRILHA_OK)
     status = often ? run_often(o, &step, deadline, ret_result, &own)
@@ -202,13 +215,12 @@ trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, c
   o->pid = getpid();
   snprintf(o->schema, sizeof o->schema, "%s", schema);
   trilha_pg_outbox_prefix(schema, o->prefix);
-  trilha_status status = trilha_pg_open_bare(options, &o->s, err);
+  trilha_status status = trilha_pg_open_for_outbox(options, schema, &o->s, err);
   if (status != TRILHA_OK) {
     free(o);
     return status;
   }
   o->timeout_ms = o->s->lock_timeout_ms;
-  o->s->target.detects_session_pooling = true;
   *ret_store = &o->port;
   return TRILHA_OK;
 }

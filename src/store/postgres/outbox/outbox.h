@@ -12,8 +12,6 @@ typedef struct trilha_pg_outbox {
   int64_t timeout_ms;       /* of one call */
   bool before_quotas;       /* installed by a version whose workers told no quota: those of this one do not either */
   pid_t pid;                /* a child after fork() is refused: the connections are its parent's */
-  uint64_t listens_in;      /* the generation of the connection that was told to listen; 0: none */
-  bool hint_missed;         /* listening began just now: one may have been given before */
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "schema". */
 } trilha_pg_outbox;

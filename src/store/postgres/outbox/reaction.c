@@ -12,7 +12,8 @@
 
 typedef struct reaction {
   trilha_reaction_store port; /* first */
-  trilha_pg_store *s;         /* of which the writer is used */
+  trilha_pg_store *s;         /* for its target */
+  trilha_pg_connection c;     /* not from a pool: the handler's own SQL runs on it, for as long as that takes */
   PGresult *found;            /* behind a pooler: the last answer to reaction_found; NULL: none yet */
   int socket;                 /* duplicate of the connection's while an abandonable transaction is open; else -1 */
   bool has_standby;           /* a synchronous one, when the transaction began */
@@ -26,13 +27,14 @@ static reaction *of(trilha_reaction_store *store) {
 }
 
 static PGconn *connection(const reaction *r) {
-  return r->s->writer.pg;
+  return r->c.pg;
 }
 
 static void close_reaction(trilha_reaction_store *store) {
   reaction *r = of(store);
   if (r->pid != getpid()) return; /* a child's farewell would end the parent's session */
   trilha_pg_clear(&r->found);
+  trilha_pg_disconnect(&r->c);
   trilha_pg_close(r->s);
   free(r);
 }
@@ -44,7 +46,7 @@ static trilha_status answered(const reaction *r, const PGresult *result, trilha_
   if (said == PGRES_COMMAND_OK || said == PGRES_TUPLES_OK) return TRILHA_OK;
   if (result != NULL && PQstatus(connection(r)) == CONNECTION_OK) return trilha_pg_failure(result, err);
   *ret_reach = TRILHA_PG_LOST;
-  return trilha_pg_lost(connection(r), r->s->target.password, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE", err);
+  return trilha_pg_lost(connection(r), r->s->target->password, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE", err);
 }
 
 static trilha_status run(reaction *r, const char *sql, trilha_error *err) {
@@ -81,11 +83,11 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   trilha_pg_reach reach;
   trilha_pg_parameters_init(&p);
   trilha_pg_parameters_init(&names);
-  uint64_t generation = r->s->writer.generation;
-  trilha_status status = trilha_pg_connect(&r->s->target, &r->s->writer, deadline, err);
+  uint64_t generation = r->c.generation;
+  trilha_status status = trilha_pg_connect(r->s->target, &r->c, deadline, err);
   if (status != TRILHA_OK) return status;
-  if (r->s->writer.generation != generation) trilha_pg_clear(&r->found);
-  if (r->s->writer.pooled) {
+  if (r->c.generation != generation) trilha_pg_clear(&r->found);
+  if (r->c.pooled) {
     trilha_pg_add_text(&names, r->found == NULL ? (trilha_text){0} : trilha_pg_get_text(r->found, 0, 0));
     steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_outbox_reaction_found, .parameters = &names};
   }
@@ -93,10 +95,10 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_outbox_reaction_scope, .parameters = &p};
   steps[count++] = *question;
   if (PQsetnonblocking(connection(r), 1) != 0) return trilha_error_no_memory(err);
-  status = trilha_pg_run(&r->s->writer, steps, count, deadline, results, &reach, err);
+  status = trilha_pg_run(&r->c, steps, count, deadline, results, &reach, err);
   if (status == TRILHA_OK) r->has_standby = trilha_pg_get_bool(results[count - 2], 0, 0);
   if (status == TRILHA_OK) status = trilha_pg_inbox_answer(results[count - 1], ret_answer, err);
-  if (status == TRILHA_OK && r->s->writer.pooled) {
+  if (status == TRILHA_OK && r->c.pooled) {
     trilha_pg_clear(&r->found);
     r->found = results[FOUND];
     results[FOUND] = NULL;
@@ -104,7 +106,7 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   for (size_t i = 0; i < count; i++) trilha_pg_clear(&results[i]);
   if (status == TRILHA_OK && PQsetnonblocking(connection(r), 0) != 0) status = trilha_error_no_memory(err);
   if (status != TRILHA_OK && PQtransactionStatus(connection(r)) != PQTRANS_IDLE) {
-    trilha_pg_disconnect(&r->s->writer);
+    trilha_pg_disconnect(&r->c);
     r->port.closed++;
   }
   return status;
@@ -190,7 +192,7 @@ static bool clear_own(reaction *r) {
 /* Settings, a role, locks and temporary tables that a handler left are not the next message's. What cannot be cleared
  * is closed. `ended`: the server did what end_transaction() asked. */
 static void clear_session(reaction *r, bool ended) {
-  trilha_pg_connection *c = &r->s->writer;
+  trilha_pg_connection *c = &r->c;
   r->port.postgres = NULL;
   if (r->socket >= 0) close(r->socket);
   r->socket = -1;
@@ -206,7 +208,7 @@ static bool may_be_ended(const reaction *r) {
 }
 
 static PGresult *end_transaction(const reaction *r, bool commits) {
-  if (r->s->writer.pooled)
+  if (r->c.pooled)
     return end_pooled(connection(r), commits ? trilha_sql_postgres_outbox_reaction_commit_pooled
                                              : trilha_sql_postgres_outbox_reaction_rollback_pooled);
   return PQexec(connection(r),
@@ -233,7 +235,7 @@ static trilha_status judge_commit(const reaction *r, PGresult *result, trilha_er
     return trilha_error_set(
         err, TRILHA_UNAVAILABLE, "REACTION_ROLLED_BACK",
         "the handler reported success, but one of its statements failed and aborted the transaction");
-  if (status == TRILHA_OK && r->s->writer.wait_cancelled) return trilha_pg_cancelled_wait(err);
+  if (status == TRILHA_OK && r->c.wait_cancelled) return trilha_pg_cancelled_wait(err);
   status = trilha_pg_after_commit(status, reach, &own);
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }

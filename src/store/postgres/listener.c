@@ -1,0 +1,266 @@
+/* store/postgres/listener: the thread and the connection on which a pool receives and sends notifications.
+ *
+ * It sends NOTIFY for the log after the commit, so that publishing never waits for it (NOTIFY takes a cluster-wide lock
+ * at commit), and many commits share one. None is sent while nobody listens: listeners hold a mark (an advisory lock)
+ * that is checked first, and ten times a second while it is missing.
+ *
+ * Locks and ownership: see pool.h. The connection and `session` belong to the thread. It touches members only under
+ * `members_lock`, so they may leave at any time. The last member to leave joins it. */
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "pool.h"
+
+typedef struct session {
+  trilha_pg_pool *pool;
+  trilha_pg_connection connection;
+  unsigned channels;          /* that this connection has asked for */
+  int64_t server_started_us;  /* of the server that it was last connected to */
+  int64_t pause_ms;           /* before the next attempt to connect */
+  trilha_deadline unfollowed; /* until then nobody listens, as far as we know: nothing is announced */
+} session;
+
+typedef struct orders {
+  unsigned channels;
+  int64_t to_send, scan_ms;
+  bool later; /* something is to be announced, once it is time to check again whether anybody listens */
+  bool announces, stopping;
+} orders;
+
+static void report(const session *g, const trilha_error *loss) {
+  trilha_fields fields = {.count = 0};
+  trilha_fields_string(&fields, "store", g->pool->display_url);
+  if (loss == NULL) {
+    trilha_emit(&g->pool->diagnostics, TRILHA_INFO, "postgres.listener_restored",
+                "notifications from other processes work again", &fields);
+    return;
+  }
+  trilha_fields_error(&fields, loss);
+  trilha_emit(&g->pool->diagnostics, TRILHA_WARNING, "postgres.listener_lost",
+              "notifications from other processes are unavailable; falling back to polling", &fields);
+}
+
+/* --- listening ---------------------------------------------------------------------------------------------------- */
+
+static void read_notifications(session *g) {
+  for (PGnotify *note = PQnotifies(g->connection.pg); note != NULL; note = PQnotifies(g->connection.pg)) {
+    pthread_mutex_lock(&g->pool->members_lock);
+    if (strcmp(note->relname, "trilha_outbox") == 0)
+      trilha_pg_signal_outbox(g->pool, note->extra);
+    else
+      trilha_pg_signal_log(g->pool, strtoll(note->extra, NULL, 10));
+    pthread_mutex_unlock(&g->pool->members_lock);
+    PQfreemem(note);
+  }
+}
+
+/* *ret_answer is the first column of the first row, or false. */
+static trilha_status ask(session *g, const trilha_pg_step *step, bool *ret_answer, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  trilha_pg_reach reach;
+  const trilha_deadline deadline = trilha_deadline_in_ms(g->pool->target.connect_timeout_ms);
+  const trilha_status status = trilha_pg_run(&g->connection, step, 1, deadline, &result, &reach, err);
+  *ret_answer = status == TRILHA_OK && PQntuples(result) > 0 && trilha_pg_get_bool(result, 0, 0);
+  return status;
+}
+
+/* A publisher that checks the mark holds it for a moment, so there are several tries. Somebody who keeps it for ever
+ * makes publishers send notifications, which is all that is wanted. */
+static trilha_status listen_to_log(session *g, trilha_error *err) {
+  const trilha_pg_step mark = {.sql = trilha_sql_postgres_listen_mark, .once = true};
+  const trilha_pg_step listen = {.sql = trilha_sql_postgres_listen, .once = true};
+  trilha_status status = TRILHA_OK;
+  bool marked = false;
+  for (int i = 0; status == TRILHA_OK && i < TRILHA_PG_MARK_TRIES && !marked; i++) status = ask(g, &mark, &marked, err);
+  return status == TRILHA_OK ? ask(g, &listen, &marked, err) : status;
+}
+
+/* A server that refuses it is not asked again on this connection: the scan interval holds. */
+static trilha_status listen_to_outboxes(session *g, trilha_error *err) {
+  const trilha_pg_step listen = {.sql = trilha_sql_postgres_outbox_listen, .once = true};
+  trilha_error cause = {0};
+  bool unused;
+  return ask(g, &listen, &unused, &cause) == TRILHA_OK || g->connection.pg != NULL ? TRILHA_OK
+                                                                                   : trilha_error_copy(err, &cause);
+}
+
+/* What was announced before a channel is added reached nobody here. */
+static void set_channels(session *g, unsigned channels) {
+  pthread_mutex_lock(&g->pool->members_lock);
+  trilha_pg_signal_gap(g->pool, channels & ~g->channels, false);
+  g->channels = g->pool->listener.channels = channels;
+  pthread_mutex_unlock(&g->pool->members_lock);
+}
+
+static void note_new_connection(session *g) {
+  if (g->channels != 0) report(g, NULL); /* the server hung up and accepted a new connection at once */
+  set_channels(g, 0);
+  const int64_t started_us = g->connection.server.started_us;
+  pthread_mutex_lock(&g->pool->members_lock);
+  if (g->server_started_us != 0 && g->server_started_us != started_us)
+    trilha_pg_signal_gap(g->pool, TRILHA_PG_LOG_CHANNEL, true);
+  pthread_mutex_unlock(&g->pool->members_lock);
+  g->server_started_us = started_us;
+}
+
+/* Connects, and listens where that is wanted and possible. */
+static trilha_status attend(session *g, unsigned wanted, trilha_error *err) {
+  const uint64_t before = g->connection.generation;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_PG_SIGNALS_CONNECT_MS);
+  trilha_status status = trilha_pg_connect(&g->pool->target, &g->connection, deadline, err);
+  if (status == TRILHA_OK && before != g->connection.generation) note_new_connection(g);
+  const unsigned missing = wanted & ~g->channels;
+  if (status != TRILHA_OK || missing == 0 || g->connection.pooled) return status;
+  if (missing & TRILHA_PG_LOG_CHANNEL) status = listen_to_log(g, err);
+  if (status == TRILHA_OK && (missing & TRILHA_PG_OUTBOX_CHANNEL)) status = listen_to_outboxes(g, err);
+  if (status == TRILHA_OK) set_channels(g, g->channels | missing);
+  return status;
+}
+
+static void hang_up(session *g) {
+  trilha_pg_disconnect(&g->connection);
+  set_channels(g, 0);
+}
+
+/* --- announcing --------------------------------------------------------------------------------------------------- */
+
+/* A sequence stays in `to_send` until it is sent, so that neither a lost connection nor a closing store drops it.
+ * Returns whether a larger one has come meanwhile, for which nobody woke the thread. */
+static bool note_sent(trilha_pg_pool *pool, int64_t sequence) {
+  pthread_mutex_lock(&pool->members_lock);
+  const bool has_more = pool->listener.to_send > sequence;
+  if (!has_more) pool->listener.to_send = 0;
+  pthread_mutex_unlock(&pool->members_lock);
+  return has_more;
+}
+
+static trilha_status announce(session *g, int64_t sequence, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_i64(&p, sequence);
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_notify, .parameters = &p};
+  bool followed = false;
+  const trilha_status status = ask(g, &step, &followed, err);
+  if (status == TRILHA_OK && !followed) g->unfollowed = trilha_deadline_in_ms(TRILHA_PG_UNFOLLOWED_MS);
+  return status;
+}
+
+/* Other processes should not wait a scan interval for a short-lived publisher's event. */
+void trilha_pg_listener_flush(trilha_pg_store *s) {
+  pthread_mutex_lock(&s->pool->members_lock);
+  const int64_t sequence = s->pool->listener.to_send;
+  pthread_mutex_unlock(&s->pool->members_lock);
+  trilha_pg_connection *c = sequence == 0 ? NULL : trilha_pg_take_idle(s);
+  if (c == NULL) return;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_i64(&p, sequence);
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_notify, .parameters = &p, .once = true};
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  trilha_pg_reach reach;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_PG_NOTIFY_CLOSE_MS);
+  const bool sent = trilha_pg_run(c, &step, 1, deadline, &result, &reach, NULL) == TRILHA_OK;
+  trilha_pg_give_back(s, c);
+  if (sent) (void)note_sent(s->pool, sequence);
+}
+
+/* --- the thread --------------------------------------------------------------------------------------------------- */
+
+static orders read_orders(session *g) {
+  trilha_pg_listener *listener = &g->pool->listener;
+  const bool is_due = trilha_deadline_passed(g->unfollowed);
+  pthread_mutex_lock(&g->pool->members_lock);
+  orders o = {.scan_ms = INT32_MAX,
+              .later = !is_due && listener->to_send > 0,
+              .announces = listener->to_send > 0 && g->pool->members != NULL,
+              .stopping = listener->stopping};
+  for (const trilha_pg_store *s = g->pool->members; s != NULL; s = s->next_member) {
+    o.channels |= s->signals.channel;
+    o.announces = o.announces || s->signals.announces;
+    if (s->scan_interval_ms < o.scan_ms) o.scan_ms = s->scan_interval_ms;
+  }
+  if (is_due) o.to_send = listener->to_send;
+  pthread_mutex_unlock(&g->pool->members_lock);
+  return o;
+}
+
+/* `ms` -1: no limit. */
+static void sleep_until_needed(session *g, int ms) {
+  struct pollfd fds[2] = {{.fd = g->pool->listener.wake_fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
+  if (g->connection.pg != NULL) fds[1].fd = PQsocket(g->connection.pg);
+  if (ms < 0 && g->connection.watch.monitor != NULL) ms = TRILHA_PG_MONITOR_TICK_MS; /* it may be retired */
+  eventfd_t count;
+  if (poll(fds, 2, ms) > 0 && fds[0].revents != 0) (void)eventfd_read(fds[0].fd, &count);
+}
+
+/* Call it while disconnected. Wake-ups do not shorten it: a stream of them would hammer a server that is down. */
+static void pause_for(session *g, int64_t ms) {
+  const trilha_deadline until = trilha_deadline_in_ms(ms);
+  while (!read_orders(g).stopping && !trilha_deadline_passed(until))
+    sleep_until_needed(g, (int)trilha_deadline_left_ms(until, INT32_MAX));
+}
+
+static void serve(session *g, const orders *o) {
+  trilha_error error = {0};
+  trilha_status status = attend(g, o->channels, &error);
+  if (status == TRILHA_OK && g->pause_ms != 0) report(g, NULL);
+  if (status == TRILHA_OK) g->pause_ms = 0;
+  if (status == TRILHA_OK && o->to_send > 0) status = announce(g, o->to_send, &error);
+  if (status == TRILHA_OK) {
+    read_notifications(g);
+    if (o->to_send > 0 && note_sent(g->pool, o->to_send)) return;
+    sleep_until_needed(g, o->later ? (int)trilha_deadline_left_ms(g->unfollowed, TRILHA_PG_UNFOLLOWED_MS) : -1);
+    return;
+  }
+  if (g->pause_ms == 0) report(g, &error);
+  hang_up(g);
+  const int64_t doubled = g->pause_ms == 0 ? TRILHA_PG_RECONNECT_MS_MIN : 2 * g->pause_ms;
+  g->pause_ms = doubled < o->scan_ms ? doubled : o->scan_ms;
+  pause_for(g, g->pause_ms);
+}
+
+static void *run(void *user) {
+  session g = {.pool = user};
+  /* A process that publishes one event and ends needs no second connection: trilha_pg_listener_flush() does it. */
+  if (read_orders(&g).channels == 0) pause_for(&g, TRILHA_PG_SIGNALS_DELAY_MS);
+  for (orders o = read_orders(&g); !o.stopping; o = read_orders(&g)) {
+    const bool is_needed = o.channels != 0 || o.announces;
+    /* The mark would make every publisher send notifications that nobody waits for. */
+    if (!is_needed || (g.channels & ~o.channels & TRILHA_PG_LOG_CHANNEL) != 0) hang_up(&g);
+    if (is_needed)
+      serve(&g, &o);
+    else
+      sleep_until_needed(&g, -1);
+  }
+  trilha_pg_disconnect(&g.connection);
+  return NULL;
+}
+
+/* Without a descriptor or a thread the scan interval holds. */
+void trilha_pg_listener_wake(trilha_pg_pool *pool) {
+  trilha_pg_listener *listener = &pool->listener;
+  if (listener->wake_fd >= 0) {
+    (void)eventfd_write(listener->wake_fd, 1);
+    return;
+  }
+  listener->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (listener->wake_fd < 0 || pthread_create(&listener->thread, NULL, run, pool) == 0) return;
+  close(listener->wake_fd);
+  listener->wake_fd = -1;
+}
+
+void trilha_pg_listener_stop(trilha_pg_pool *pool) {
+  trilha_pg_listener *listener = &pool->listener;
+  pthread_mutex_lock(&pool->members_lock);
+  listener->stopping = true;
+  const int wake_fd = listener->wake_fd;
+  pthread_mutex_unlock(&pool->members_lock);
+  if (wake_fd < 0) return;
+  (void)eventfd_write(wake_fd, 1);
+  pthread_join(listener->thread, NULL);
+  close(wake_fd);
+}

@@ -1,0 +1,82 @@
+/* store/postgres/pool: the connections that all stores of one process share for one connection string.
+ * Module: store/postgres, private.
+ *
+ * Locks and ownership. A pool lives as long as it has members (membership.c). `lock` guards the slots' bookkeeping and
+ * the queue (pool.c); a slot's connection belongs to the thread that took it. `members_lock` guards the list of
+ * members, their trilha_pg_signals and the listener's orders (signals.c, listener.c). Neither lock is held across I/O
+ * or together with the other. Diagnostics are emitted under `members_lock`, so a sink outlives its last call. */
+#ifndef TRILHA_STORE_POSTGRES_POOL_H
+#define TRILHA_STORE_POSTGRES_POOL_H
+
+#include "postgres_internal.h"
+
+typedef struct trilha_pg_slot {
+  trilha_pg_connection connection; /* first */
+  const trilha_pg_store *holder;   /* NULL: free */
+  trilha_pg_use use;
+  trilha_deadline slow_at; /* of the holder's use */
+  bool connected;          /* when it was last taken or given back */
+  int64_t profile;         /* connection.profile when it was given back */
+  uint64_t epoch;          /* the pool's, when it was last taken */
+} trilha_pg_slot;
+
+typedef struct trilha_pg_listener {
+  int wake_fd; /* an eventfd; -1: no thread */
+  pthread_t thread;
+  bool stopping;
+  unsigned channels; /* that it listens on now */
+  int64_t to_send;   /* largest sequence to announce; 0: none */
+} trilha_pg_listener;
+
+struct trilha_pg_pool {
+  trilha_pg_target target;
+  char *display_url;
+  trilha_diagnostics diagnostics; /* passes each one on to the members */
+  bool durable;
+  pid_t pid;
+
+  /* Guarded by the lock of the process's list of pools. */
+  trilha_pg_pool *next;
+  unsigned references;
+
+  pthread_mutex_t lock;
+  trilha_pg_slot slots[TRILHA_PG_POOL_SIZE];
+  struct trilha_pg_waiter *queue; /* oldest first */
+  unsigned demand;                /* the most connections that the members can use at once */
+  uint64_t epoch;                 /* a connection of an earlier one is replaced before its next use */
+  trilha_deadline full_until;     /* the server refused one more connection: none is tried until then */
+
+  pthread_mutex_t members_lock;
+  trilha_pg_store *members;
+  trilha_pg_listener listener;
+  char schemas[TRILHA_PG_VARIANTS_MAX][TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1]; /* the index is a store's `variant` */
+};
+
+/* membership.c. Sets s->pool to the process's pool for these options, or with `shared` false to a new one that no other
+ * store can join. Connects nothing. */
+trilha_status trilha_pg_pool_join(trilha_pg_store *s, const trilha_store_options *options, bool shared,
+                                  trilha_error *err) TRILHA_MUST_USE;
+/* Call it when no other thread uses the store. The last member closes the connections. */
+void trilha_pg_pool_leave(trilha_pg_store *s);
+
+/* pool.c. Adds the store's share to the pool's demand, or removes it and closes idle connections beyond the rest. */
+void trilha_pg_pool_add_demand(const trilha_pg_store *s);
+void trilha_pg_pool_remove_demand(const trilha_pg_store *s);
+/* An open connection that is idle now, or NULL. Never waits or connects. */
+trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s);
+
+/* listener.c. Starts the thread if necessary, and makes it read its orders again. Call it with `members_lock` held. */
+void trilha_pg_listener_wake(trilha_pg_pool *pool);
+/* Ends the thread. Call it without a lock. */
+void trilha_pg_listener_stop(trilha_pg_pool *pool);
+/* Sends the notification that the thread has not sent yet, if a connection is idle. Call it without a lock. */
+void trilha_pg_listener_flush(trilha_pg_store *s);
+
+/* signals.c. Call these with `members_lock` held. The log has reached `sequence`. */
+void trilha_pg_signal_log(trilha_pg_pool *pool, int64_t sequence);
+/* The outbox in `schema` may have due messages. */
+void trilha_pg_signal_outbox(trilha_pg_pool *pool, const char *schema);
+/* Notifications may have been missed, so the members on these channels must poll. */
+void trilha_pg_signal_gap(trilha_pg_pool *pool, unsigned channels, bool server_changed);
+
+#endif
