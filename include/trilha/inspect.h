@@ -24,7 +24,9 @@ TRILHA_API trilha_status trilha_inspect_url(const char *url, trilha_error *error
  * three come only if there is one. So do "standby" (the server is one), "standbys_connected" (it requires a synchronous
  * standby) and, for a URL with several hosts or addresses, "primaries" and "hosts_unreachable" (detail: which).
  * "read_only" comes if new sessions of a primary refuse writes (detail: the object of the ALTER that set it; absent if
- * the client did). Errors are those of trilha_outbox_open(). Thread-safe. */
+ * the client did). "connections_of_server" is max_connections less the reserved ones (detail: the server's start time).
+ * "connections_of_role" and "connections_of_database" (detail: the quoted name) come if that limit applies to the
+ * login, and "transaction_pooler" behind one. Errors are those of trilha_outbox_open(). Thread-safe. */
 TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,
                                                  trilha_error *error) TRILHA_MUST_USE;
 

@@ -20,6 +20,10 @@ SELECT pg_reload_conf();
 -- No locks; reads a statistics view.
 SELECT usename, application_name, count(*) FROM pg_stat_activity GROUP BY 1, 2;
 
+-- name: limit_connections
+-- No locks. The argument is ROLE or DATABASE, its quoted name, and CONNECTION LIMIT with a number.
+ALTER {{argument}};
+
 -- name: freeze
 -- Blocks no reader or writer.
 VACUUM (FREEZE);

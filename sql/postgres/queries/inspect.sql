@@ -7,6 +7,12 @@ SELECT 'server_version', pg_catalog.current_setting('server_version_num')::int8,
 UNION ALL SELECT 'fsync', pg_catalog.current_setting('fsync')::bool::int4, NULL
 UNION ALL SELECT 'full_page_writes', pg_catalog.current_setting('full_page_writes')::bool::int4, NULL
 UNION ALL SELECT 'connections_free', pg_catalog.current_setting('max_connections')::int8 - sum(s.numbackends)::int8, NULL FROM pg_catalog.pg_stat_database s
+UNION ALL SELECT 'connections_of_server', pg_catalog.current_setting('max_connections')::int8 - pg_catalog.current_setting('superuser_reserved_connections')::int8
+    - coalesce(pg_catalog.current_setting('reserved_connections', true)::int8, 0), extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text
+UNION ALL SELECT 'connections_of_role', r.rolconnlimit, pg_catalog.quote_ident(r.rolname) FROM pg_catalog.pg_roles r
+    WHERE r.rolname = session_user AND r.rolconnlimit >= 0 AND NOT r.rolsuper
+UNION ALL SELECT 'connections_of_database', d.datconnlimit, pg_catalog.quote_ident(d.datname) FROM pg_catalog.pg_database d, pg_catalog.pg_roles r
+    WHERE d.datname = pg_catalog.current_database() AND d.datconnlimit >= 0 AND r.rolname = session_user AND NOT r.rolsuper
 UNION ALL SELECT 'xid_age', pg_catalog.age(d.datfrozenxid), NULL FROM pg_catalog.pg_database d WHERE d.datname = pg_catalog.current_database()
 UNION ALL (SELECT 'transaction_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - a.xact_start)::int8, a.pid::text FROM pg_catalog.pg_stat_activity a
     WHERE a.datname = pg_catalog.current_database() AND a.backend_type = 'client backend' AND a.xact_start IS NOT NULL AND a.pid <> pg_catalog.pg_backend_pid()

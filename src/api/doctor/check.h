@@ -49,6 +49,9 @@ void trilha_doctor_end(trilha_doctor *d);
  * of it can be made. */
 bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error);
 
+/* connections.c: of the installation, once the instances are read. It frames its own check. */
+void trilha_doctor_connections(trilha_doctor *d);
+
 /* partitions.c */
 void trilha_doctor_partitions(trilha_doctor *d);
 

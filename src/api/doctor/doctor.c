@@ -100,6 +100,7 @@ typedef struct walk {
   trilha_doctor d;
   trilha_buffer databases; /* URLs already checked, each terminated */
   trilha_instances *read;  /* unless the caller gave them */
+  bool log_unreachable;    /* asking its server again could take as long */
   char subject[SUBJECT_SIZE];
 } walk;
 
@@ -157,6 +158,7 @@ static void check_log(walk *w) {
   trilha_error error = {0};
   enter(w, NULL);
   const trilha_status status = open_log(d, &error);
+  w->log_unreachable = w->log_unreachable || status == TRILHA_UNAVAILABLE;
   if (trilha_doctor_opened(d, status, &error)) {
     check_database_once(w, d->options->store_url);
     read_instances(w);
@@ -202,6 +204,8 @@ void trilha_doctor_run(const trilha_doctor_options *options) {
   else if (options->only_source != NULL && options->declared.names_store)
     try_instances(&w);
   if (!options->without_outboxes) trilha_doctor_each_outbox(options, check_outbox, &w);
+  w.d.subject = "installation";
+  if (!w.log_unreachable && options->only_source == NULL) trilha_doctor_connections(&w.d);
   walk_done(&w);
 }
 

@@ -83,12 +83,22 @@ typedef struct trilha_doctor_consumer {
   bool from_start;
 } trilha_doctor_consumer;
 
+/* The connections that one instance of the service shares for one PostgreSQL connection string. */
+typedef struct trilha_doctor_pool {
+  const char *url;
+  char setting[40];    /* the first that has this string */
+  int64_t connections; /* at most */
+} trilha_doctor_pool;
+
 /* The configuration, as far as the checks need it. All zero: nothing is declared. */
 typedef struct trilha_doctor_declared {
   const trilha_doctor_outbox *outboxes;
   size_t outbox_count;
   const trilha_doctor_consumer *consumers;
   size_t consumer_count;
+  const trilha_doctor_pool *pools; /* none: the limits on connections are not checked */
+  size_t pool_count;
+  bool serves;       /* the file is meant for the service, so one instance counts even if none runs */
   bool names_store;  /* the log's store is not the default */
   const char *kafka; /* the settings as JSON */
   const char *key_database, *erasure_ledger;

@@ -7,6 +7,7 @@ lib_doctor = static_library('trilha_doctor',
   files(
     'archive.c', 'attachments.c',
     'consumers.c',
+    'connections.c',
     'database.c',
     'dead_letters.c',
     'delayed.c',

@@ -48,13 +48,15 @@ typedef struct origin_text {
   const trilha_yaml_map *map; /* NULL: no lines */
 } origin_text;
 
-/* An unknown name and a failed pattern are explained in words: "false schema" helps nobody. */
+/* An unknown name is explained in words: "false schema" helps nobody. So is a keyword that has a KEYWORDErrorMessage.
+ */
 static trilha_text text_of(const trilha_json_document *rules, const trilha_violation *v) {
-  if (trilha_text_is(v->keyword, "pattern")) {
-    trilha_text parent = {v->schema_pointer.data, v->schema_pointer.size - strlen("/pattern")};
-    trilha_text allowed =
-        trilha_json_member_string(trilha_json_pointer_find(rules->values, parent), "patternErrorMessage");
-    if (allowed.data != NULL) return allowed;
+  const bool is_pattern = trilha_text_is(v->keyword, "pattern");
+  if (is_pattern || trilha_text_is(v->keyword, "maxItems")) {
+    const trilha_text parent = {v->schema_pointer.data, v->schema_pointer.size - strlen("/") - v->keyword.size};
+    const trilha_text own = trilha_json_member_string(trilha_json_pointer_find(rules->values, parent),
+                                                      is_pattern ? "patternErrorMessage" : "maxItemsErrorMessage");
+    if (own.data != NULL) return own;
   }
   return trilha_text_is(v->keyword, "additionalProperties") || trilha_text_is(v->keyword, "false schema")
              ? TRILHA_TEXT("is not a known setting")

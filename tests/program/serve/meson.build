@@ -51,3 +51,5 @@ test('serve prometheus', python, args : [files('test_prometheus.py'), exe_trilha
   timeout : 300)
 test('serve schemathesis', python, args : [files('test_schemathesis.py'), exe_trilha], protocol : 'tap', suite : 'serve', priority : 1, depends : exe_trilha,
   timeout : 600)
+test('serve connections', python, args : [files('test_connections.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'],
+  depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)

@@ -3,6 +3,7 @@
 #include "cli/doctor/installation.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/service/check.h"
+#include "cli/service/connections.h"
 
 typedef struct report {
   trilha_cli *cli;
@@ -63,6 +64,11 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
     if (files) report_configuration(&r, "files", NULL, NULL);
     if (files && trilha_check_parts(cli, in.config, on_file, &r) == 0)
       report_configuration(&r, "configuration", NULL, NULL);
+    trilha_connection_budget budget;
+    trilha_count_connections(cli, in.config, &budget);
+    in.options.declared.pools = budget.pools;
+    in.options.declared.pool_count = budget.count;
+    in.options.declared.serves = budget.serves;
     in.options.visit = on_finding;
     in.options.user = &r;
     trilha_doctor_run(&in.options);

@@ -8,6 +8,7 @@
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "cli/service/check.h"
+#include "cli/service/connections.h"
 #include "yaml/yaml.h"
 
 void trilha_cli_come_to_rest(void) {
@@ -28,6 +29,34 @@ static void on_checked(void *user, const char *subject, const char *path, const 
   trilha_cli_config_problem(cli, &p);
 }
 
+static void put_connections_json(trilha_cli *cli, const trilha_connection_budget *budget) {
+  trilha_cli_putf(&cli->out, "{\"connections\":%lld,\"pools\":[", (long long)budget->total);
+  for (size_t i = 0; i < budget->count; i++)
+    trilha_cli_putf(&cli->out, "%s{\"setting\":\"%s\",\"connections\":%lld}", i == 0 ? "" : ",",
+                    budget->pools[i].setting, (long long)budget->pools[i].connections);
+  trilha_cli_puts(&cli->out, "]}\n");
+}
+
+static void put_result(trilha_cli *cli, const trilha_config *config) {
+  trilha_connection_budget budget;
+  trilha_count_connections(cli, config, &budget);
+  const bool has_connections = budget.serves && budget.count > 0;
+  if (cli->json) {
+    if (has_connections) put_connections_json(cli, &budget);
+    return;
+  }
+  trilha_cli_tell(cli, SAY_CONFIG_FINE);
+  if (cli->config_path == NULL)
+    trilha_cli_tell(cli, ", but no file was read: there is no trilha.yaml here; name one with --config",
+                    ", mas nenhum arquivo foi lido: não há trilha.yaml aqui; indique um com --config");
+  trilha_cli_puts(&cli->out, "\n");
+  if (!has_connections) return;
+  trilha_cli_tell(cli, "each instance opens at most %lld PostgreSQL connections\n",
+                  "cada instância abre no máximo %lld conexões com o PostgreSQL\n", (long long)budget.total);
+  for (size_t i = 0; budget.count > 1 && i < budget.count; i++)
+    trilha_cli_putf(&cli->out, "  %s: %lld\n", budget.pools[i].setting, (long long)budget.pools[i].connections);
+}
+
 static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config *config = NULL;
   int status = trilha_cli_load_config(cli, args, &config);
@@ -35,14 +64,9 @@ static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *a
   if (status == TRILHA_EXIT_OK && !trilha_cli_has(args, "no-files") &&
       (trilha_check_files(config, on_checked, cli) > 0 || trilha_check_parts(cli, config, on_checked, cli) > 0))
     status = TRILHA_EXIT_REFUSED;
+  if (status == TRILHA_EXIT_OK) put_result(cli, config);
   trilha_config_free(config);
-  if (status != TRILHA_EXIT_OK || cli->json) return status;
-  trilha_cli_tell(cli, SAY_CONFIG_FINE);
-  if (cli->config_path == NULL)
-    trilha_cli_tell(cli, ", but no file was read: there is no trilha.yaml here; name one with --config",
-                    ", mas nenhum arquivo foi lido: não há trilha.yaml aqui; indique um com --config");
-  trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_EXIT_OK;
+  return status;
 }
 
 static const char *origin_name(trilha_setting_origin origin) {
@@ -106,8 +130,8 @@ const trilha_cli_verb trilha_cli_verb_config_check =
   {.noun = "config",
    .name = "check",
    .summary = {"validate the configuration", "validar a configuração"},
-   .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and column. It then opens the files that the configuration names, looks up its programs and validates the listeners, the keys and each part. Secrets are never quoted. Exit status 3 when something is wrong. It connects to nothing: 'trilha source check' tests the outboxes.",
-                "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna. Depois abre os arquivos que ela nomeia, procura seus programas e valida os endereços, as chaves e cada parte. Segredos nunca são citados. Código de saída 3 quando algo está errado. Não se conecta a nada: 'trilha source check' testa os outboxes."},
+   .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and column. It then opens the files that the configuration names, looks up its programs and validates the listeners, the keys and each part. Secrets are never quoted. Exit status 3 when something is wrong. Otherwise it prints how many PostgreSQL connections one instance may open. It connects to nothing: 'trilha source check' tests the outboxes.",
+                "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna. Depois abre os arquivos que ela nomeia, procura seus programas e valida os endereços, as chaves e cada parte. Segredos nunca são citados. Código de saída 3 quando algo está errado. Caso contrário, mostra quantas conexões com o PostgreSQL uma instância pode abrir. Não se conecta a nada: 'trilha source check' testa os outboxes."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = check_options,
