@@ -76,6 +76,7 @@ subdir('examples')
 subdir('bindings/node')
 if get_option('tests')
   subdir('tests/kafka') # it also runs the Node package
+  subdir('tests/simulate') # so does this
 endif
 subdir('tests/orm')
 subdir('bench')

@@ -40,7 +40,7 @@ def expectations(world):
 
 
 def check_honest(world):
-    """Call it after `properties.check_quiet`."""
+    """Call it after `properties.check_quiet`. Returns the problems."""
     found = findings(world)
     problems = [row for row in found if row["level"] == "problem"]
     world.model.doubts &= {row["check"] for row in problems}
@@ -57,15 +57,16 @@ def check_honest(world):
         require(not advised, 6, "`trilha doctor` asks for a worker of a destination without routes and messages", describe(advised))
     if unexplained:
         raise Violation(6, f"`trilha doctor` has a problem of the check '{unexplained[0]['check']}', and nothing is wrong", describe(unexplained))
+    return problems
 
 
 def check(world):
-    """Properties 1 to 6, once all that can be delivered is delivered."""
+    """Properties 1 to 6, once all that can be delivered is delivered. Returns whether anything is broken or paused."""
     def check_all():
         world.drain()
         properties.check_quiet(world)
-        check_honest(world)
-    world.eventually(check_all)
+        return check_honest(world)
+    return bool(world.eventually(check_all) or world.causes or world.model.paused)
 
 
 def follow(world, finding):

@@ -61,10 +61,10 @@ def pick(choices, *words):
     return choices[int(chance(*words) * len(choices))]
 
 
-def draw_swarm(seed, store, excluded):
+def draw_swarm(seed, store, excluded, included):
     """A small subset of the operations, with those that they need."""
     usable = {name: each for name, each in OPERATIONS.items() if store in each.stores and not excluded & {name, *each.options}}
-    waiting = [name for name, each in usable.items() if each.always or chance(seed, "swarm", name) < SWARM_SHARE]
+    waiting = [name for name, each in usable.items() if each.always or name in included or chance(seed, "swarm", name) < SWARM_SHARE]
     swarm = set()
     while waiting:
         name = waiting.pop()
@@ -114,8 +114,8 @@ def run(installation, setup, steps_for):
             world.commands = history.final_commands
             for each in HOOKS["end"]:
                 each(world)
-            health.check(world)
-            health.recover(world)
+            if health.check(world):
+                health.recover(world)
         except Violation as violation:
             history.violation = violation
         except Exception as error:
@@ -127,10 +127,10 @@ def repeat(installation, history):
     return run(installation, history.setup, lambda _: history.steps)
 
 
-def generate(installation, seed, stores, count=STEPS, excluded=frozenset()):
+def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset()):
     """`excluded` has names of operations and options that must not be drawn."""
     store = pick(stores, seed, "store")
     release = pick(sorted(installation.releases), seed, "release") if installation.releases and chance(seed, "upgrade") < 0.25 else None
-    swarm = draw_swarm(seed, store, excluded)
+    swarm = draw_swarm(seed, store, excluded if installation.addon else excluded | {"node"}, included)
     setup = Setup(store, release, tuple(sorted({option for each in swarm for option in each.options})))
     return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count))

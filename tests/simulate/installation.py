@@ -3,11 +3,14 @@ import contextlib
 import json
 import os
 import pathlib
+import subprocess
 import tempfile
 
 from model import BILLED, DESTINATIONS, GRANTED, OUTBOXES, PLACED, SEALED
 from program import Program
 from stores import Server, Sqlite
+
+PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "bindings/node"
 
 
 def type_file(name, version="1.0.0"):
@@ -45,11 +48,13 @@ def install(program, folder, store):
 
 
 class Installation(contextlib.ExitStack):
-    """`releases` has the programs of earlier releases, from which a history may upgrade. `package` is the npm package's folder."""
+    """`releases` has the programs of earlier releases, from which a history may upgrade. `addon` and `package` are Node's."""
 
-    def __init__(self, program, releases=(), package=None):
+    def __init__(self, program, releases=(), addon=None, package=PACKAGE):
         super().__init__()
-        self.program, self.package = Program(program), package and pathlib.Path(package).resolve()
+        self.program, self.addon, self.package = Program(program), addon and pathlib.Path(addon).resolve(), pathlib.Path(package).resolve()
+        if addon:
+            subprocess.run([self.package / "scripts/compile"], check=True)
         self.releases = {each.release: each for each in map(Program, releases)}
         memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="trilha-simulate-", dir=memory)))

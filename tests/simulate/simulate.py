@@ -10,9 +10,16 @@ import sys
 
 import history
 import registry
-from installation import Installation
+from installation import PACKAGE, Installation
 from pairs import Pairs
 from shrink import shrink
+
+
+def names(text):
+    known = {"", *registry.OPERATIONS, *(name for each in registry.OPERATIONS.values() for name in each.options)}
+    if unknown := set(text.split(",")) - known:
+        raise argparse.ArgumentTypeError(f"no operation or option is named {', '.join(sorted(unknown))}; see --list")
+    return frozenset(text.split(","))
 
 
 def parse_arguments():
@@ -25,8 +32,10 @@ def parse_arguments():
     add("--steps", type=int, default=history.STEPS)
     add("--store", choices=registry.STORES, help="default: each seed draws one; PostgreSQL needs TRILHA_TEST_POSTGRES_URL")
     add("--release", action="append", default=[], metavar="PROGRAM", help="an earlier release, from which some histories upgrade; may be repeated")
-    add("--package", metavar="FOLDER", help="the unpacked npm package of the program")
-    add("--without", default="", metavar="NAMES", help="operations and options that are not drawn, separated by commas")
+    add("--addon", metavar="FILE", help="trilha.node of the same build; without it, no history uses Node")
+    add("--package", metavar="FOLDER", default=PACKAGE, help="the addon's bindings/node; default: this repository's")
+    add("--with", dest="included", type=names, default="", metavar="NAMES", help="operations that every history may draw, separated by commas")
+    add("--without", type=names, default="", metavar="NAMES", help="operations and options that are not drawn, separated by commas")
     add("--no-shrink", action="store_true")
     add("--keep", type=pathlib.Path, metavar="FOLDER", help="also write each failure there, as SEED.history")
     add("--pairs", type=pathlib.Path, metavar="FILE", help="count the covered pairs over several runs in this file")
@@ -35,9 +44,6 @@ def parse_arguments():
     arguments = parser.parse_intermixed_args()
     if arguments.store != "sqlite" and not (arguments.list or arguments.scripts or os.environ.get("TRILHA_TEST_POSTGRES_URL")):
         parser.error("set TRILHA_TEST_POSTGRES_URL, as `make simulate` does, or pass --store sqlite")
-    unknown = set(arguments.without.split(",")) - {"", *registry.OPERATIONS, *(name for each in registry.OPERATIONS.values() for name in each.options)}
-    if unknown:
-        parser.error(f"--without: no operation or option is named {', '.join(sorted(unknown))}; see --list")
     return arguments
 
 
@@ -48,7 +54,7 @@ def histories(installation, arguments):
     first = random.randrange(10**9) if arguments.seed is None else arguments.seed
     stores = (arguments.store,) if arguments.store else registry.STORES
     for seed in range(first, first + (arguments.histories or (20 if arguments.seed is None else 1))) if not arguments.scripts else ():
-        yield str(seed), history.generate(installation, seed, stores, arguments.steps, frozenset(arguments.without.split(",")))
+        yield str(seed), history.generate(installation, seed, stores, arguments.steps, arguments.without, arguments.included)
 
 
 def main():
@@ -62,7 +68,7 @@ def main():
         return 0
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     seen, count, failed = set(), 0, 0
-    with Installation(arguments.program, arguments.release, arguments.package) as installation:
+    with Installation(arguments.program, arguments.release, arguments.addon, arguments.package) as installation:
         for label, result in histories(installation, arguments):
             count, failed = count + 1, failed + bool(result.violation)
             print(f"{label}: {result.setup.store}, {len(result.steps)} steps: {result.violation or 'ok'}", flush=True)

@@ -1,0 +1,112 @@
+"""A Node application uses the same databases through the npm package."""
+import collections
+import functools
+import json
+import pathlib
+import subprocess
+
+import clock
+from model import COLONIES, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, Violation, require
+from program import TIMEOUT_S, Result, environment
+from registry import hook, operation
+
+APPLICATION = pathlib.Path(__file__).resolve().parent.parent / "application.cjs"
+DRIVER = APPLICATION.parents[2] / "tools/node/node_modules/pg"
+
+
+def works(world):
+    """The application has no credentials for a bucket."""
+    return not world.commands_may_fail() and "bucket" not in world.setup.options
+
+
+def alone(world):
+    return works(world) and not world.services
+
+
+node_operation = functools.partial(operation, options=("node",), since="0.2.0")
+
+
+def run(world, name, **task):
+    world.commands.append(f"node application.cjs {name}")
+    task |= {"name": name, "package": str(world.installation.package), "store": world.store.url, "timeoutMs": TIMEOUT_S * 1000}
+    variables = environment(TRILHA_NODE_ADDON=str(world.installation.addon), **world.variables)
+    try:
+        done = subprocess.run(["node", APPLICATION, json.dumps(task)], cwd=world.folder, env=variables, capture_output=True, text=True,
+                              timeout=TIMEOUT_S, check=False)
+    except subprocess.TimeoutExpired:
+        raise Violation(0, f"Node's {name} does not end") from None
+    world.raise_outside_errors()
+    if task.get("dies") and done.returncode == -9:
+        world.outside.ignore_running_processes()
+        clock.end_leases(world)
+        return None
+    result = Result(name, done.returncode, done.stdout, done.stderr)
+    require(done.returncode == 0, 0, f"Node's {name} failed with {result.code}", done.stderr[-2000:])
+    return json.loads(done.stdout)
+
+
+def consume(world, colony, **task):
+    if colony not in world.model.paused:
+        flags = world.consumer_flags[colony]
+        options = {"concurrency": flags["concurrency"], "orderBy": flags["order_by"]} if "concurrency" in flags and not task.get("dies") else {}
+        run(world, "consume", colony=colony, types=world.model.colonies[colony], options=options, driver=str(DRIVER),
+            port=world.outside.servers[0].server_address[1], generation=world.outside.generation, **task)
+
+
+@node_operation(when=works, tenant=TENANTS)
+def node_publish(world, tenant):
+    """Publishes several events at once."""
+    items = [world.model.new(type, tenant, person=person) for type in (SEALED, PLACED) for person in PEOPLE]
+    for item in items:
+        world.model.commit(item)
+    sequences = run(world, "publish", requests=[world.request(item) for item in items])
+    for item, sequence in sorted(zip(items, map(int, sequences), strict=True), key=lambda pair: pair[1]):
+        world.acknowledge(item, sequence)
+
+
+@node_operation(when=alone, colony=COLONIES)
+def node_consume(world, colony):
+    """Consumes to the end of the log."""
+    consume(world, colony)
+
+
+@node_operation(when=alone, stores=("postgresql",), colony=COLONIES, fault=("none", "dies after a commit", "rolls back unnoticed"))
+def node_consume_atomically(world, colony, fault):
+    """Confirms each event in the transaction of its effect."""
+    world.store.sql("SET LOCAL client_min_messages = warning", "CREATE TABLE IF NOT EXISTS colony_effect (colony text, number integer)")
+    earlier = dict(world.outside.handlers)
+    if fault == "rolls back unnoticed":
+        world.outside.handlers[colony] = lambda item, _: ("rollback", "") if item.number % 2 else None
+    if fault == "dies after a commit":
+        consume(world, colony, atomic=True, dies=True)
+    consume(world, colony, atomic=True)
+    world.outside.handlers = earlier
+
+
+@hook("check")
+def check_atomic_effects(world):
+    if "node_consume_atomically" in world.performed and world.store.sql("SELECT FROM pg_tables WHERE tablename = 'colony_effect'"):
+        counts = collections.Counter(world.store.sql("SELECT * FROM colony_effect"))
+        repeated = [effect for effect, count in counts.items() if count > 1 and effect[0] not in world.state.get("rewound", ())]
+        require(not repeated, 2, "an atomic effect happened twice", repeated)
+
+
+@node_operation(when=alone, outbox=OUTBOXES)
+def node_relay(world, outbox):
+    """Delivers an outbox's messages to the log."""
+    if (outbox, LOG) not in world.model.paused:
+        run(world, "relay", outbox=outbox)
+
+
+@node_operation(when=works, since="0.3.0", person=PEOPLE, tenant=TENANTS)
+def node_erase(world, person, tenant):
+    """Erases a person."""
+    run(world, "erase", person=person, tenant=tenant)
+    world.model.erase(person, tenant)
+
+
+@node_operation(when=works)
+def node_replay(world):
+    """Reads the log, which must be the one that the program shows."""
+    rows = [[row["sequence_number"], row["event_id"], row["payload"]] for row in world.read("events", "replay")]
+    require(run(world, "replay") == rows, 3, "Node and the program replay different events")

@@ -1,0 +1,105 @@
+"""The kept histories and some fixed seeds pass, and the simulator catches a program that is wrong.
+
+    test_simulate.py PROGRAM [ADDON]      on the store of TRILHA_TEST_STORE"""
+import functools
+import os
+import pathlib
+import sys
+
+import history
+import registry
+from installation import Installation
+from program import Program
+from shrink import shrink
+from world import Setup
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+import tap
+
+STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
+SEEDS = {"sqlite": (), "postgresql": ()}[STORE]
+PROGRAM = pathlib.Path(sys.argv[1]).resolve()
+on_sqlite = tap.only_if(STORE == "sqlite")
+
+registry.load()
+# What needs a server of its own is left to `make simulate`.
+SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node"}
+installation = Installation(PROGRAM, addon=sys.argv[2] if len(sys.argv) > 2 else None)
+
+
+def passes(result):
+    assert not result.violation, f"\n{result.script()}"
+
+
+def kept_history_passes(kept):
+    if "node" in kept.setup.options and not installation.addon:
+        tap.skip("the addon was not built: run tools/install-tools node")
+    result = history.repeat(installation, kept)
+    passes(result)
+    assert [*map(str, result.steps)] == [*map(str, kept.steps)], "a step no longer applies"
+
+
+def seed_passes(seed):
+    passes(history.generate(installation, seed, (STORE,), excluded=SERVERS))
+
+
+def with_fault(subcommand, replacement, script):
+    """Runs a script against a program that runs `replacement` for one subcommand. In it, `real` is the true program."""
+    wrapper = installation.new_folder() / "trilha"
+    wrapper.write_text(f'#!/bin/bash\nreal() {{ "{PROGRAM}" "$@"; }}\ncase "$*" in "{subcommand}"*) {replacement};; *) exec "{PROGRAM}" "$@";; esac\n')
+    wrapper.chmod(0o755)
+    real, installation.program = installation.program, Program(wrapper)
+    for name, template in list(installation.shared.items()):
+        installation.shared[tuple(installation.program if part is real else part for part in name)] = template
+    try:
+        return script()
+    finally:
+        installation.program = real
+
+
+def violation_with(subcommand, replacement, *steps):
+    script = history.parse("\n".join(["setup()", *steps]))
+    return str(with_fault(subcommand, replacement, lambda: history.repeat(installation, script)).violation)
+
+
+PUBLISH = "publish(type='complaint.received', tenant='acme', key='a', person='ana')"
+ENQUEUE = "enqueue(outbox='billing', type='order.placed', tenant='acme', key='a', person='ana')"
+FAIL = "handler_fails(colony='ledger', which='all', status=1)"
+
+
+@on_sqlite
+def test_a_seed_repeats_its_history_and_its_script_can_be_read_back():
+    first, second = (history.generate(installation, 1, (STORE,), 8, SERVERS | {"node"}) for _ in range(2))
+    assert len(first.steps) == 8 and [*map(str, first.steps)] == [*map(str, second.steps)]
+    again = history.parse(first.script())
+    assert again.setup == first.setup and [*map(str, again.steps)] == [*map(str, first.steps)]
+
+
+@on_sqlite
+def test_each_property_catches_a_program_that_breaks_it():
+    assert violation_with("consume", "true", PUBLISH).startswith("property 1")
+    assert violation_with("events replay", 'real "$@" | tac', PUBLISH, PUBLISH).startswith("property 2")
+    assert violation_with("purge run", "real worker run --source billing -d log --bus --once", ENQUEUE, "purge(outbox='billing')").startswith("property 3")
+    assert violation_with("subject erase", "true", PUBLISH, "erase(person='ana', tenant='acme')").startswith("property 4")
+    assert violation_with("events list", 'real "${@/beta/acme}"', PUBLISH).startswith("property 5")
+    assert violation_with("doctor", 'real "$@" | grep -v problem', FAIL, PUBLISH).startswith("property 6")
+    assert violation_with("dlq reprocess", "true", FAIL, PUBLISH, "consume(colony='ledger')", "repair_handlers()", PUBLISH).startswith("property 7")
+
+
+@on_sqlite
+def test_a_failure_shrinks_to_the_steps_that_cause_it():
+    long = history.parse("\n".join(["setup()", ENQUEUE, PUBLISH.replace("acme", "beta"), ENQUEUE]))
+    repeat = functools.partial(history.repeat, installation)
+    short = with_fault("events replay", 'real "$@" | grep -v complaint; true', lambda: shrink(repeat(long), repeat))
+    assert short.setup == Setup() and [*map(str, short.steps)] == [PUBLISH]
+
+
+for path in sorted(pathlib.Path(__file__).with_name("kept").glob("*.history")):
+    parsed = history.parse(path.read_text())
+    if parsed.setup.store == STORE and not parsed.setup.release and not SERVERS & set(parsed.setup.options):
+        globals()[f"test_{path.stem}"] = functools.partial(kept_history_passes, parsed)
+for number in SEEDS:
+    globals()[f"test_the_history_of_seed_{number}_passes"] = functools.partial(seed_passes, number)
+
+with installation:
+    tap.run(globals())
