@@ -20,29 +20,45 @@ class Refusal extends Error {
   }
 }
 
-/** Whether an instance without enumerable members has state all the same. An empty DTO has none. */
-function hasHiddenState(instance: object): boolean {
+/** Whether some class of an instance matches `test`. */
+function hasClass(instance: object, test: (prototype: object) => boolean): boolean {
   for (let own = Object.getPrototypeOf(instance); own && Object.getPrototypeOf(own); own = Object.getPrototypeOf(own)) {
-    if (Object.values(Object.getOwnPropertyDescriptors(own)).some((member) => member.get !== undefined)) return true;
-    if (/[\s;{.]#[\w$]|__classPrivateField/.test(String(own.constructor))) return true;
+    if (test(own)) return true;
   }
   return false;
 }
 
-/** For an object that is neither plain nor an array. Returns a loss that may be intended, and throws for the others. */
-function lossOf(value: object): string | undefined {
+/** By the source of the class, as written or as TypeScript, Babel, SWC and esbuild compile it for older targets. */
+const usesPrivateState = (prototype: object): boolean =>
+  /\bthis\.#[\w$]+(?![\w$]|\s*\()|(?:[pP]rivate(?:Field)?|private_field_)(?:[gGsS]et|Add|[iI]nit)\w*\(this\b/.test(
+    String(prototype.constructor),
+  );
+const mayHaveState = (prototype: object): boolean =>
+  Object.values(Object.getOwnPropertyDescriptors(prototype)).some((member) => member.get !== undefined) ||
+  /[\s;{.]#[\w$]/.test(String(prototype.constructor));
+
+interface Loss {
+  reason: string;
+  /** JSON keeps nothing of the value. Otherwise the caller may rely on the part that it keeps. */
+  total: boolean;
+}
+
+/** For an object that is neither plain nor an array. An empty DTO loses nothing. */
+function lossOf(value: object): Loss | undefined {
   if (types.isMap(value) || types.isSet(value))
     throw new Refusal('is a Map or a Set; convert it to an object or an array');
   if (types.isPromise(value)) throw new Refusal('is a promise; await it');
-  if (types.isNativeError(value) || value instanceof Error)
-    return 'is an Error, whose message JSON drops; copy the members that you need';
   if (ArrayBuffer.isView(value) && !types.isDataView(value)) return undefined;
-  if (Object.keys(value).length > 0) return undefined;
+  const empty = Object.keys(value).length === 0;
+  if (types.isNativeError(value) || value instanceof Error)
+    return { reason: 'is an Error, whose message JSON drops; copy the members that you need', total: empty };
+  if (!empty) return undefined;
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (tag !== 'Object') return `is of type ${tag}, which JSON turns into {}; convert it to text`;
-  if (hasHiddenState(value))
-    return 'has only private state or getters, which JSON turns into {}; give its class a toJSON()';
-  return undefined;
+  if (tag !== 'Object')
+    return { reason: `is of type ${tag}, which JSON turns into {}; convert it to text`, total: true };
+  const total = hasClass(value, usesPrivateState);
+  if (!total && !hasClass(value, mayHaveState)) return undefined;
+  return { reason: 'has only private state or getters, which JSON turns into {}; give its class a toJSON()', total };
 }
 
 /** One copy. After a throw, `path` leads to the value at fault. */
@@ -55,8 +71,10 @@ class Copier {
   readonly #ancestors: unknown[] = [];
   /** Less a lower bound of the JSON's size so far. */
   #bytesLeft: number;
+  readonly #acceptsEmptied: boolean;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, acceptsEmptied: boolean) {
+    this.#acceptsEmptied = acceptsEmptied;
     this.#bytesLeft = bytesMax;
   }
 
@@ -96,7 +114,7 @@ class Copier {
     if (typeof toJSON !== 'function') return value;
     if (types.isDate(value) && Number.isNaN(value.getTime())) throw new Refusal('is an invalid Date');
     // A Buffer's toJSON() makes an array with a number for each byte.
-    if (Buffer.isBuffer(value)) this.#require(value.length);
+    if (Buffer.isBuffer(value)) this.#require(value.length * '0,'.length);
     return toJSON.call(value, String(this.path.at(-1) ?? ''));
   }
 
@@ -110,9 +128,10 @@ class Copier {
       }
       if (types.isTypedArray(value)) this.#require(value.length * '"0":0'.length);
       const loss = lossOf(value);
+      if (loss?.total && !this.#acceptsEmptied) throw new Refusal(loss.reason);
       // Without indexes, so that the warning is the same for each item.
       if (loss !== undefined)
-        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss}`;
+        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss.reason}`;
     }
     if (this.#ancestors.includes(given)) throw new Refusal('is circular: it refers to an object that contains it');
     if (this.#ancestors.push(given) > DEPTH_MAX) throw new Refusal('is nested too deeply; flatten it', 'JSON_DEPTH');
@@ -166,13 +185,20 @@ function warnProcess(message: string): void {
   process.emitWarning(message, { code: 'TRILHA_PAYLOAD_VALUE_LOST' });
 }
 
+interface SnapshotOptions {
+  bytesMax?: number;
+  warn?: (message: string) => void;
+  /** Only warn of a value that becomes {}. */
+  acceptsEmptied?: boolean;
+}
+
 /** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
 export function snapshotPayload(
   payload: unknown,
   what: () => string,
-  { bytesMax = BYTES_MAX, warn = warnProcess }: { bytesMax?: number; warn?: (message: string) => void } = {},
+  { bytesMax = BYTES_MAX, warn = warnProcess, acceptsEmptied = false }: SnapshotOptions = {},
 ): { json: string; value: unknown } {
-  const copier = new Copier(bytesMax);
+  const copier = new Copier(bytesMax, acceptsEmptied);
   try {
     const value = copier.copy(payload) ?? null;
     const json = JSON.stringify(value);
@@ -183,7 +209,7 @@ export function snapshotPayload(
     const reason = refused ? cause.message : 'has a getter or toJSON() that threw; see the cause';
     const message = `Payload inválido para ${what()}: ${describePath(copier.path)} ${reason}`;
     const code = refused ? cause.code : 'PAYLOAD_NOT_JSON';
-    throw new TrilhaError({ code, kind: 'invalid', message }, refused ? undefined : { cause });
+    throw new TrilhaError({ code, kind: 'invalid', message }, { cause });
   }
 }
 

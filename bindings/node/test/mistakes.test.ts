@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BadRequestException } from '@nestjs/common';
 import { type Diagnostic, openBus } from 'trilha';
+import { Outbox } from 'trilha/outbox';
 import { openTestBus, testBusOptions, waitForOutbox } from 'trilha/testing';
 import { enqueue } from './enqueue.js';
 import { PATIENCE_MS, TYPES, freshBus, gate, publish, range, settled, until } from './fixture.js';
@@ -37,14 +38,24 @@ test('an unknown member, an unregistered type and an undefined url are each logg
   assert.equal(named(logged, 'outbox.url_undefined').length, 1);
 });
 
-test('a payload that JSON would empty is reported with its path, and one that cannot fit is refused', async (t) => {
+test('a payload that JSON would empty or that cannot fit is refused with its path, and a partial loss is reported', async (t) => {
   const { bus, logged } = await freshBus(t);
   class Money {
     #cents = 5;
     format = undefined;
-    static of = (money: Money) => money.#cents;
+    cents() {
+      return this.#cents;
+    }
   }
   class EmptyDto {}
+  class Computed {
+    get empty() {
+      return this.#check();
+    }
+    #check() {
+      return true;
+    }
+  }
   const hidden = new Money();
   delete hidden.format;
   const cause = new Error('broken');
@@ -56,15 +67,32 @@ test('a payload that JSON would empty is reported with its path, and one that ca
     [range(5000).reduce((inner) => ({ inner }), {}), 'JSON_DEPTH', /'\/secret\/inner\/.*…' is nested too deeply/],
     [{ note: null, attachment: huge }, 'PAYLOAD_TOO_LARGE', /'\/secret\/attachment' exceeds/],
     [new Uint8Array(10_000_000), 'PAYLOAD_TOO_LARGE', /'\/secret' exceeds/],
+    [new Error('lost'), 'PAYLOAD_NOT_JSON', /'\/secret' is an Error/],
+    [new ArrayBuffer(4), 'PAYLOAD_NOT_JSON', /'\/secret' is of type ArrayBuffer/],
+    [new WeakMap(), 'PAYLOAD_NOT_JSON', /is of type WeakMap/],
+    [new URLSearchParams('a=1'), 'PAYLOAD_NOT_JSON', /is of type URLSearchParams/],
+    [[1].values(), 'PAYLOAD_NOT_JSON', /is of type Array Iterator/],
+    [{ 'ana@example.com': /x/ }, 'PAYLOAD_NOT_JSON', /'\/secret\/\*' is of type RegExp/],
+    [[hidden], 'PAYLOAD_NOT_JSON', /'\/secret\/0' has only private state/],
   ];
   const send = (secret: unknown) => bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1, secret } });
-  for (const [secret, code, message] of cases) await assert.rejects(send(secret), { code, message });
-  // Release 0.2.0 accepted these.
+  const outbox = new Outbox({ schema: 'shop', origin: 'shop', tenant_id: 'acme' });
+  const enqueue = (secret: unknown) =>
+    outbox.enqueue(() => assert.fail('it reached the database'), {
+      message_type: 'a',
+      aggregate_type: 'order',
+      aggregate_key: '1',
+      payload: { secret },
+    });
+  for (const [secret, code, message] of cases) {
+    await assert.rejects(send(secret), { code, message });
+    for (const call of [send, enqueue])
+      await assert.rejects(call(secret), (error: Error) => message.test(error.message) && error.cause instanceof Error);
+  }
+  // A program can rely on what JSON keeps of these.
   const incomplete: [unknown, RegExp][] = [
     [Object.assign(new Error('lost'), { code: 'DECLINED' }), /'\/secret' is an Error/],
-    [new ArrayBuffer(4), /'\/secret' is of type ArrayBuffer/],
-    [{ 'ana@example.com': /x/ }, /'\/secret\/\*' is of type RegExp/],
-    [[hidden], /'\/secret\/\*' has only private state/],
+    [[new Computed()], /'\/secret\/\*' has only private state or getters/],
   ];
   for (const [secret, message] of incomplete) {
     assert.deepEqual((await send(secret)).payload.secret, JSON.parse(JSON.stringify(secret)));

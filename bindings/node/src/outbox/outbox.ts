@@ -96,7 +96,10 @@ function payloadOf(message: OutboxMessage, version: string): string {
   } catch (error) {
     // The code with which the database refuses a payload that is only slightly too large.
     if ((error as TrilhaError).code !== 'PAYLOAD_TOO_LARGE') throw error;
-    throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message: (error as TrilhaError).message });
+    throw new TrilhaError(
+      { code: 'MESSAGE_REFUSED', kind: 'invalid', message: (error as TrilhaError).message },
+      { cause: error },
+    );
   }
 }
 
