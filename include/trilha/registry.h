@@ -25,10 +25,15 @@ TRILHA_API trilha_status trilha_registry_explain(trilha *handle, const trilha_ty
 
 /** Compares each version with the earlier ones of its major version, registered or given, and lists its warnings.
  *
- * Call it before trilha_registry_apply() to show warnings. Arguments and results are as for trilha_registry_explain().
- */
+ * Arguments and results are as for trilha_registry_explain(). */
 TRILHA_API trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count,
                                                char **ret_json, trilha_error *error) TRILHA_MUST_USE;
+
+/** Does what trilha_registry_check() does, but leaves out registered versions and comparisons that pass.
+ *
+ * Call it before trilha_registry_apply() to show warnings: unchanged versions are not compiled or compared. */
+TRILHA_API trilha_status trilha_registry_check_new(trilha *handle, const trilha_type_version *versions, size_t count,
+                                                   char **ret_json, trilha_error *error) TRILHA_MUST_USE;
 
 /** Returns a TypeScript module that declares the versions' payloads, as published and as stored, for the npm package.
  *

@@ -3074,6 +3074,15 @@ BEGIN
     IF obstacle IS NOT NULL THEN RAISE EXCEPTION '%', obstacle USING ERRCODE = CASE p_operation WHEN 'convert' THEN 'TL040' ELSE 'TL064' END; END IF;
 END
 $$;
+CREATE FUNCTION core.registry_forget_applied() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.registry_revision SET applied = '' WHERE applied <> '';
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3484,7 +3493,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'event_type_version', 'writer', 'UPDATE', 'descricao,status'),
     ('sequence', 'event_type_version_seq_seq', 'writer', 'USAGE', ''),
     ('table', 'registry_revision', 'reader,writer,operator', 'SELECT', ''),
-    ('table', 'registry_revision', 'writer', 'UPDATE', 'revision'),
+    ('table', 'registry_revision', 'writer', 'UPDATE', 'revision,applied'),
+    ('function', 'registry_forget_applied()', '', 'EXECUTE', ''),
     ('function', 'date_deprecation()', '', 'EXECUTE', ''),
     ('table', 'audit_log', 'operator', 'SELECT', ''),
     ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
@@ -4089,6 +4099,7 @@ WITH (fillfactor='70');
 CREATE TABLE core.registry_revision (
     only_row boolean DEFAULT true NOT NULL,
     revision bigint NOT NULL,
+    applied text DEFAULT ''::text NOT NULL,
     CONSTRAINT registry_revision_only_row_check CHECK (only_row)
 );
 CREATE TABLE core.reprocess_request (
@@ -4318,6 +4329,7 @@ ALTER TABLE core.event_log_partition ENABLE REPLICA TRIGGER event_log_partition_
 CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.take_event_log_turn();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
+CREATE TRIGGER event_type_version_forget_applied BEFORE INSERT OR DELETE OR UPDATE OR TRUNCATE ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.registry_forget_applied();
 CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
 CREATE TRIGGER kafka_position_ends_retirement AFTER UPDATE OF token ON core.kafka_position FOR EACH ROW WHEN ((new.member IS NOT NULL)) EXECUTE FUNCTION core.consumer_end_retirement();
 CREATE TRIGGER progress_for_older_holder AFTER UPDATE OF working_token ON core.consumer_lease FOR EACH ROW WHEN (((new.working_token = new.token) AND (new.working_token IS DISTINCT FROM old.working_token) AND (new.window_token IS DISTINCT FROM new.token))) EXECUTE FUNCTION core.progress_for_older_holder();
@@ -4686,6 +4698,7 @@ GRANT ALL ON FUNCTION core.receiver_history() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.refuse_archived_id() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_obstacles(p_operation text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.registry_forget_applied() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_writer;
@@ -4825,6 +4838,7 @@ GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;
 GRANT UPDATE(revision) ON TABLE core.registry_revision TO trilha_writer;
+GRANT UPDATE(applied) ON TABLE core.registry_revision TO trilha_writer;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_reader;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_writer;

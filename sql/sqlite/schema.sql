@@ -397,9 +397,24 @@ BEGIN
     WHERE id = NEW.id;
 END;
 
+CREATE TRIGGER core_event_type_version_deleted AFTER DELETE ON core_event_type_version
+BEGIN
+    UPDATE core_registry_revision SET applied = '' WHERE applied <> '';
+END;
+
+CREATE TRIGGER core_event_type_version_inserted AFTER INSERT ON core_event_type_version
+BEGIN
+    UPDATE core_registry_revision SET applied = '' WHERE applied <> '';
+END;
+
 CREATE TRIGGER core_event_type_version_refuse_change BEFORE UPDATE OF id, tipo, versao, schema, criado_em ON core_event_type_version
 BEGIN
     SELECT RAISE(ABORT, 'core_event_type_version: a published version is immutable; register a new one');
+END;
+
+CREATE TRIGGER core_event_type_version_updated AFTER UPDATE ON core_event_type_version
+BEGIN
+    UPDATE core_registry_revision SET applied = '' WHERE applied <> '';
 END;
 
 CREATE TABLE core_fencing (
@@ -615,7 +630,7 @@ CREATE TABLE core_outbox_progress (
 CREATE TABLE core_registry_revision (
     id       INTEGER PRIMARY KEY CONSTRAINT core_registry_revision_single CHECK (id = 1),
     revision INTEGER NOT NULL
-) STRICT;
+, applied TEXT NOT NULL DEFAULT '') STRICT;
 
 CREATE TABLE core_reprocess_request (
     id            INTEGER PRIMARY KEY AUTOINCREMENT,

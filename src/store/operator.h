@@ -133,6 +133,9 @@ enum {
   X(person_inbox, true, "utt") /* search id, tenant, JSON array of [id, digest, erase]: message, consumer, result */ \
   X(person_pending, false, "n") /* JSON array of [subject, time] */ \
   X(person_applied, true, "") /* the same */ \
+  /* The registry, in queries/registry_applied.sql. */ \
+  X(registry_applied, false, "nn") /* digest: the revision, and nonzero if the digest is recorded */ \
+  X(registry_note_applied, true, "") /* digest, revision, characters to keep */ \
   /* Delayed messages, in queries/delayed.sql. */ \
   X(delayed_next, false, "n") /* microseconds until one is due; NULL: none can be promoted */ \
   X(delayed_promote, true, "n") /* limit: how many it handled */ \

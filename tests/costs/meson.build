@@ -11,5 +11,7 @@ if get_option('b_sanitize') == 'none'
   costs_build = '-O@0@'.format(get_option('optimization')) + (get_option('fault_points') ? ' with fault points' : '')
   costs_publish = executable('publish_cost', 'publish_cost.c', dependencies : [dep_bus, dep_telemetry], override_options : ['b_lto=false'],
     c_args : '-DTRILHA_BUILD="' + costs_build + '"', link_args : ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'])
+  test('costs-registry', python, args : [files('test_registry.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], depends : exe_trilha,
+    timeout : 600, priority : 1)
   test('costs-publish', python, args : [files('test_publish.py'), costs_publish], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)
 endif

@@ -5,7 +5,7 @@
 #include "registry/typescript.h"
 #include "trilha/registry.h"
 
-static trilha_status review(trilha *handle, const trilha_type_version *versions, size_t count, bool compare,
+static trilha_status review(trilha *handle, const trilha_type_version *versions, size_t count, trilha_review_mode mode,
                             trilha_text sample, char **ret_json, trilha_error *error) {
   trilha_status status = handle == NULL ? TRILHA_OK : trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
@@ -13,7 +13,7 @@ static trilha_status review(trilha *handle, const trilha_type_version *versions,
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "versions and ret_json must not be NULL");
   TRILHA_BUFFER_SCOPED json = {0};
   status =
-      trilha_registry_review(handle == NULL ? NULL : handle->registry, versions, count, compare, sample, &json, error);
+      trilha_registry_review(handle == NULL ? NULL : handle->registry, versions, count, mode, sample, &json, error);
   if (status != TRILHA_OK) return status;
   size_t size = 0;
   *ret_json = trilha_buffer_take(&json, &size);
@@ -22,12 +22,17 @@ static trilha_status review(trilha *handle, const trilha_type_version *versions,
 
 trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version *versions, size_t count,
                                       trilha_text sample, char **ret_json, trilha_error *error) {
-  return review(handle, versions, count, false, sample, ret_json, error);
+  return review(handle, versions, count, TRILHA_REVIEW_EXPLAIN, sample, ret_json, error);
 }
 
 trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count, char **ret_json,
                                     trilha_error *error) {
-  return review(handle, versions, count, true, (trilha_text){NULL, 0}, ret_json, error);
+  return review(handle, versions, count, TRILHA_REVIEW_CHECK, (trilha_text){NULL, 0}, ret_json, error);
+}
+
+trilha_status trilha_registry_check_new(trilha *handle, const trilha_type_version *versions, size_t count,
+                                        char **ret_json, trilha_error *error) {
+  return review(handle, versions, count, TRILHA_REVIEW_CHECK_NEW, (trilha_text){NULL, 0}, ret_json, error);
 }
 
 trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_version *versions, size_t count,

@@ -31,6 +31,73 @@ const trilha_outline *trilha_analysis_outline(trilha_analysis *a, const trilha_j
   return a->outlines[id];
 }
 
+void **trilha_analysis_slot(trilha_analysis *a, const void *owner, trilha_text key) {
+  void **slot = trilha_table_slot(&a->table, &a->arena, owner, key);
+  if (slot == NULL) a->no_memory = true;
+  return slot;
+}
+
+bool trilha_analysis_first(trilha_analysis *a, const void *owner, trilha_text key) {
+  void **slot = trilha_analysis_slot(a, owner, key);
+  if (slot == NULL || *slot != NULL) return false;
+  *slot = a;
+  return true;
+}
+
+enum { INDEXED_FROM = 16 }; /* smaller objects and arrays are scanned */
+
+static bool needs_index(trilha_analysis *a, const trilha_json_value *container) {
+  const uintptr_t address = (uintptr_t)container;
+  return trilha_analysis_first(a, &a->table, TRILHA_TABLE_KEY(address));
+}
+
+static void index_value(trilha_analysis *a, const trilha_json_value *container, trilha_text key,
+                        const trilha_json_value *value) {
+  void **slot = trilha_analysis_slot(a, container, key);
+  if (slot != NULL) *slot = (void *)(uintptr_t)value;
+}
+
+const trilha_json_value *trilha_analysis_member(trilha_analysis *a, const trilha_json_value *object, trilha_text name) {
+  if (object == NULL || object->size < INDEXED_FROM) return trilha_json_member_text(object, name);
+  const trilha_json_value *unindexed = needs_index(a, object) ? object : NULL;
+  TRILHA_EACH_KEY(key, unindexed) index_value(a, object, trilha_json_text(key), key + 1);
+  return trilha_table_get(&a->table, object, name);
+}
+
+bool trilha_analysis_has(trilha_analysis *a, const trilha_json_value *list, const trilha_json_value *value) {
+  if (list != NULL && list->size >= INDEXED_FROM) {
+    const trilha_json_value *unindexed = needs_index(a, list) ? list : NULL;
+    TRILHA_EACH_ITEM(item, unindexed) {
+      const uint64_t hash = trilha_json_hash(item);
+      index_value(a, list, TRILHA_TABLE_KEY(hash), item);
+    }
+    const uint64_t hash = trilha_json_hash(value);
+    const trilha_json_value *found = trilha_table_get(&a->table, list, TRILHA_TABLE_KEY(hash));
+    if (found == NULL || trilha_json_equal(found, value)) return found != NULL;
+  }
+  TRILHA_EACH_ITEM(item, list) {
+    if (trilha_json_equal(item, value)) return true;
+  }
+  return false;
+}
+
+bool trilha_keyword_asserts(schema_keyword keyword) {
+  return keyword != KW_ANCHOR && keyword != KW_DEFINITIONS && keyword != KW_DEFS && keyword != KW_DYNAMIC_ANCHOR &&
+         keyword != KW_ID && keyword != KW_SCHEMA && keyword != KW_TYPE;
+}
+
+const trilha_json_value *trilha_analysis_target(trilha_analysis *a, const trilha_json_value *node, bool annotated) {
+  enum { HOPS_MAX = 32 }; /* references can form a cycle */
+  for (int hop = 0; hop < HOPS_MAX; hop++) {
+    const trilha_outline *o = trilha_analysis_outline(a, node);
+    if (o->kw[KW_REF] == NULL || o->types != TRILHA_TYPES_ANY || (!annotated && o->kw[KW_ANNOTATION] != NULL)) break;
+    for (schema_keyword keyword = KW_NONE + 1; keyword < KW_ANNOTATION; keyword++)
+      if (o->kw[keyword] != NULL && keyword != KW_REF && trilha_keyword_asserts(keyword)) return node;
+    node = o->kw[KW_REF];
+  }
+  return node;
+}
+
 trilha_seeds trilha_analysis_root(const trilha_analysis *a) {
   return (trilha_seeds){.count = 1, .listed = true, .items = {{.node = trilha_outline_root(a->schema)}}};
 }
@@ -51,22 +118,15 @@ trilha_verdict trilha_analysis_validate(trilha_analysis *a, const trilha_seeds *
 
 /* --- disjoint subschemas ---------------------------------------------------------------------------------------- */
 
-static bool list_has(const trilha_json_value *list, const trilha_json_value *value) {
-  TRILHA_EACH_ITEM(item, list) {
-    if (trilha_json_equal(item, value)) return true;
-  }
-  return false;
-}
-
-static bool excludes(const trilha_outline *o, const trilha_json_value *value) {
+static bool excludes(trilha_analysis *a, const trilha_outline *o, const trilha_json_value *value) {
   if (o->kw[KW_CONST] != NULL && !trilha_json_equal(o->kw[KW_CONST], value)) return true;
-  return o->kw[KW_ENUM] != NULL && !list_has(o->kw[KW_ENUM], value);
+  return o->kw[KW_ENUM] != NULL && !trilha_analysis_has(a, o->kw[KW_ENUM], value);
 }
 
-static bool values_differ(const trilha_outline *x, const trilha_outline *y) {
-  if (x->kw[KW_CONST] != NULL) return excludes(y, x->kw[KW_CONST]);
+static bool values_differ(trilha_analysis *a, const trilha_outline *x, const trilha_outline *y) {
+  if (x->kw[KW_CONST] != NULL) return excludes(a, y, x->kw[KW_CONST]);
   TRILHA_EACH_ITEM(item, x->kw[KW_ENUM]) {
-    if (!excludes(y, item)) return false;
+    if (!excludes(a, y, item)) return false;
   }
   return x->kw[KW_ENUM] != NULL;
 }
@@ -78,8 +138,8 @@ static bool disjoint(trilha_analysis *a, const trilha_json_value *x_node, const 
 static bool member_differs(trilha_analysis *a, const trilha_outline *x, const trilha_outline *y, int depth) {
   const trilha_json_value *others = y->kw[KW_PATTERN_PROPERTIES] == NULL ? y->kw[KW_ADDITIONAL_PROPERTIES] : NULL;
   TRILHA_EACH_ITEM(name, x->kw[KW_REQUIRED]) {
-    const trilha_json_value *in_x = trilha_json_member_text(x->kw[KW_PROPERTIES], trilha_json_text(name));
-    const trilha_json_value *in_y = trilha_json_member_text(y->kw[KW_PROPERTIES], trilha_json_text(name));
+    const trilha_json_value *in_x = trilha_analysis_member(a, x->kw[KW_PROPERTIES], trilha_json_text(name));
+    const trilha_json_value *in_y = trilha_analysis_member(a, y->kw[KW_PROPERTIES], trilha_json_text(name));
     if (disjoint(a, in_x, in_y == NULL ? others : in_y, TRILHA_TYPES_ANY, depth + 1)) return true;
   }
   return false;
@@ -91,7 +151,7 @@ static bool disjoint(trilha_analysis *a, const trilha_json_value *x_node, const 
   if (depth > DEPTH || trilha_analysis_exhausted(a)) return false;
   const trilha_outline *x = trilha_analysis_outline(a, x_node), *y = trilha_analysis_outline(a, y_node);
   types &= x->types & y->types;
-  if (types == 0 || values_differ(x, y)) return true;
+  if (types == 0 || values_differ(a, x, y)) return true;
   if (x->kw[KW_REF] != NULL) return disjoint(a, x->kw[KW_REF], y_node, types, depth + 1);
   if (y->kw[KW_REF] != NULL) return disjoint(a, x_node, y->kw[KW_REF], types, depth + 1);
   return types == TRILHA_TYPES_OBJECT && (member_differs(a, x, y, depth) || member_differs(a, y, x, depth));
@@ -139,6 +199,7 @@ static void emit(expansion *e, unsigned types) {
     e->incomplete = true;
     return;
   }
+  c->analysis = e->a;
   c->types = types;
   c->count = e->count;
   memcpy(c->parts, e->parts, e->count * sizeof(trilha_part));
@@ -158,7 +219,7 @@ static bool only_narrows(expansion *e, const trilha_json_value *node) {
       bool listed = false;
       for (size_t i = 0; i < e->count && !listed; i++)
         listed = !e->optional[i] &&
-                 trilha_json_member_text(e->parts[i].outline->kw[KW_PROPERTIES], trilha_json_text(key)) != NULL;
+                 trilha_analysis_member(e->a, e->parts[i].outline->kw[KW_PROPERTIES], trilha_json_text(key)) != NULL;
       if (!listed) return false;
     }
   }
@@ -210,9 +271,11 @@ static void enter(expansion *e, size_t at, unsigned types) {
 
 static void branch(expansion *e, size_t at, stage step, unsigned types, const trilha_json_value *list) {
   if (list == NULL) expand_with(e, at, step, types, NULL, NULL);
+  const bool overlap = list != NULL && step == STAGE_ANY_OF && e->how == TRILHA_EXPAND_ANNOTATIONS &&
+                       !trilha_analysis_exclusive(e->a, list, types);
   TRILHA_EACH_ITEM(item, list) {
     expand_with(e, at, step, types, item, NULL);
-    if (step != STAGE_ANY_OF || e->how != TRILHA_EXPAND_ANNOTATIONS) continue;
+    if (!overlap) continue;
     for (const trilha_json_value *other = list + 1; other < item && !e->incomplete; other = trilha_json_next(other))
       if (!trilha_analysis_disjoint(e->a, other, item, types)) expand_with(e, at, step, types, other, item);
   }
@@ -278,7 +341,7 @@ static void add_unevaluated(const trilha_case *c, size_t part, schema_keyword ke
     if (!is_within(c, i, part)) continue;
     const trilha_json_value *const *kw = c->parts[i].outline->kw;
     if (kw[members ? KW_ADDITIONAL_PROPERTIES : KW_ITEMS] != NULL || (i != part && kw[keyword] != NULL)) return;
-    if (members && name.data != NULL && trilha_json_member_text(kw[KW_PROPERTIES], name) != NULL) return;
+    if (members && name.data != NULL && trilha_analysis_member(c->analysis, kw[KW_PROPERTIES], name) != NULL) return;
     if (!members && kw[KW_PREFIX_ITEMS] != NULL && index < kw[KW_PREFIX_ITEMS]->size) return;
     optional = optional || kw[members ? KW_PATTERN_PROPERTIES : KW_CONTAINS] != NULL || kw[KW_ANY_OF] != NULL ||
                kw[KW_IF] != NULL || kw[KW_DEPENDENT_SCHEMAS] != NULL || kw[KW_DEPENDENCIES] != NULL;
@@ -290,7 +353,8 @@ void trilha_case_member(const trilha_case *c, trilha_text name, trilha_seeds *re
   *ret_seeds = (trilha_seeds){0};
   for (size_t i = 0; i < c->count; i++) {
     const trilha_json_value *const *kw = c->parts[i].outline->kw, *patterns = kw[KW_PATTERN_PROPERTIES];
-    const trilha_json_value *own = name.data == NULL ? NULL : trilha_json_member_text(kw[KW_PROPERTIES], name);
+    const trilha_json_value *own =
+        name.data == NULL ? NULL : trilha_analysis_member(c->analysis, kw[KW_PROPERTIES], name);
     ret_seeds->listed = ret_seeds->listed || own != NULL;
     add_seed(ret_seeds, own, false, NULL);
     TRILHA_EACH_KEY(key, patterns) {
@@ -359,16 +423,14 @@ size_t trilha_case_most(const trilha_case *c, schema_keyword keyword) {
 }
 
 bool trilha_case_requires(const trilha_case *c, trilha_text name) {
-  for (size_t i = 0; i < c->count; i++) {
-    TRILHA_EACH_ITEM(item, c->parts[i].outline->kw[KW_REQUIRED]) {
-      if (trilha_text_equal(trilha_json_text(item), name)) return true;
-    }
-  }
+  const trilha_json_value value = {.type = TRILHA_JSON_STRING, .size = (uint32_t)name.size, .u.text = name.data};
+  for (size_t i = 0; i < c->count; i++)
+    if (trilha_analysis_has(c->analysis, c->parts[i].outline->kw[KW_REQUIRED], &value)) return true;
   return false;
 }
 
 bool trilha_case_lists(const trilha_case *c, trilha_text name) {
   for (size_t i = 0; i < c->count; i++)
-    if (trilha_json_member_text(c->parts[i].outline->kw[KW_PROPERTIES], name) != NULL) return true;
+    if (trilha_analysis_member(c->analysis, c->parts[i].outline->kw[KW_PROPERTIES], name) != NULL) return true;
   return false;
 }

@@ -6,7 +6,7 @@
 #ifndef TRILHA_SCHEMA_ANALYSIS_H
 #define TRILHA_SCHEMA_ANALYSIS_H
 
-#include "base/arena.h"
+#include "base/table.h"
 #include "schema/outline.h"
 
 enum {
@@ -30,6 +30,7 @@ typedef struct trilha_analysis {
   const trilha_schema *schema;
   trilha_arena arena; /* holds every result */
   const trilha_outline **outlines;
+  trilha_table table; /* indexes and remembered results */
   trilha_schema_scratch *scratch;
   uint64_t steps;
   bool no_memory; /* results are incomplete */
@@ -40,6 +41,19 @@ void trilha_analysis_done(trilha_analysis *a);
 void *trilha_analysis_alloc(trilha_analysis *a, size_t count, size_t size);
 /* Never NULL: a subschema without keywords gets an outline with id SIZE_MAX that allows everything. */
 const trilha_outline *trilha_analysis_outline(trilha_analysis *a, const trilha_json_value *node);
+/* trilha_table_slot() on the analysis's table; NULL sets no_memory. */
+void **trilha_analysis_slot(trilha_analysis *a, const void *owner, trilha_text key);
+/* Returns true the first time that it is called with an owner and key; false also when out of memory. */
+bool trilha_analysis_first(trilha_analysis *a, const void *owner, trilha_text key);
+/* As trilha_json_member_text(), in constant time. */
+const trilha_json_value *trilha_analysis_member(trilha_analysis *a, const trilha_json_value *object, trilha_text name);
+/* Whether an array, which may be NULL, has an equal item. Constant time. */
+bool trilha_analysis_has(trilha_analysis *a, const trilha_json_value *list, const trilha_json_value *value);
+/* Follows references that assert nothing beside their target. One with an annotation is followed only if `annotated`.
+ */
+const trilha_json_value *trilha_analysis_target(trilha_analysis *a, const trilha_json_value *node, bool annotated);
+/* False for keywords that only name or hold subschemas, and for `type`, which trilha_outline.types covers. */
+bool trilha_keyword_asserts(schema_keyword keyword);
 static inline bool trilha_analysis_exhausted(const trilha_analysis *a) {
   return a->no_memory || a->steps > TRILHA_ANALYSIS_STEPS_MAX;
 }
@@ -64,6 +78,7 @@ typedef struct trilha_part {
 
 typedef struct trilha_case {
   struct trilha_case *next;
+  trilha_analysis *analysis;
   unsigned types;
   size_t count;
   trilha_part parts[];
@@ -94,6 +109,9 @@ bool trilha_case_lists(const trilha_case *c, trilha_text name);
 /* Whether it is certain that no value of these types satisfies both subschemas. */
 bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y,
                               unsigned types);
+/* Whether it is certain that no value of these types satisfies two of the branches, judging by types, constants and a
+ * tag member. Linear in the branches, and remembered. */
+bool trilha_analysis_exclusive(trilha_analysis *a, const trilha_json_value *list, unsigned types);
 /* Validates a JSON text against every seed. */
 trilha_verdict trilha_analysis_validate(trilha_analysis *a, const trilha_seeds *seeds, trilha_text json);
 

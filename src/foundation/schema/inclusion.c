@@ -1,11 +1,31 @@
 /* The inclusion check. Both schemas are walked together, value by value. "Compatible" is proved keyword by keyword.
  * Where the proof fails, example documents are tried on the validator: one that only the older schema accepts makes the
- * change breaking, and without one it is undecided, unless the difference is certain. */
+ * change breaking, and without one it is undecided, unless the difference is certain.
+ *
+ * The unit of the proof is a goal: the older and the newer subschemas of one value. Each goal is assumed to hold until
+ * its evaluation fails, which puts the goals that relied on it back in the queue. So shared and recursive definitions
+ * are compared once, without recursion. Findings are then collected from the failed goals, by the shortest path. */
 #include "schema/inclusion.h"
 
 #include "base/error.h"
 #include "json/number.h"
 #include "schema/inclusion_internal.h"
+
+typedef struct goal {
+  struct goal *next; /* in the queue */
+  struct dependent *dependents;
+  trilha_case *older, *newer;
+  const trilha_union *unions[7]; /* of `newer`, by type */
+  bool incomplete, failed, queued;
+  bool reported[2]; /* by whether it was reached on a certain path */
+  size_t older_count, newer_count;
+  const trilha_json_value *nodes[]; /* the seeds */
+} goal;
+
+typedef struct dependent {
+  struct dependent *next;
+  goal *goal;
+} dependent;
 
 /* One value on the way from the root. */
 typedef struct place {
@@ -16,15 +36,29 @@ typedef struct place {
   bool any; /* it stands for every further item, or every unlisted name */
   int depth;
   trilha_seeds older, newer;
+  goal *goal;
+  struct place *next; /* in the queue of places to report on */
+  int uncertain;
 } place;
 
 typedef struct comparison {
-  trilha_analysis older, newer;
+  trilha_analyses both;
   trilha_arena *arena;
   trilha_inclusion *result;
+  goal *first_goal, *last_goal;
+  goal *evaluating; /* NULL while findings are collected */
+  place *last_place;
   int quiet;     /* above 0: only the proof matters */
   int uncertain; /* above 0: a union or condition on the way may make up for a difference */
 } comparison;
+
+static bool is_exhausted(const comparison *c) {
+  return trilha_analysis_exhausted(&c->both.older) || trilha_analysis_exhausted(&c->both.newer);
+}
+
+static bool is_full(const comparison *c) {
+  return c->result->result == TRILHA_BREAKING && c->result->count == TRILHA_INCLUSION_FINDINGS_MAX;
+}
 
 /* --- findings ----------------------------------------------------------------------------------------------------- */
 
@@ -51,21 +85,22 @@ static bool try_candidate(void *user, trilha_text json) {
 /* Tests a value, then the containers built around it, up to the whole document. */
 static bool tells_apart(witness *w, const place *at, trilha_text json) {
   comparison *c = w->c;
-  if (trilha_analysis_validate(&c->older, &at->older, json) != TRILHA_VERDICT_VALID) return false;
-  if (trilha_analysis_validate(&c->newer, &at->newer, json) != TRILHA_VERDICT_INVALID) {
+  if (trilha_analysis_validate(&c->both.older, &at->older, json) != TRILHA_VERDICT_VALID) return false;
+  if (trilha_analysis_validate(&c->both.newer, &at->newer, json) != TRILHA_VERDICT_INVALID) {
     w->refuted = true;
     return false;
   }
   w->local = true;
+  if (at->depth > TRILHA_ANALYSIS_DEPTH_MAX) return false;
   if (at->parent == NULL) {
     w->document = trilha_arena_copy(c->arena, json);
-    if (w->document == NULL) c->older.no_memory = true;
+    if (w->document == NULL) c->both.older.no_memory = true;
     return true;
   }
   const trilha_example_wish wish = {.name = at->name, .value = json, .index = at->index};
   wrapping step = {w, at->parent};
   unsigned type = at->name.data == NULL ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT;
-  return trilha_example_search(&c->older, at->container, type, &wish, try_candidate, &step);
+  return trilha_example_search(&c->both.older, at->container, type, &wish, try_candidate, &step);
 }
 
 static void add_pointer(trilha_buffer *out, const place *at) {
@@ -91,7 +126,7 @@ static void record(comparison *c, const place *at, trilha_text member, trilha_di
   if (member.data != NULL) trilha_buffer_add_char(&pointer, '/');
   if (member.data != NULL) trilha_json_pointer_add(&pointer, member);
   found.pointer = pointer.failed == TRILHA_OK ? trilha_arena_copy(c->arena, trilha_buffer_text(&pointer)) : NULL;
-  if (found.pointer == NULL) c->older.no_memory = true;
+  if (found.pointer == NULL) c->both.older.no_memory = true;
   if (found.pointer == NULL || result->count == TRILHA_INCLUSION_FINDINGS_MAX) return;
   for (size_t i = 0; i < result->count; i++) {
     const trilha_difference *known = &result->differences[i];
@@ -113,11 +148,11 @@ typedef struct match {
 static void differs(match *m, const char *keyword, trilha_text member, trilha_example_wish wish, bool certain) {
   comparison *c = m->c;
   m->proved = false;
-  if (c->quiet > 0) return;
+  if (c->quiet > 0 || is_full(c)) return;
   witness w = {.c = c, .at = m->at};
   wrapping step = {&w, m->at};
   wish.near = m->newer;
-  (void)trilha_example_search(&c->older, m->older, m->type, &wish, try_candidate, &step);
+  (void)trilha_example_search(&c->both.older, m->older, m->type, &wish, try_candidate, &step);
   bool breaking = w.document != NULL || (c->uncertain == 0 && (w.local || (certain && !w.refuted)));
   record(c, m->at, member, (trilha_difference){.keyword = keyword, .example = w.document, .breaking = breaking});
 }
@@ -185,7 +220,6 @@ static const struct opaque {
     {TRILHA_TYPES_ANY, {KW_CONST}},
     {TRILHA_TYPES_ANY, {KW_ENUM}},
     {TRILHA_TYPES_ANY, {KW_NOT}},
-    {TRILHA_TYPES_ANY, {KW_ONE_OF}},
     {TRILHA_TYPES_ANY, {KW_IF, KW_THEN, KW_ELSE}},
     {TRILHA_TYPES_STRING, {KW_PATTERN}},
     {TRILHA_TYPES_STRING, {KW_FORMAT}},
@@ -197,27 +231,8 @@ static const struct opaque {
     {TRILHA_TYPES_OBJECT, {KW_DEPENDENCIES}},
 };
 
-/* A oneOf whose branches exclude each other is an anyOf, which the expansion has dealt with. */
-static bool is_exclusive(const match *m, const trilha_json_value *branches) {
-  TRILHA_EACH_ITEM(item, branches) {
-    for (const trilha_json_value *other = branches + 1; other < item; other = trilha_json_next(other))
-      if (!trilha_analysis_disjoint(&m->c->newer, other, item, m->type)) return false;
-  }
-  return true;
-}
-
-static void compare_opaque(match *m, const trilha_outline *newer, const struct opaque *group) {
-  schema_keyword keyword = group->keywords[0];
-  const trilha_json_value *value = newer->kw[keyword];
-  if (value == NULL || (group->types & m->type) == 0) return;
-  if (keyword == KW_UNIQUE_ITEMS && value->type == TRILHA_JSON_FALSE) return;
-  if (keyword == KW_ONE_OF && is_exclusive(m, value)) return;
-  for (size_t i = 0; i < m->older->count; i++) {
-    bool same = true;
-    for (size_t k = 0; k < 3 && same; k++)
-      same = trilha_same_keyword(&m->c->older, m->older->parts[i].outline, &m->c->newer, newer, group->keywords[k]);
-    if (same) return;
-  }
+/* Tries examples of several sizes. */
+static void opaque_differs(match *m, schema_keyword keyword) {
   keyword_differs(m, keyword, 0);
   if (m->type == TRILHA_TYPES_ARRAY) keyword_differs(m, keyword, 2);
   if (m->type != TRILHA_TYPES_OBJECT) return;
@@ -225,9 +240,27 @@ static void compare_opaque(match *m, const trilha_outline *newer, const struct o
   keyword_differs(m, keyword, SIZE_MAX);
 }
 
+static void compare_opaque(match *m, const trilha_outline *newer, const struct opaque *group) {
+  schema_keyword keyword = group->keywords[0];
+  const trilha_json_value *value = newer->kw[keyword];
+  if (value == NULL || (group->types & m->type) == 0) return;
+  if (keyword == KW_UNIQUE_ITEMS && value->type == TRILHA_JSON_FALSE) return;
+  for (size_t i = 0; i < m->older->count; i++) {
+    bool same = true;
+    for (size_t k = 0; k < 3 && same; k++)
+      same = trilha_same_keyword(&m->c->both, m->older->parts[i].outline, newer, group->keywords[k]);
+    if (same) return;
+  }
+  opaque_differs(m, keyword);
+}
+
 /* --- members and items -------------------------------------------------------------------------------------------- */
 
 static bool compare_place(comparison *c, const place *at);
+
+static bool is_decided(const match *m) {
+  return !m->proved && m->c->quiet > 0;
+}
 
 /* The pattern that a seed stands under; absent for additionalProperties. */
 static trilha_text pattern_of(const trilha_seed *seed) {
@@ -282,22 +315,13 @@ static void compare_child(match *m, place *child) {
   m->c->uncertain -= optional;
 }
 
-static bool says_nothing(const trilha_seeds *seeds) {
-  for (size_t i = 0; i < seeds->count; i++) {
-    const trilha_json_value *node = seeds->items[i].node;
-    if (node->type == TRILHA_JSON_FALSE || (node->type == TRILHA_JSON_OBJECT && node->size != 0)) return false;
-  }
-  return true;
-}
-
 static void compare_member(match *m, trilha_text name) {
-  if (!m->proved && m->c->quiet > 0) return;
+  m->c->both.older.steps++;
+  if (is_decided(m)) return;
   place child = {.name = name.data == NULL ? TRILHA_TEXT("unlisted") : name, .any = name.data == NULL};
   trilha_case_member(m->older, name, &child.older);
   trilha_case_member(m->newer, name, &child.newer);
-  bool unused = child.newer.listed && !child.older.listed && says_nothing(&child.older) &&
-                trilha_case_keyword(m->older, KW_PROPERTIES) != NULL && !trilha_case_requires(m->older, name);
-  if (!unused) compare_child(m, &child);
+  if (child.older.listed || !child.newer.listed || !trilha_case_leaves_unused(m->older, name)) compare_child(m, &child);
 }
 
 static void compare_object(match *m) {
@@ -307,6 +331,7 @@ static void compare_object(match *m) {
     TRILHA_EACH_ITEM(name, newer->kw[KW_REQUIRED]) {
       if (!trilha_case_requires(m->older, trilha_json_text(name)))
         differs(m, "required", trilha_json_text(name), (trilha_example_wish){0}, true);
+      if (is_decided(m)) return;
     }
     TRILHA_EACH_KEY(key, newer->kw[KW_PROPERTIES]) {
       if (!trilha_case_lists(m->older, trilha_json_text(key))) compare_member(m, trilha_json_text(key));
@@ -324,7 +349,7 @@ static void compare_array(match *m) {
   compare_counts(m, KW_MIN_ITEMS, KW_MAX_ITEMS);
   size_t prefix = trilha_case_prefix(m->older), most = trilha_case_most(m->older, KW_MAX_ITEMS);
   if (trilha_case_prefix(m->newer) > prefix) prefix = trilha_case_prefix(m->newer);
-  for (size_t i = 0; i <= prefix && i < most && (m->proved || m->c->quiet == 0); i++) {
+  for (size_t i = 0; i <= prefix && i < most && !is_decided(m); i++) {
     place child = {.index = i, .any = i == prefix};
     trilha_case_item(m->older, i, &child.older);
     trilha_case_item(m->newer, i, &child.newer);
@@ -334,9 +359,13 @@ static void compare_array(match *m) {
 
 static bool compare_cases(match m) {
   m.proved = true;
+  m.c->both.older.steps++;
   for (size_t i = 0; i < m.newer->count; i++) {
     const trilha_outline *newer = m.newer->parts[i].outline;
     for (size_t k = 0; k < sizeof OPAQUE / sizeof OPAQUE[0]; k++) compare_opaque(&m, newer, &OPAQUE[k]);
+    if (newer->kw[KW_ONE_OF] != NULL &&
+        !trilha_one_of_holds(&m.c->both, m.at->goal->older, m.older, m.newer, i, m.type))
+      opaque_differs(&m, KW_ONE_OF);
     if ((m.type & TRILHA_TYPES_NUMBER) == 0) continue;
     compare_bound(&m, newer, KW_MINIMUM);
     compare_bound(&m, newer, KW_EXCLUSIVE_MINIMUM);
@@ -354,8 +383,8 @@ static bool compare_cases(match m) {
 
 static bool is_not_included(void *user, trilha_text json) {
   const match *m = user;
-  return trilha_analysis_validate(&m->c->older, &m->at->older, json) != TRILHA_VERDICT_INVALID &&
-         trilha_analysis_validate(&m->c->newer, &m->at->newer, json) != TRILHA_VERDICT_VALID;
+  return trilha_analysis_validate(&m->c->both.older, &m->at->older, json) != TRILHA_VERDICT_INVALID &&
+         trilha_analysis_validate(&m->c->both.newer, &m->at->newer, json) != TRILHA_VERDICT_VALID;
 }
 
 static bool has_few_values(const match *m) {
@@ -371,59 +400,62 @@ static bool has_few_values(const match *m) {
   return true;
 }
 
-static bool compare_type(match m, const trilha_case *newer_cases) {
-  const trilha_text none = {NULL, 0};
-  const trilha_example_wish smallest = {0};
-  size_t candidates = 0;
-  for (const trilha_case *newer = newer_cases; newer != NULL; newer = newer->next) {
-    if ((newer->types & m.type) == 0) continue;
-    candidates++;
-    m.newer = newer;
+/* The newer cases that an older case may fit. */
+typedef struct candidates {
+  const trilha_union *all;
+  bool selected; /* by their tag: only those of `list` */
+  const trilha_case_list *list;
+  size_t *start; /* in `all`: branches usually keep their order, so the search resumes after the last fit */
+} candidates;
+
+/* Returns whether one candidate includes the older case. */
+static bool compare_candidates(match m, const candidates *among) {
+  for (const trilha_case_list *l = among->list; among->selected && l != NULL; l = l->next) {
+    m.newer = l->item;
+    if (compare_cases(m)) return true;
   }
-  const char *keyword = newer_cases == NULL ? "false" : candidates == 0 ? "type" : "enum";
-  if (has_few_values(&m)) {
-    if (!trilha_example_search(&m.c->older, m.older, m.type, &smallest, is_not_included, &m)) return true;
-    differs(&m, keyword, none, smallest, false);
-    return false;
+  for (size_t n = 0; !among->selected && n < among->all->count && !is_exhausted(m.c); n++) {
+    const size_t i = (*among->start + n) % among->all->count;
+    m.newer = among->all->cases[i];
+    if (!compare_cases(m)) continue;
+    *among->start = i + 1;
+    return true;
   }
-  if (candidates == 0) differs(&m, keyword, none, smallest, true);
-  if (candidates <= 1) return candidates == 1 && compare_cases(m);
-  bool proved = false;
-  m.c->quiet++;
-  for (m.newer = newer_cases; m.newer != NULL && !proved; m.newer = m.newer->next)
-    proved = (m.newer->types & m.type) != 0 && compare_cases(m);
-  m.c->quiet--;
-  if (proved || m.c->quiet > 0) return proved;
-  m.c->uncertain++;
-  size_t before = m.c->result->result == TRILHA_BREAKING ? m.c->result->count : 0;
-  differs(&m, "anyOf", none, smallest, false);
-  for (m.newer = newer_cases; m.newer != NULL; m.newer = m.newer->next) {
-    if (m.c->result->result == TRILHA_BREAKING && m.c->result->count > before) break;
-    if ((m.newer->types & m.type) != 0) (void)compare_cases(m);
-  }
-  m.c->uncertain--;
   return false;
 }
 
-static bool same_seeds(const trilha_seeds *x, const trilha_seeds *y) {
-  for (size_t i = 0; x->count == y->count && i < x->count; i++)
-    if (x->items[i].node != y->items[i].node) return false;
-  return x->count == y->count;
+static bool fits_one(match m, const candidates *among) {
+  m.c->quiet++;
+  const bool proved = compare_candidates(m, among);
+  m.c->quiet--;
+  return proved;
 }
 
-/* True when nothing changed here, or when the same comparison is under way further up in a recursive schema. */
-static bool is_settled(comparison *c, const place *at) {
-  if (at->newer.overflow) return false;
-  for (const place *outer = at->parent; outer != NULL; outer = outer->parent)
-    if (outer->parent != NULL && same_seeds(&outer->older, &at->older) && same_seeds(&outer->newer, &at->newer))
-      return true;
-  for (size_t k = 0; k < at->newer.count; k++) {
-    bool same = false;
-    for (size_t i = 0; i < at->older.count && !same; i++)
-      same = trilha_same_schema(&c->older, at->older.items[i].node, &c->newer, at->newer.items[k].node);
-    if (!same) return false;
+static bool compare_type(match m, const trilha_union *newer, size_t *start) {
+  const trilha_text none = {NULL, 0};
+  const trilha_example_wish smallest = {0};
+  candidates among = {.all = newer, .start = start};
+  among.selected = trilha_union_select(newer, m.older, &among.list);
+  m.newer = newer->count == 0 ? NULL : newer->cases[newer->count - 1];
+  const char *keyword = m.at->goal->newer == NULL ? "false" : newer->count == 0 ? "type" : "enum";
+  if (has_few_values(&m)) {
+    if (among.selected && m.type < TRILHA_TYPES_ARRAY && fits_one(m, &among)) return true;
+    if (!trilha_example_search(&m.c->both.older, m.older, m.type, &smallest, is_not_included, &m))
+      return !is_exhausted(m.c);
+    differs(&m, keyword, none, smallest, false);
+    return false;
   }
-  return true;
+  if (newer->count == 0) differs(&m, keyword, none, smallest, true);
+  if (newer->count <= 1) return newer->count == 1 && compare_cases(m);
+  const bool proved = fits_one(m, &among);
+  if (proved || m.c->quiet > 0) return proved;
+  m.c->uncertain++;
+  const size_t before = m.c->result->result == TRILHA_BREAKING ? m.c->result->count : 0;
+  const bool one = among.selected && among.list != NULL && among.list->next == NULL;
+  if (!one) differs(&m, "anyOf", none, smallest, false);
+  if (m.c->result->result != TRILHA_BREAKING || m.c->result->count == before) (void)compare_candidates(m, &among);
+  m.c->uncertain--;
+  return false;
 }
 
 static bool is_conditional(const trilha_case *c) {
@@ -447,38 +479,145 @@ static bool give_up(comparison *c, const place *at, const char *keyword) {
   return false;
 }
 
-static bool compare_place(comparison *c, const place *at) {
-  if (says_nothing(&at->newer) || is_settled(c, at)) return true;
-  trilha_case *older = NULL, *newer = NULL;
-  unsigned types = at->parent == NULL ? TRILHA_TYPES_OBJECT : TRILHA_TYPES_ANY;
-  if (at->depth >= TRILHA_ANALYSIS_DEPTH_MAX / 2 ||
-      !trilha_analysis_expand(&c->older, &at->older, types, TRILHA_EXPAND_UNIONS, &older) ||
-      !trilha_analysis_expand(&c->newer, &at->newer, types, TRILHA_EXPAND_UNIONS, &newer))
-    return give_up(c, at, "");
+/* Compares the cases of `at->goal`. */
+static bool compare_goal(comparison *c, const place *at) {
+  goal *g = at->goal;
+  if (g->incomplete || is_exhausted(c)) return give_up(c, at, "");
   bool proved = true;
-  for (; older != NULL; older = older->next) {
+  size_t starts[sizeof g->unions / sizeof g->unions[0]] = {0};
+  for (const trilha_case *older = g->older; older != NULL && (proved || (c->quiet == 0 && !is_full(c)));
+       older = older->next) {
     bool conditional = is_conditional(older);
     c->uncertain += conditional;
-    for (unsigned type = 1; type < TRILHA_TYPES_ANY && (proved || c->quiet == 0); type <<= 1)
-      if ((older->types & type) != 0 && !compare_type((match){c, at, older, NULL, type, true}, newer)) proved = false;
+    for (unsigned i = 0, type = 1; type < TRILHA_TYPES_ANY && (proved || c->quiet == 0); i++, type <<= 1) {
+      if ((older->types & type) == 0) continue;
+      if (g->unions[i] == NULL) g->unions[i] = trilha_union_of(&c->both.newer, g->newer, type);
+      if (g->unions[i] == NULL || !compare_type((match){c, at, older, NULL, type, true}, g->unions[i], &starts[i]))
+        proved = false;
+    }
     c->uncertain -= conditional;
   }
   return proved;
 }
 
+/* --- goals -------------------------------------------------------------------------------------------------------- */
+
+static void enqueue(comparison *c, goal *g) {
+  if (g->queued || g->failed) return;
+  g->queued = true;
+  g->next = NULL;
+  *(c->first_goal == NULL ? &c->first_goal : &c->last_goal->next) = g;
+  c->last_goal = g;
+}
+
+static goal *new_goal(comparison *c, const place *at) {
+  goal *g = trilha_analysis_alloc(&c->both.newer, 1,
+                                  sizeof *g + (at->older.count + at->newer.count) * sizeof(trilha_json_value *));
+  if (g == NULL) return NULL;
+  for (; g->older_count < at->older.count; g->older_count++)
+    g->nodes[g->older_count] = at->older.items[g->older_count].node;
+  for (; g->newer_count < at->newer.count; g->newer_count++)
+    g->nodes[g->older_count + g->newer_count] = at->newer.items[g->newer_count].node;
+  const unsigned types = at->parent == NULL ? TRILHA_TYPES_OBJECT : TRILHA_TYPES_ANY;
+  g->incomplete = !trilha_analysis_expand(&c->both.older, &at->older, types, TRILHA_EXPAND_UNIONS, &g->older) ||
+                  !trilha_analysis_expand(&c->both.newer, &at->newer, types, TRILHA_EXPAND_UNIONS, &g->newer);
+  enqueue(c, g);
+  return g;
+}
+
+/* All references to one pair of definitions have one goal. NULL when out of memory. */
+static goal *find_goal(comparison *c, const place *at) {
+  uintptr_t key[2 + 2 * TRILHA_ANALYSIS_SEEDS_MAX] = {
+      at->older.count, (at->parent == NULL) * 4U + at->older.overflow * 2U + at->newer.overflow};
+  size_t size = 2;
+  for (size_t i = 0; i < at->older.count; i++)
+    key[size++] = (uintptr_t)trilha_analysis_target(&c->both.older, at->older.items[i].node, true);
+  for (size_t i = 0; i < at->newer.count; i++)
+    key[size++] = (uintptr_t)trilha_analysis_target(&c->both.newer, at->newer.items[i].node, true);
+  void **slot = trilha_analysis_slot(&c->both.newer, &c->result, (trilha_text){(const char *)key, size * sizeof *key});
+  if (slot != NULL && *slot == NULL) *slot = new_goal(c, at);
+  return slot == NULL ? NULL : *slot;
+}
+
+static void evaluate(comparison *c, goal *g) {
+  place at = {.goal = g, .older.count = g->older_count, .newer.count = g->newer_count};
+  for (size_t i = 0; i < g->older_count; i++) at.older.items[i].node = g->nodes[i];
+  for (size_t i = 0; i < g->newer_count; i++) at.newer.items[i].node = g->nodes[g->older_count + i];
+  c->evaluating = g;
+  g->failed = !compare_goal(c, &at);
+  c->evaluating = NULL;
+  for (const dependent *d = g->dependents; d != NULL && g->failed; d = d->next) enqueue(c, d->goal);
+}
+
+/* When the queue is empty, every goal that has not failed holds. */
+static void solve(comparison *c) {
+  c->quiet++;
+  while (c->first_goal != NULL) {
+    goal *g = c->first_goal;
+    c->first_goal = g->next;
+    g->queued = false;
+    if (!g->failed) evaluate(c, g);
+  }
+  c->quiet--;
+}
+
+static bool is_unchanged(comparison *c, const place *at) {
+  for (size_t k = 0; k < at->newer.count; k++) {
+    bool same = false;
+    for (size_t i = 0; i < at->older.count && !same; i++)
+      same = trilha_related(&c->both, at->older.items[i].node, at->newer.items[k].node, TRILHA_SAME);
+    if (!same) return false;
+  }
+  return !at->newer.overflow;
+}
+
+static void report_later(comparison *c, const place *at, goal *g) {
+  if (g->reported[true] || g->reported[c->uncertain == 0]) return;
+  g->reported[c->uncertain == 0] = true;
+  place *copy = trilha_analysis_alloc(&c->both.newer, 1, sizeof *copy);
+  if (copy == NULL) return;
+  *copy = *at;
+  copy->goal = g;
+  copy->uncertain = c->uncertain;
+  c->last_place->next = copy;
+  c->last_place = copy;
+}
+
+/* During an evaluation it returns true for a goal that has not failed yet. */
+static bool compare_place(comparison *c, const place *at) {
+  if (trilha_seeds_say_nothing(&at->newer) || is_unchanged(c, at)) return true;
+  goal *g = is_exhausted(c) ? NULL : find_goal(c, at);
+  if (g == NULL) return false;
+  if (c->evaluating == NULL) {
+    solve(c);
+    if (g->failed && c->quiet == 0) report_later(c, at, g);
+  } else if (!g->failed && (g->dependents == NULL || g->dependents->goal != c->evaluating)) {
+    dependent *d = trilha_analysis_alloc(&c->both.newer, 1, sizeof *d);
+    if (d == NULL) return false;
+    *d = (dependent){g->dependents, c->evaluating};
+    g->dependents = d;
+  }
+  return !g->failed;
+}
+
 trilha_status trilha_schema_includes(const trilha_schema *newer, const trilha_schema *older, trilha_arena *arena,
                                      trilha_inclusion *ret_inclusion, trilha_error *err) {
   *ret_inclusion = (trilha_inclusion){.result = TRILHA_COMPATIBLE};
-  comparison c = {.older = {.schema = older}, .newer = {.schema = newer}, .arena = arena, .result = ret_inclusion};
-  const place root = {.older = trilha_analysis_root(&c.older), .newer = trilha_analysis_root(&c.newer)};
+  comparison c = {.both = {.older.schema = older, .newer.schema = newer}, .arena = arena, .result = ret_inclusion};
+  place root = {.older = trilha_analysis_root(&c.both.older), .newer = trilha_analysis_root(&c.both.newer)};
+  c.last_place = &root;
   if (trilha_outline_is_dynamic(older) || trilha_outline_is_dynamic(newer)) {
     c.uncertain++;
     (void)give_up(&c, &root, "$dynamicRef");
   }
-  (void)compare_place(&c, &root);
-  if (trilha_analysis_exhausted(&c.older) || trilha_analysis_exhausted(&c.newer)) (void)give_up(&c, &root, "");
-  bool no_memory = c.older.no_memory || c.newer.no_memory;
-  trilha_analysis_done(&c.older);
-  trilha_analysis_done(&c.newer);
+  const bool proved = compare_place(&c, &root);
+  for (const place *at = root.next; at != NULL && at->depth <= TRILHA_JSON_DEPTH_MAX && !is_full(&c); at = at->next) {
+    c.uncertain = at->uncertain;
+    (void)compare_goal(&c, at);
+  }
+  if (is_exhausted(&c) || (!proved && ret_inclusion->result == TRILHA_COMPATIBLE)) (void)give_up(&c, &root, "");
+  bool no_memory = c.both.older.no_memory || c.both.newer.no_memory;
+  trilha_analysis_done(&c.both.older);
+  trilha_analysis_done(&c.both.newer);
   return no_memory ? trilha_error_no_memory(err) : TRILHA_OK;
 }

@@ -34,4 +34,9 @@ typedef struct trilha_inclusion {
 trilha_status trilha_schema_includes(const trilha_schema *newer, const trilha_schema *older, trilha_arena *arena,
                                      trilha_inclusion *ret_inclusion, trilha_error *err) TRILHA_MUST_USE;
 
+/* Whether `newer` is `older` with additions only: members, branches, values of an enum, or wider bounds. This does not
+ * make it compatible. Returns OK or NO_MEMORY. */
+trilha_status trilha_schema_extends(const trilha_schema *newer, const trilha_schema *older, bool *ret_extends,
+                                    trilha_error *err) TRILHA_MUST_USE;
+
 #endif

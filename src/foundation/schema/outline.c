@@ -52,6 +52,10 @@ bool trilha_outline_is_dynamic(const trilha_schema *schema) {
   return schema->plain.dynamic;
 }
 
+bool trilha_outline_nullable_branches(const trilha_schema *schema) {
+  return schema->standard_plain.root != NULL;
+}
+
 size_t trilha_outline_find(const trilha_schema *schema, const trilha_json_value *node) {
   if (schema->outline_count == 0) return SIZE_MAX;
   const schema_outline key = {.node = node};

@@ -37,6 +37,8 @@ size_t trilha_outline_find(const trilha_schema *schema, const trilha_json_value 
 void trilha_outline_read(const trilha_schema *schema, size_t id, trilha_outline *ret_outline);
 /* Whether the target of some $dynamicRef depends on the way to it. */
 bool trilha_outline_is_dynamic(const trilha_schema *schema);
+/* Whether `nullable` can change the branch that a value takes. */
+bool trilha_outline_nullable_branches(const trilha_schema *schema);
 /* Validates a document against the root, or against the subschema of a member or item. */
 trilha_verdict trilha_outline_validate(const trilha_schema *schema, const trilha_json_value *node,
                                        const trilha_json_document *document, trilha_schema_scratch *scratch);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/table.h"
 #include "redaction/redaction_internal.h"
 #include "redaction/sealing.h"
 
@@ -290,19 +291,31 @@ static trilha_status check_options(const walk *w, trilha_error *err) {
 /* Otherwise one person would be two subjects, and an erasure would reach only one. Two kinds may share a pointer,
  * because branches can describe different people. */
 static trilha_status check_subjects_agree(const walk *w, trilha_error *err) {
-  const trilha_json_value *root = w->document->values;
-  for (const trilha_json_value *a = NULL; (a = trilha_rule_next_seal(root, a)) != NULL;) {
-    const trilha_subject_ref x = trilha_rule_subject_ref(a, NULL);
-    if (x.kind.size == 0 && x.form == TRILHA_FORM_EXACT) continue;
-    for (const trilha_json_value *b = NULL; (b = trilha_rule_next_seal(root, b)) != NULL;) {
-      const trilha_subject_ref y = trilha_rule_subject_ref(b, NULL);
+  typedef struct seen {
+    const struct seen *next;
+    const trilha_json_value *rule;
+  } seen;
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_table by_pointer = {0}; /* one rule of each kind */
+  for (const trilha_json_value *b = NULL; (b = trilha_rule_next_seal(w->document->values, b)) != NULL;) {
+    const trilha_subject_ref y = trilha_rule_subject_ref(b, NULL);
+    void **slot = trilha_table_slot(&by_pointer, &arena, NULL, trilha_rule_subject(b));
+    if (slot == NULL) return trilha_error_no_memory(err);
+    const seen *a = *slot;
+    for (; a != NULL; a = a->next) {
+      const trilha_subject_ref x = trilha_rule_subject_ref(a->rule, NULL);
       const bool same_kind = trilha_text_compare(x.kind, y.kind) == 0;
-      if (!trilha_text_equal(trilha_rule_subject(a), trilha_rule_subject(b)) ||
-          (same_kind ? x.form == y.form : x.kind.size != 0 && y.kind.size != 0))
-        continue;
-      return refuse(w, b, "REDACTION_SUBJECT_CONFLICT",
-                    "another rule for this titular has a different categoria or forma: repeat both in each rule", err);
+      if (same_kind ? x.form != y.form : x.kind.size == 0 || y.kind.size == 0)
+        return refuse(w, x.kind.size == 0 && x.form == TRILHA_FORM_EXACT ? a->rule : b, "REDACTION_SUBJECT_CONFLICT",
+                      "another rule for this titular has a different categoria or forma: repeat both in each rule",
+                      err);
+      if (same_kind) break;
     }
+    if (a != NULL) continue;
+    seen *added = trilha_arena_alloc(&arena, sizeof *added);
+    if (added == NULL) return trilha_error_no_memory(err);
+    *added = (seen){*slot, b};
+    *slot = added;
   }
   return TRILHA_OK;
 }

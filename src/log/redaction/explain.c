@@ -1,6 +1,11 @@
 /* Works out the outcomes of each field. It applies the decisions of redact.c to the cases of a schema in place of a
- * payload: change both together. A property test holds them against each other. */
+ * payload: change both together. A property test holds them against each other.
+ *
+ * A definition is explained at each of its uses while that stays small. Otherwise a second pass explains it once, at
+ * its shortest path, and its other uses refer to that field. */
 #include "redaction/explain.h"
+
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "redaction/position.h"
@@ -16,7 +21,22 @@ typedef struct scope {
   bool incidental; /* the schema allows this container without describing it */
   trilha_text subject;
   const trilha_json_value *seal;
+  size_t order;
+  struct scope *next_alike; /* it treats the names that it does not list in the same way */
+  const void *lists;        /* the latest member that it was found to list */
 } scope;
+
+typedef struct scope_list {
+  struct scope_list *next;
+  scope *item;
+} scope_list;
+
+/* A name that some scope of a container lists. */
+typedef struct listed_name {
+  struct listed_name *next;
+  trilha_text name;
+  scope_list *scopes;
+} listed_name;
 
 typedef struct explainer {
   trilha_positions positions;
@@ -24,8 +44,13 @@ typedef struct explainer {
   trilha_arena *arena;
   trilha_warning **last_warning;
   bool *seen; /* by subschema: it applies to some field */
+  trilha_explanation *result;
+  trilha_explained_subject **last_subject;
   size_t fields;
   bool gave_up;
+  bool outgrown;                          /* the first pass was abandoned */
+  int repeat_depth;                       /* of the innermost field that repeats a definition; 0: none */
+  struct visit *first_visit, *last_visit; /* the root and, in the second pass, every field by its depth */
 } explainer;
 
 /* The field that is being explained. */
@@ -34,6 +59,9 @@ typedef struct visit {
   trilha_schema_field *field;
   trilha_position *position;
   scope *scopes;
+  int depth;
+  trilha_schema_field **last_child;
+  struct visit *next;
 } visit;
 
 static void *keep(explainer *e, size_t size) {
@@ -181,7 +209,7 @@ static void explain_containers(visit *v, const ruling *r, const trilha_case *c, 
   if (!keeps && !misplaced) drop(v, r, types & ~open, "no_rule", (types & ~open & meant) != 0);
   scope *inner = open == 0 ? NULL : trilha_analysis_alloc(v->e->a, 1, sizeof *inner);
   if (inner == NULL) return;
-  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject, r->seal};
+  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject, r->seal, 0, NULL, NULL};
   v->scopes = inner;
 }
 
@@ -221,9 +249,18 @@ static void explain_case(visit *v, const trilha_case *c, const scope *outer, boo
 /* --- the tree of fields --------------------------------------------------------------------------------------------
  */
 
-static uint64_t signature_of(const scope *scopes) {
-  uint64_t sum = 0;
-  for (const scope *s = scopes; s != NULL; s = s->next) {
+/* What else can differ between two uses of a definition. */
+static uint64_t details_of(const scope *s) {
+  const trilha_subject_ref ref = trilha_rule_subject_ref(s->seal, NULL);
+  const uint64_t details[] = {s->incidental, ref.form, trilha_case_most(s->parts, KW_MAX_ITEMS)};
+  return trilha_hash_bytes(details, sizeof details,
+                           trilha_hash_bytes(ref.kind.size ? ref.kind.data : "", ref.kind.size, 0));
+}
+
+static uint64_t signature_of(const visit *v) {
+  const bool shares = v->e->result->shares;
+  uint64_t sum = shares ? trilha_position_signature(v->position) : 0;
+  for (const scope *s = v->scopes; s != NULL; s = s->next) {
     uint64_t own = s->types * 4U + s->keeps * 2U + s->unlisted +
                    trilha_hash_bytes(s->subject.size ? s->subject.data : "", s->subject.size, 0);
     for (size_t i = 0; i < s->parts->count; i++) {
@@ -239,7 +276,9 @@ static uint64_t signature_of(const scope *scopes) {
                  *nothing[8] = {0};
       if (memcmp(inside, nothing, sizeof inside) != 0) own += trilha_hash_bytes(inside, sizeof inside, 0);
     }
-    sum += trilha_hash_bytes(&own, sizeof own, 0);
+    if (shares) own = trilha_hash_bytes(&own, sizeof own, details_of(s));
+    if (v->scopes->next == NULL || trilha_analysis_first(v->e->a, &v->field->signature, TRILHA_TABLE_KEY(own)))
+      sum += trilha_hash_bytes(&own, sizeof own, 0);
   }
   return sum;
 }
@@ -259,50 +298,154 @@ static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *oute
   for (const trilha_case *c = cases; c != NULL; c = c->next) explain_case(v, c, outer, seeds->listed, declared);
 }
 
-static void explain_children(visit *v, int depth);
+enum { KEY_WORDS = 3 + 2 * TRILHA_ANALYSIS_SEEDS_MAX };
 
-static void explain_child(visit *parent, trilha_schema_field step, size_t index, int depth) {
-  explainer *e = parent->e;
-  trilha_schema_field **last = &parent->field->children;
-  for (; *last != NULL; last = &(*last)->next)
-    if (step.name.data != NULL && (*last)->name.data != NULL && trilha_text_equal((*last)->name, step.name)) return;
-  if (++e->fields > TRILHA_EXPLAIN_FIELDS_MAX || trilha_analysis_exhausted(e->a)) {
-    give_up(parent);
+/* A key that is equal for scopes and seeds that give a field the same outcomes. */
+static trilha_text key_of(explainer *e, const scope *s, const trilha_seeds *seeds, uintptr_t words[KEY_WORDS]) {
+  size_t size = 0;
+  words[size++] = s->keeps | s->unlisted << 1 | s->incidental << 2 | seeds->listed << 3 | seeds->overflow << 4;
+  words[size++] = (uintptr_t)s->subject.data;
+  words[size++] = (uintptr_t)s->seal;
+  for (size_t i = 0; i < seeds->count; i++) {
+    const trilha_json_value *node = trilha_analysis_target(e->a, seeds->items[i].node, false);
+    words[size++] = node->type == TRILHA_JSON_FALSE ? 0 : (uintptr_t)trilha_analysis_outline(e->a, node);
+    words[size++] = seeds->items[i].optional;
+  }
+  return (trilha_text){(const char *)words, size * sizeof *words};
+}
+
+static void explain_in_scope(visit *v, const scope *s, size_t index, bool alone) {
+  const bool is_item = v->field->is_item;
+  if ((s->types & (is_item ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT)) == 0) return;
+  if (is_item && index >= trilha_case_most(s->parts, KW_MAX_ITEMS)) return;
+  trilha_seeds seeds;
+  uintptr_t words[KEY_WORDS];
+  if (is_item)
+    trilha_case_item(s->parts, index, &seeds);
+  else
+    trilha_case_member(s->parts, v->field->name, &seeds);
+  if (alone || trilha_analysis_first(v->e->a, v, key_of(v->e, s, &seeds, words)))
+    explain_seeds(v, &seeds, s, TRILHA_TYPES_ANY);
+}
+
+static void explain_children(visit *v);
+
+static void adopt(visit *parent, visit *v) {
+  explainer *e = v->e;
+  trilha_schema_field *field = v->field;
+  *parent->last_child = field;
+  parent->last_child = &field->next;
+  if (field->is_item && parent->field->items == NULL) parent->field->items = field;
+  if (!field->is_item && field->name.data == NULL) parent->field->unlisted = field;
+  if (field->name.data != NULL) {
+    void **slot = trilha_table_slot(&e->result->index, e->arena, parent->field, field->name);
+    if (slot != NULL) *slot = field;
+    e->a->no_memory |= slot == NULL;
+  }
+  if (!e->result->shares) {
+    explain_children(v);
     return;
   }
-  visit v = {e, keep(e, sizeof step), NULL, NULL};
-  if (v.field == NULL) return;
+  e->last_visit->next = v;
+  e->last_visit = v;
+}
+
+static void explain_child(visit *parent, trilha_schema_field step, size_t index, scope *const *scopes, size_t count) {
+  explainer *e = parent->e;
+  const bool full = e->fields >= TRILHA_EXPLAIN_FIELDS_MAX || trilha_analysis_exhausted(e->a);
+  if (full || e->fields > 2 * trilha_outline_count(e->a->schema) + TRILHA_EXPLAIN_REPEATS_MAX)
+    e->outgrown = !e->result->shares;
+  if (full) give_up(parent);
+  if (full || e->outgrown) return;
+  visit *v = trilha_analysis_alloc(e->a, 1, sizeof *v);
+  if (v == NULL) return;
+  *v = (visit){.e = e, .field = keep(e, sizeof step), .depth = parent->depth + 1};
+  if (v->field == NULL) return;
   if (step.is_item || step.name.data != NULL)
-    v.position = trilha_position_step(&e->positions, parent->position, step.name, index);
+    v->position = trilha_position_step(&e->positions, parent->position, step.name, index);
   TRILHA_BUFFER_SCOPED pointer = {0};
-  trilha_buffer_add_format(&pointer, "%s/%s", parent->field->pointer,
-                           step.name.data == NULL && step.index == SIZE_MAX ? "*" : "");
+  trilha_buffer_add_string(&pointer, parent->field->pointer);
+  trilha_buffer_add_string(&pointer, step.name.data == NULL && step.index == SIZE_MAX ? "/*" : "/");
   if (step.name.data != NULL) trilha_json_pointer_add(&pointer, step.name);
   if (step.index != SIZE_MAX) trilha_buffer_add_u64(&pointer, step.index);
   step.parent = parent->field;
   step.pointer = keep_text(e, &pointer);
-  *v.field = step;
-  trilha_seeds seeds, before = {0};
-  const scope *previous = NULL;
-  for (const scope *s = parent->scopes; s != NULL; s = s->next) {
-    if ((s->types & (step.is_item ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT)) == 0) continue;
-    if (step.is_item && index >= trilha_case_most(s->parts, KW_MAX_ITEMS)) continue;
-    if (step.is_item)
-      trilha_case_item(s->parts, index, &seeds);
-    else
-      trilha_case_member(s->parts, step.name, &seeds);
-    bool repeated = previous != NULL && seeds.count == 1 && before.count == 1 && seeds.listed == before.listed &&
-                    seeds.items[0].node == before.items[0].node &&
-                    seeds.items[0].optional == before.items[0].optional && s->keeps == previous->keeps &&
-                    s->unlisted == previous->unlisted && s->incidental == previous->incidental &&
-                    s->subject.data == previous->subject.data;
-    if (!repeated) explain_seeds(&v, &seeds, s, TRILHA_TYPES_ANY);
-    before = seeds;
-    previous = s;
+  *v->field = step;
+  for (size_t i = 0; i < count; i++) explain_in_scope(v, scopes[i], index, count == 1);
+  if (v->field->outcomes == NULL) return; /* no valid payload has it */
+  e->fields++;
+  adopt(parent, v);
+}
+
+static scope_list *prepend(explainer *e, scope *s, scope_list *next) {
+  scope_list *list = trilha_analysis_alloc(e->a, 1, sizeof *list);
+  if (list != NULL) *list = (scope_list){next, s};
+  return list;
+}
+
+/* The names that the scopes list, in order. */
+static listed_name *members_of(visit *v) {
+  listed_name *first = NULL, **last = &first;
+  for (scope *s = v->scopes; s != NULL; s = s->next) {
+    for (size_t i = 0; i < s->parts->count; i++) {
+      TRILHA_EACH_KEY(key, s->parts->parts[i].outline->kw[KW_PROPERTIES]) {
+        void **slot = trilha_analysis_slot(v->e->a, v->field, trilha_json_text(key));
+        v->e->a->steps++;
+        if (slot != NULL && *slot == NULL && (*last = trilha_analysis_alloc(v->e->a, 1, sizeof **last)) != NULL) {
+          *slot = *last;
+          (*last)->name = trilha_json_text(key);
+          last = &(*last)->next;
+        }
+        listed_name *m = slot == NULL ? NULL : *slot;
+        if (m == NULL) return first;
+        if (m->scopes == NULL || m->scopes->item != s) m->scopes = prepend(v->e, s, m->scopes);
+      }
+    }
+    if (trilha_analysis_exhausted(v->e->a)) break;
   }
-  if (v.field->outcomes == NULL) return; /* no valid payload has it */
-  *last = v.field;
-  explain_children(&v, depth + 1);
+  return first;
+}
+
+/* Groups the scopes by what they do with a name that they do not list. Returns the first scope of each group. */
+static scope_list *group_scopes(visit *v) {
+  scope_list *groups = NULL;
+  for (scope *s = v->scopes; s != NULL; s = s->next) {
+    if ((s->types & TRILHA_TYPES_OBJECT) == 0) continue;
+    trilha_seeds seeds;
+    uintptr_t words[KEY_WORDS];
+    trilha_case_member(s->parts, (trilha_text){NULL, 0}, &seeds);
+    void **last = trilha_analysis_slot(v->e->a, &v->scopes, key_of(v->e, s, &seeds, words));
+    if (last == NULL) break;
+    if (*last == NULL) groups = prepend(v->e, s, groups);
+    if (*last != NULL) ((scope *)*last)->next_alike = s;
+    *last = s;
+  }
+  return groups;
+}
+
+static int by_order(const void *left, const void *right) {
+  const size_t a = (*(scope *const *)left)->order, b = (*(scope *const *)right)->order;
+  return (a > b) - (a < b);
+}
+
+/* A member is explained in the scopes that list it, and in one other of each group. `chosen` can hold all scopes. */
+static void explain_members(visit *v, scope **chosen) {
+  const scope_list *groups = group_scopes(v);
+  for (const listed_name *m = members_of(v); m != NULL; m = m->next) {
+    size_t count = 0;
+    for (const scope_list *l = m->scopes; l != NULL; l = l->next) {
+      l->item->lists = m;
+      chosen[count++] = l->item;
+    }
+    for (const scope_list *group = groups; group != NULL; group = group->next) {
+      scope *s = group->item;
+      while (s != NULL && s->lists == m) s = s->next_alike;
+      if (s != NULL) chosen[count++] = s;
+    }
+    qsort((void *)chosen, count, sizeof(scope *), by_order);
+    explain_child(v, (trilha_schema_field){.name = m->name, .index = SIZE_MAX}, 0, chosen, count);
+    if (v->e->outgrown || trilha_analysis_exhausted(v->e->a)) break;
+  }
 }
 
 static bool are_partners(const trilha_schema_field *a, const trilha_schema_field *b) {
@@ -339,31 +482,56 @@ static void check_inherited(explainer *e, const trilha_schema_field *field) {
   }
 }
 
-static void explain_children(visit *v, int depth) {
+/* Sets `same_as` if another field has the children. Returns whether the field repeats a definition in full. */
+static bool find_same(visit *v) {
+  explainer *e = v->e;
+  trilha_schema_field *field = v->field;
+  field->signature = signature_of(v);
+  void **first = trilha_analysis_slot(e->a, e, TRILHA_TABLE_KEY(field->signature));
+  if (first == NULL) return false;
+  const bool repeats = *first != NULL;
+  if (!repeats) *first = field;
+  if (repeats && e->result->shares) field->same_as = *first;
+  if (!repeats || e->result->shares) return false;
+  int depth = v->depth - 1;
+  for (const trilha_schema_field *outer = field->parent; outer != NULL; outer = outer->parent, depth--) {
+    if (outer->signature != field->signature) continue;
+    field->same_as = outer;
+    /* Definitions that refer to each other would be repeated on every path between them. */
+    if (depth < e->repeat_depth) e->outgrown = true;
+  }
+  return field->same_as == NULL;
+}
+
+static void explain_children(visit *v) {
+  explainer *e = v->e;
   if (v->scopes == NULL) return;
-  v->field->signature = signature_of(v->scopes);
-  for (const trilha_schema_field *outer = v->field->parent; outer != NULL; outer = outer->parent)
-    if (outer->signature == v->field->signature) v->field->same_as = outer;
+  const bool repeats = find_same(v);
   if (v->field->same_as != NULL) return;
-  if (depth >= TRILHA_ANALYSIS_DEPTH_MAX) {
+  if (v->depth >= (e->result->shares ? TRILHA_EXPLAIN_DEPTH_MAX : TRILHA_ANALYSIS_DEPTH_MAX)) {
+    e->outgrown = !e->result->shares;
     give_up(v);
     return;
   }
-  size_t prefix = 0;
-  for (const scope *s = v->scopes; s != NULL; s = s->next) {
+  size_t prefix = 0, count = 0;
+  for (scope *s = v->scopes; s != NULL; s = s->next) {
+    s->order = count++;
     if (trilha_case_prefix(s->parts) > prefix) prefix = trilha_case_prefix(s->parts);
-    for (size_t i = 0; i < s->parts->count; i++) {
-      TRILHA_EACH_KEY(key, s->parts->parts[i].outline->kw[KW_PROPERTIES]) {
-        explain_child(v, (trilha_schema_field){.name = trilha_json_text(key), .index = SIZE_MAX}, 0, depth);
-      }
-    }
   }
-  explain_child(v, (trilha_schema_field){.index = SIZE_MAX}, 0, depth);
+  scope **scopes = (scope **)trilha_analysis_alloc(e->a, count, sizeof(scope *));
+  if (scopes == NULL) return;
+  const int repeat_depth = e->repeat_depth;
+  if (repeats) e->repeat_depth = v->depth;
+  v->last_child = &v->field->children;
+  explain_members(v, scopes);
+  for (scope *s = v->scopes; s != NULL; s = s->next) scopes[s->order] = s;
+  explain_child(v, (trilha_schema_field){.index = SIZE_MAX}, 0, scopes, count);
   for (size_t i = 0; i <= prefix; i++)
-    explain_child(v, (trilha_schema_field){.is_item = true, .index = i < prefix ? i : SIZE_MAX}, i, depth);
+    explain_child(v, (trilha_schema_field){.is_item = true, .index = i < prefix ? i : SIZE_MAX}, i, scopes, count);
+  e->repeat_depth = repeat_depth;
   for (trilha_schema_field *child = v->field->children; child != NULL; child = child->next) {
-    explain_coordinate(v->e, child);
-    check_inherited(v->e, child);
+    explain_coordinate(e, child);
+    check_inherited(e, child);
   }
 }
 
@@ -371,7 +539,7 @@ static void explain_children(visit *v, int depth) {
  */
 
 static trilha_position *field_at(explainer *e, trilha_text pointer) {
-  trilha_position *at = trilha_position_root(&e->positions);
+  trilha_position *at = e->first_visit->position;
   for (size_t i = 1; at != NULL && i <= pointer.size; i++) {
     char *name = trilha_analysis_alloc(e->a, pointer.size, 1);
     size_t size = 0, index = 0;
@@ -388,14 +556,20 @@ static trilha_position *field_at(explainer *e, trilha_text pointer) {
 
 static void add_subject(explainer *e, trilha_explanation *explanation, const trilha_json_value *rule) {
   const trilha_text pointer = trilha_rule_subject(rule);
-  trilha_explained_subject found = {.ref = trilha_rule_subject_ref(rule, NULL)}, **last = &explanation->subjects;
-  for (; *last != NULL; last = &(*last)->next)
-    if (trilha_text_equal(pointer, (*last)->pointer) && trilha_text_compare((*last)->ref.kind, found.ref.kind) == 0)
-      return;
+  trilha_explained_subject found = {.ref = trilha_rule_subject_ref(rule, NULL)}, *last = NULL;
+  void **first = trilha_table_slot(&explanation->index, e->arena, NULL, pointer);
+  for (trilha_explained_subject *s = first == NULL ? NULL : *first; s != NULL; last = s, s = s->same_pointer)
+    if (trilha_text_compare(s->ref.kind, found.ref.kind) == 0) return;
   found.numeric = (trilha_position_types(field_at(e, pointer), &found.uuid) & TRILHA_TYPES_INTEGER) != 0;
   found.pointer = (trilha_text){trilha_arena_copy(e->arena, pointer), pointer.size};
-  if (found.pointer.data == NULL) e->a->no_memory = true;
-  if (found.pointer.data != NULL && (*last = keep(e, sizeof found)) != NULL) **last = found;
+  trilha_explained_subject *added = first == NULL || found.pointer.data == NULL ? NULL : keep(e, sizeof found);
+  e->a->no_memory |= added == NULL;
+  if (added == NULL) return;
+  *added = found;
+  *e->last_subject = added;
+  e->last_subject = &added->next;
+  if (last == NULL) *first = added;
+  if (last != NULL) last->same_pointer = added;
 }
 
 /* The recursion is as deep as that which made the fields. */
@@ -439,28 +613,47 @@ static void check_text(explainer *e, const trilha_schema_field *root_field) {
   if (trilha_rule_is_pointer(salted) && field_at(e, trilha_json_text(salted)) == NULL) warn_at(e, "no_subject", salted);
 }
 
-trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,
-                             trilha_error *err) {
-  *ret_explanation = (trilha_explanation){0};
-  explainer e = {
-      .positions = {.analysis = {.schema = schema}}, .arena = arena, .last_warning = &ret_explanation->warnings};
+static void explain_root(explainer *e, visit *v) {
+  const trilha_schema *schema = e->a->schema;
+  trilha_explanation *result = e->result;
+  *v->field = (trilha_schema_field){.pointer = "", .index = SIZE_MAX};
+  result->root = v->field;
+  const trilha_seeds seeds = trilha_analysis_root(e->a);
+  const scope outside = {0};
+  explain_seeds(v, &seeds, &outside, TRILHA_TYPES_OBJECT);
+  for (visit *next = v; next != NULL; next = next->next) explain_children(next);
+  if (e->outgrown) return;
+  if (trilha_outline_is_dynamic(schema)) give_up(v);
+  check_text(e, v->field);
+  add_subjects(e, result, v->field);
+  (void)trilha_type_options_read(trilha_outline_root(schema), &result->options, NULL);
+  if (!trilha_redaction_seals(trilha_outline_root(schema))) result->options.salt_subject = (trilha_text){0};
+}
+
+static trilha_status explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *result,
+                             bool *ret_outgrown, trilha_error *err) {
+  explainer e = {.positions = {.analysis = {.schema = schema}},
+                 .arena = arena,
+                 .result = result,
+                 .last_warning = &result->warnings,
+                 .last_subject = &result->subjects};
   e.a = &e.positions.analysis;
   e.seen = trilha_analysis_alloc(e.a, trilha_outline_count(schema), sizeof *e.seen);
-  visit v = {&e, keep(&e, sizeof(trilha_schema_field)), trilha_position_root(&e.positions), NULL};
-  if (e.seen != NULL && v.field != NULL) {
-    *v.field = (trilha_schema_field){.pointer = "", .index = SIZE_MAX};
-    ret_explanation->root = v.field;
-    const trilha_seeds seeds = trilha_analysis_root(e.a);
-    const scope outside = {0};
-    explain_seeds(&v, &seeds, &outside, TRILHA_TYPES_OBJECT);
-    explain_children(&v, 0);
-    if (trilha_outline_is_dynamic(schema)) give_up(&v);
-    check_text(&e, v.field);
-    add_subjects(&e, ret_explanation, v.field);
-    (void)trilha_type_options_read(trilha_outline_root(schema), &ret_explanation->options, NULL);
-    if (!trilha_redaction_seals(trilha_outline_root(schema))) ret_explanation->options.salt_subject = (trilha_text){0};
-  }
+  visit v = {.e = &e, .field = keep(&e, sizeof(trilha_schema_field)), .position = trilha_position_root(&e.positions)};
+  e.first_visit = e.last_visit = &v;
+  if (e.seen != NULL && v.field != NULL) explain_root(&e, &v);
+  *ret_outgrown = e.outgrown;
   bool no_memory = e.a->no_memory;
   trilha_analysis_done(e.a);
   return no_memory ? trilha_error_no_memory(err) : TRILHA_OK;
+}
+
+trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,
+                             trilha_error *err) {
+  bool outgrown = false;
+  *ret_explanation = (trilha_explanation){0};
+  const trilha_status status = explain(schema, arena, ret_explanation, &outgrown, err);
+  if (status != TRILHA_OK || !outgrown) return status;
+  *ret_explanation = (trilha_explanation){.shares = true};
+  return explain(schema, arena, ret_explanation, &outgrown, err);
 }

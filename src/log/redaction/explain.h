@@ -2,10 +2,14 @@
 #ifndef TRILHA_REDACTION_EXPLAIN_H
 #define TRILHA_REDACTION_EXPLAIN_H
 
-#include "base/arena.h"
+#include "base/table.h"
 #include "redaction/sealing.h"
 
-enum { TRILHA_EXPLAIN_FIELDS_MAX = 10000 };
+enum {
+  TRILHA_EXPLAIN_FIELDS_MAX = 10000,
+  TRILHA_EXPLAIN_DEPTH_MAX = 500,
+  TRILHA_EXPLAIN_REPEATS_MAX = 500 /* fields beyond two for each subschema; past it each definition is explained once */
+};
 
 /* One thing that can happen to a field. docs/guide/redaction.md lists the values of `stored` and `reason`. */
 typedef struct trilha_outcome {
@@ -20,10 +24,11 @@ typedef struct trilha_outcome {
 
 typedef struct trilha_schema_field {
   struct trilha_schema_field *parent, *children, *next;
-  const struct trilha_schema_field *same_as; /* a recursive schema: the ancestor whose members it has */
-  const char *pointer;                       /* "*" stands for any further item or unlisted name */
-  trilha_text name;                          /* absent for items and unlisted names */
-  size_t index;                              /* of a tuple's item; otherwise SIZE_MAX */
+  const struct trilha_schema_field *same_as;          /* the field whose members and items it has */
+  const struct trilha_schema_field *unlisted, *items; /* among the children: "*" for names, and the first item */
+  const char *pointer;                                /* "*" stands for any further item or unlisted name */
+  trilha_text name;                                   /* absent for items and unlisted names */
+  size_t index;                                       /* of a tuple's item; otherwise SIZE_MAX */
   bool is_item;
   trilha_outcome *outcomes;
   uint64_t signature; /* of the subschemas that describe it */
@@ -38,7 +43,7 @@ typedef struct trilha_warning {
 
 /* A data subject that the rules of a schema name. */
 typedef struct trilha_explained_subject {
-  struct trilha_explained_subject *next;
+  struct trilha_explained_subject *next, *same_pointer;
   trilha_text pointer;    /* terminated */
   trilha_subject_ref ref; /* without a value */
   bool numeric, uuid;     /* its field admits integers, or has the format uuid */
@@ -49,7 +54,22 @@ typedef struct trilha_explanation {
   trilha_warning *warnings;
   trilha_explained_subject *subjects;
   trilha_type_options options; /* as they apply: without a sealed field there is no salt */
+  bool shares;                 /* `same_as` also refers to fields other than ancestors */
+  trilha_table index;          /* fields by parent and name, and subjects by pointer */
 } trilha_explanation;
+
+/* The field that holds the children of `field`. */
+static inline const trilha_schema_field *trilha_field_base(const trilha_schema_field *field) {
+  return field->same_as != NULL ? field->same_as : field;
+}
+
+/* The member of that name, else the field that stands for unlisted names, else NULL. */
+static inline const trilha_schema_field *trilha_field_member(const trilha_explanation *explanation,
+                                                             const trilha_schema_field *parent, trilha_text name) {
+  const trilha_schema_field *base = trilha_field_base(parent);
+  const trilha_schema_field *listed = name.data == NULL ? NULL : trilha_table_get(&explanation->index, base, name);
+  return listed != NULL ? listed : base->unlisted;
+}
 
 /* The result is put in `arena` and borrows from the schema. Returns OK or NO_MEMORY. */
 trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,

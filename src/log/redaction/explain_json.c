@@ -25,9 +25,9 @@ static bool is_hashed(const trilha_outcome *o) {
 static trilha_explained_subject owner_of(const trilha_explanation *e, const trilha_outcome *o) {
   const trilha_text pointer = o->seal != NULL ? o->subject : is_hashed(o) ? e->options.salt_subject : (trilha_text){0};
   const trilha_text kind = trilha_rule_subject_ref(o->seal, NULL).kind;
-  for (const trilha_explained_subject *s = e->subjects; s != NULL && pointer.data != NULL; s = s->next)
-    if (trilha_text_equal(pointer, s->pointer) && (o->seal == NULL || trilha_text_compare(kind, s->ref.kind) == 0))
-      return *s;
+  const trilha_explained_subject *s = pointer.data == NULL ? NULL : trilha_table_get(&e->index, NULL, pointer);
+  for (; s != NULL; s = s->same_pointer)
+    if (o->seal == NULL || trilha_text_compare(kind, s->ref.kind) == 0) return *s;
   return (trilha_explained_subject){.pointer = pointer};
 }
 
@@ -104,8 +104,17 @@ enum { LEVEL_HASHED = 1, LEVEL_ROUNDED = 2, LEVEL_KEPT = 100 }; /* rounded: plus
 /* One version's view of a place. Below its last field, only what that field says of containers holds. */
 typedef struct side {
   const trilha_schema_field *field;
-  bool below, looped;
+  bool below;
 } side;
+
+/* One place of a payload in both versions. */
+typedef struct path {
+  const struct path *parent;
+  const trilha_schema_field *step; /* of either version; its name or index leads here */
+  side older, newer;
+  int depth;
+  struct path *next;
+} path;
 
 /* The least and the most revealing outcome; NULL when the version says nothing of the place. */
 typedef struct range {
@@ -132,55 +141,107 @@ static range range_of(side s) {
 }
 
 static const trilha_schema_field *children_of(side s) {
-  return s.below ? NULL : (s.field->same_as == NULL ? s.field : s.field->same_as)->children;
+  return s.below ? NULL : trilha_field_base(s.field)->children;
 }
 
 /* The side's field for a step of either version. *ret_exact: it is not just covered by a "*". */
-static side step_to(side s, const trilha_schema_field *step, bool *ret_exact) {
-  side next = {s.field, true, s.looped || s.field->same_as != NULL};
-  *ret_exact = false;
-  for (const trilha_schema_field *f = children_of(s); f != NULL && !*ret_exact; f = f->next) {
-    if (f->is_item != step->is_item) continue;
-    *ret_exact = f->index == step->index && (f->name.data == NULL) == (step->name.data == NULL) &&
-                 trilha_text_compare(f->name, step->name) == 0;
-    if (*ret_exact || (f->name.data == NULL && f->index == SIZE_MAX)) next = (side){f, false, next.looped};
-  }
-  return next;
+static side step_to(const trilha_explanation *e, side s, const trilha_schema_field *step, bool *ret_exact) {
+  const trilha_schema_field *f = s.below         ? NULL
+                                 : step->is_item ? trilha_field_base(s.field)->items
+                                                 : trilha_field_member(e, s.field, step->name);
+  while (step->is_item && f != NULL && f->index != step->index && f->index != SIZE_MAX) f = f->next;
+  *ret_exact = f != NULL && f->index == step->index && (f->name.data == NULL) == (step->name.data == NULL);
+  return f == NULL ? (side){s.field, true} : (side){f, false};
 }
 
 /* Two versions, and what to write about one field of both. `write` returns the number of records. */
 typedef struct comparison {
   trilha_buffer *out;
   const trilha_explanation *older, *newer;
-  size_t (*write)(const struct comparison *c, side older, side newer, const char *pointer);
+  size_t (*write)(const struct comparison *c, const path *at);
+  trilha_arena arena;
+  trilha_table entered; /* the pairs of containers whose children are compared */
+  path *last;
+  size_t count;
 } comparison;
 
-static size_t compare_fields(const comparison *c, side older, side newer, const char *pointer) {
-  if ((older.looped || older.below) && (newer.looped || newer.below)) return 0; /* a recursion repeats itself */
-  size_t count = c->write(c, older, newer, pointer);
-  bool exact = false;
-  for (const trilha_schema_field *f = children_of(newer); f != NULL; f = f->next)
-    count += compare_fields(c, step_to(older, f, &exact), step_to(newer, f, &exact), f->pointer);
-  for (const trilha_schema_field *f = children_of(older); f != NULL; f = f->next) {
-    side was = step_to(older, f, &exact), is = step_to(newer, f, &exact);
-    if (!exact) count += compare_fields(c, was, is, f->pointer);
+static void add_path(trilha_buffer *out, const path *at) {
+  if (at->parent == NULL) return;
+  add_path(out, at->parent);
+  trilha_buffer_add_string(out, strrchr(at->step->pointer, '/'));
+}
+
+static void begin_finding(const comparison *c, const path *at) {
+  TRILHA_BUFFER_SCOPED pointer = {0};
+  add_path(&pointer, at);
+  if (pointer.failed != TRILHA_OK) c->out->failed = pointer.failed;
+  begin_record(c->out, pointer.size == 0 || pointer.failed != TRILHA_OK ? "" : pointer.data);
+}
+
+/* Equal for sides whose children have the same outcomes, including those that have no field of their own. */
+static uintptr_t identity_of(side s) {
+  for (const trilha_outcome *o = s.field->outcomes; o != NULL; o = o->next) {
+    const bool by_field = strcmp(o->stored, "fields") == 0 || strcmp(o->reason, "nothing_stored") == 0;
+    if (s.below || (!by_field && (o->types & TRILHA_TYPES_CONTAINER) != 0)) return (uintptr_t)s.field + s.below;
   }
-  return count;
+  return (uintptr_t)trilha_field_base(s.field) + 2;
 }
 
-static size_t write_comparison(const comparison *c) {
-  trilha_buffer_add_char(c->out, '[');
-  size_t count = compare_fields(c, (side){c->older->root, false, false}, (side){c->newer->root, false, false}, "");
-  trilha_buffer_add_char(c->out, ']');
-  return count;
+/* Compares one place, and queues its children unless another path has led to the same pair. */
+static void compare_place(comparison *c, path at) {
+  if (at.older.below && at.newer.below) return;
+  c->count += c->write(c, &at);
+  if ((children_of(at.older) == NULL && children_of(at.newer) == NULL) || at.depth >= TRILHA_JSON_DEPTH_MAX) return;
+  const uintptr_t key[] = {identity_of(at.older), identity_of(at.newer)};
+  void **slot = trilha_table_slot(&c->entered, &c->arena, NULL, TRILHA_TABLE_KEY(key));
+  if (slot != NULL && *slot != NULL) return;
+  path *queued = slot == NULL ? NULL : trilha_arena_alloc(&c->arena, sizeof *queued);
+  if (queued == NULL) {
+    c->out->failed = TRILHA_NO_MEMORY;
+    return;
+  }
+  *queued = at;
+  *slot = c->last->next = queued;
+  c->last = queued;
 }
 
-static size_t write_exposed(const comparison *c, side older, side newer, const char *pointer) {
+static void compare_children(comparison *c, const path *at) {
+  bool exact = false;
+  for (const trilha_schema_field *f = children_of(at->newer); f != NULL; f = f->next)
+    compare_place(c, (path){at, f, step_to(c->older, at->older, f, &exact), {f, false}, at->depth + 1, NULL});
+  for (const trilha_schema_field *f = children_of(at->older); f != NULL; f = f->next) {
+    const side is = step_to(c->newer, at->newer, f, &exact);
+    if (!exact) compare_place(c, (path){at, f, {f, false}, is, at->depth + 1, NULL});
+  }
+}
+
+static size_t write_exposed(const comparison *c, const path *at);
+
+static size_t write_comparison(comparison c) {
+  enum { PAIRS_MAX = 10 * TRILHA_EXPLAIN_FIELDS_MAX }; /* recursions of different lengths multiply */
+  path start = {0};
+  c.last = &start;
+  trilha_buffer_add_char(c.out, '[');
+  compare_place(&c, (path){.older.field = c.older->root, .newer.field = c.newer->root});
+  const path *at = start.next;
+  for (; at != NULL && c.entered.count <= PAIRS_MAX; at = at->next) compare_children(&c, at);
+  if (at != NULL && c.write == write_exposed) {
+    begin_finding(&c, at);
+    trilha_buffer_add_string(c.out, ",\"before\":\"unknown\",\"after\":\"unknown\"}");
+    c.count++;
+  }
+  trilha_buffer_add_char(c.out, ']');
+  trilha_arena_done(&c.arena);
+  return c.count;
+}
+
+static size_t write_exposed(const comparison *c, const path *at) {
+  const side older = at->older, newer = at->newer;
   range before = range_of(older), after = range_of(newer);
   if (before.least == NULL || after.most == NULL || level_of(after.most) < LEVEL_ROUNDED ||
       (level_of(after.most) <= level_of(before.most) && level_of(after.least) <= level_of(before.least)))
     return 0;
-  begin_record(c->out, pointer);
+  begin_finding(c, at);
   trilha_buffer_add_format(c->out, ",\"before\":\"%s\",\"after\":\"%s\"}",
                            before.least->subject.data != NULL ? "sealed" : before.least->stored, after.most->stored);
   return 1;
@@ -188,7 +249,7 @@ static size_t write_exposed(const comparison *c, side older, side newer, const c
 
 size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
                                         const trilha_explanation *newer) {
-  return write_comparison(&(comparison){out, older, newer, write_exposed});
+  return write_comparison((comparison){.out = out, .older = older, .newer = newer, .write = write_exposed});
 }
 
 /* --- the reach of an erasure ---------------------------------------------------------------------------------------
@@ -225,7 +286,8 @@ static unsigned changes_between(const comparison *c, const trilha_outcome *was, 
 }
 
 /* Where branches give a field several outcomes, a new one passes if any old one is no better. */
-static size_t write_unerased(const comparison *c, side older, side newer, const char *pointer) {
+static size_t write_unerased(const comparison *c, const path *at) {
+  const side older = at->older, newer = at->newer;
   static const char *const names[] = {"subject", "kind", "form", "unsalted", "expiry"};
   unsigned changes = 0;
   size_t count = 0;
@@ -243,7 +305,7 @@ static size_t write_unerased(const comparison *c, side older, side newer, const 
   }
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
     if ((changes >> i & 1) == 0) continue;
-    begin_record(c->out, pointer);
+    begin_finding(c, at);
     trilha_buffer_add_format(c->out, ",\"change\":\"%s\"}", names[i]);
     count++;
   }
@@ -252,7 +314,7 @@ static size_t write_unerased(const comparison *c, side older, side newer, const 
 
 size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
                                          const trilha_explanation *newer) {
-  return write_comparison(&(comparison){out, older, newer, write_unerased});
+  return write_comparison((comparison){.out = out, .older = older, .newer = newer, .write = write_unerased});
 }
 
 /* --- a sample ------------------------------------------------------------------------------------------------------

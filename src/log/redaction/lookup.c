@@ -7,6 +7,7 @@
 
 typedef struct walk {
   trilha_field_lookup *lookup;
+  const trilha_explanation *explanation;
   trilha_buffer pointer; /* as redact.c writes it into a token */
 } walk;
 
@@ -25,28 +26,16 @@ static bool note_outcomes(walk *w, const trilha_schema_field *field, bool is_lea
   return hashed;
 }
 
-static const trilha_schema_field *member_of(const trilha_schema_field *children, trilha_text name) {
-  const trilha_schema_field *any_name = NULL;
-  for (const trilha_schema_field *child = children; child != NULL; child = child->next) {
-    if (child->is_item) continue;
-    if (child->name.data == NULL)
-      any_name = child;
-    else if (trilha_text_equal(child->name, name))
-      return child;
-  }
-  return any_name;
-}
-
 /* `depth` names lead to `field`. The recursion is at most twice as deep as there are names. */
 static trilha_status follow(walk *w, const trilha_schema_field *field, size_t depth, trilha_error *err) {
   const trilha_field_lookup *lookup = w->lookup;
-  const trilha_schema_field *children = (field->same_as != NULL ? field->same_as : field)->children;
+  const trilha_schema_field *children = trilha_field_base(field)->children;
   const bool is_leaf = depth == lookup->name_count;
   const size_t size = w->pointer.size;
   trilha_status status = trilha_buffer_check(&w->pointer, err);
   if (status == TRILHA_OK && note_outcomes(w, field, is_leaf))
     status = lookup->hashed(lookup->user, trilha_buffer_text(&w->pointer), err);
-  const trilha_schema_field *member = is_leaf ? NULL : member_of(children, lookup->names[depth]);
+  const trilha_schema_field *member = is_leaf ? NULL : trilha_field_member(w->explanation, field, lookup->names[depth]);
   for (const trilha_schema_field *child = children; status == TRILHA_OK && child != NULL; child = child->next) {
     if (child != member && (!child->is_item || field->is_item)) continue;
     trilha_buffer_add_char(&w->pointer, '/');
@@ -60,7 +49,7 @@ static trilha_status follow(walk *w, const trilha_schema_field *field, size_t de
 trilha_status trilha_look_up_field(const trilha_schema *schema, trilha_field_lookup *lookup, trilha_error *err) {
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_explanation explanation;
-  walk w = {.lookup = lookup};
+  walk w = {.lookup = lookup, .explanation = &explanation};
   trilha_status status = trilha_explain(schema, &arena, &explanation, err);
   if (status == TRILHA_OK) status = follow(&w, explanation.root, 0, err);
   trilha_buffer_done(&w.pointer);

@@ -1,21 +1,35 @@
 /* Places of a payload as sets of subschemas, built on demand and remembered. */
 #include "redaction/position.h"
 
+#include "base/hash.h"
 #include "redaction/redaction_internal.h"
+
+enum { SCANS_MAX = 16 };
 
 struct trilha_position {
   trilha_position *children, *next;
   trilha_text name;
   size_t index, prefix; /* all indexes from `prefix` on share one child */
   bool known[2], stores[2];
+  bool seal_known, container;
+  const trilha_json_value *seal;
+  unsigned scans; /* for members; at SCANS_MAX they are indexed */
   size_t count;
   const trilha_outline *outlines[];
 };
 
 typedef struct trilha_position_note {
-  uint32_t round; /* in which it was queued last */
-  bool barren;    /* it is known to store nothing */
+  uint32_t round;  /* in which it was queued last */
+  bool barren;     /* it is known to store nothing */
+  bool fertile[2]; /* it is known to store something: inside its members and items, and anywhere */
 } note;
+
+/* The subschemas that a position's `properties` have for one name. */
+typedef struct listing {
+  struct listing *next, *last;
+  const trilha_json_value *node;
+  trilha_position *child;
+} listing;
 
 static bool begin(trilha_positions *p) {
   size_t count = trilha_outline_count(p->analysis.schema);
@@ -83,8 +97,32 @@ static void add_item(trilha_positions *p, const trilha_outline *o, size_t index)
   add(p, o->kw[KW_CONTAINS]);
 }
 
+static void index_members(trilha_positions *p, const trilha_position *at) {
+  for (size_t i = 0; i < at->count; i++) {
+    TRILHA_EACH_KEY(key, at->outlines[i]->kw[KW_PROPERTIES]) {
+      void **slot = trilha_analysis_slot(&p->analysis, at, trilha_json_text(key));
+      listing *added = slot == NULL ? NULL : trilha_analysis_alloc(&p->analysis, 1, sizeof *added);
+      if (added == NULL) return;
+      added->node = key + 1;
+      if (*slot == NULL) *slot = added;
+      listing *first = *slot;
+      if (first != added) first->last->next = added;
+      first->last = added;
+    }
+  }
+}
+
+static trilha_position *step_by_index(trilha_positions *p, const trilha_position *from, trilha_text name) {
+  listing *first = trilha_table_get(&p->analysis.table, from, name);
+  if (first == NULL || first->child != NULL) return first == NULL ? NULL : first->child;
+  for (const listing *l = first; l != NULL; l = l->next) add(p, l->node);
+  first->child = from_queue(p);
+  return first->child;
+}
+
 trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index) {
   if (from == NULL || !begin(p)) return NULL;
+  if (name.data != NULL && from->scans == SCANS_MAX) return step_by_index(p, from, name);
   index = name.data != NULL ? SIZE_MAX : index < from->prefix ? index : from->prefix;
   for (trilha_position *child = from->children; child != NULL; child = child->next)
     if (child->index == index && trilha_text_compare(child->name, name) == 0) return child;
@@ -94,6 +132,7 @@ trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from
     else
       add(p, trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name));
   }
+  if (name.data != NULL && ++from->scans == SCANS_MAX) index_members(p, from);
   trilha_position *child = from_queue(p);
   if (child == NULL) return NULL;
   child->name = name;
@@ -107,6 +146,7 @@ static bool queue_stores(trilha_positions *p) {
   for (size_t i = 0; i < p->queued; i++) {
     const trilha_outline *o = p->queue[i];
     if (p->notes[o->id].barren) continue;
+    if (p->notes[o->id].fertile[true]) return true;
     uint8_t rule = o->kw[KW_ANNOTATION] == NULL ? TRILHA_RULE_NONE : trilha_rule_of(o->kw[KW_ANNOTATION]);
     if (rule == TRILHA_RULE_REMOVE) continue;
     if (rule != TRILHA_RULE_NONE) return true;
@@ -120,28 +160,43 @@ static bool queue_stores(trilha_positions *p) {
 bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itself) {
   if (at == NULL || !begin(p)) return false;
   if (at->known[itself]) return at->stores[itself];
-  for (size_t i = 0; i < at->count; i++) {
+  /* Definitions come after the references to them, and their answer serves every other reference. */
+  for (size_t i = at->count; i-- > 0 && !at->stores[itself] && begin(p);) {
+    note *n = &p->notes[at->outlines[i]->id];
     if (itself)
       add(p, at->outlines[i]->node);
-    else
+    else if (!n->fertile[false])
       add_all(p, at->outlines[i], INSIDE);
+    n->fertile[itself] = n->fertile[itself] || queue_stores(p);
+    at->stores[itself] = n->fertile[itself];
   }
   at->known[itself] = true;
-  at->stores[itself] = queue_stores(p);
   return at->stores[itself];
 }
 
-const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *ret_container) {
-  const trilha_json_value *seal = NULL;
-  *ret_container = false;
+uint64_t trilha_position_signature(const trilha_position *at) {
+  uint64_t sum = 0;
   for (size_t i = 0; at != NULL && i < at->count; i++) {
+    bool describes = false;
+    for (const schema_keyword *k = INSIDE; *k != KW_NONE; k++) describes = describes || at->outlines[i]->kw[*k] != NULL;
+    if (describes) sum += trilha_hash_bytes(&at->outlines[i]->id, sizeof(size_t), 0);
+  }
+  return sum;
+}
+
+const trilha_json_value *trilha_position_seal(trilha_position *at, bool *ret_container) {
+  *ret_container = false;
+  if (at == NULL) return NULL;
+  for (size_t i = 0; !at->seal_known && i < at->count; i++) {
     const trilha_outline *o = at->outlines[i];
     if (o->kw[KW_ANNOTATION] != NULL && trilha_rule_of(o->kw[KW_ANNOTATION]) == TRILHA_RULE_SEAL)
-      seal = o->kw[KW_ANNOTATION];
-    *ret_container |= (o->types != TRILHA_TYPES_ANY && (o->types & TRILHA_TYPES_CONTAINER) != 0) ||
-                      o->kw[KW_PROPERTIES] != NULL || o->kw[KW_ITEMS] != NULL;
+      at->seal = o->kw[KW_ANNOTATION];
+    at->container |= (o->types != TRILHA_TYPES_ANY && (o->types & TRILHA_TYPES_CONTAINER) != 0) ||
+                     o->kw[KW_PROPERTIES] != NULL || o->kw[KW_ITEMS] != NULL;
   }
-  return seal;
+  at->seal_known = true;
+  *ret_container = at->container;
+  return at->seal;
 }
 
 unsigned trilha_position_types(const trilha_position *at, bool *ret_uuid) {

@@ -22,9 +22,11 @@ trilha_position *trilha_position_root(trilha_positions *p);
 trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index);
 /* Whether a rule other than "remover" stands inside the value or, with `itself`, on it. */
 bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itself);
+/* Equal for positions whose members and items have the same subschemas. */
+uint64_t trilha_position_signature(const trilha_position *at);
 /* A rule "selar" that stands alone on the value in some branch, or NULL. *ret_container: some branch describes an
  * object or array. */
-const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *ret_container);
+const trilha_json_value *trilha_position_seal(trilha_position *at, bool *ret_container);
 /* The types that the subschemas of a value name. *ret_uuid: one has the format uuid. */
 unsigned trilha_position_types(const trilha_position *at, bool *ret_uuid);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "registry/applied.h"
 #include "registry/plan.h"
 
 static trilha_status write_plan(trilha_registry *registry, const trilha_registry_plan *plan, trilha_deadline deadline,
@@ -52,6 +53,21 @@ static trilha_status apply(trilha_registry *registry, trilha_registry_plan *plan
   return status;
 }
 
+static trilha_status apply_unless_applied(trilha_registry *registry, trilha_registry_plan *plan, bool dry_run,
+                                          trilha_error *err) {
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS);
+  trilha_applied applied;
+  trilha_status status = trilha_applied_read(registry->store, plan->versions, plan->count, deadline, &applied, err);
+  if (status != TRILHA_OK) return status;
+  if (applied.unchanged) {
+    for (size_t i = 0; i < plan->count; i++) plan->results[i].change = TRILHA_REGISTRY_UNCHANGED;
+    return dry_run ? TRILHA_OK : trilha_store_confirm(registry->store, deadline, err);
+  }
+  status = apply(registry, plan, dry_run, err);
+  if (status == TRILHA_OK && !dry_run) trilha_applied_record(registry->store, &applied, plan->write_count != 0);
+  return status;
+}
+
 /* On a failure that is nobody's fault among the versions, every result says that it was not registered. */
 static void fail_all(trilha_registry_result *results, size_t count, const trilha_error *failure) {
   for (size_t i = 0; i < count; i++) {
@@ -68,16 +84,12 @@ trilha_status trilha_registry_apply_versions(trilha_registry *registry, const tr
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_registry_plan plan = {.arena = &arena, .versions = versions, .count = count, .user = user};
   trilha_error failure = {0};
-  trilha_status status = TRILHA_OK;
   /* Results are large: a caller that wants none still needs them while we judge. */
   trilha_registry_result *own = ret_results == NULL ? calloc(count, sizeof *own) : NULL;
   plan.results = ret_results == NULL ? own : ret_results;
   if (plan.results == NULL) return trilha_error_no_memory(err);
   memset(plan.results, 0, count * sizeof *plan.results);
-  if (count > TRILHA_REGISTRY_APPLY_MAX)
-    status = trilha_error_set(&failure, TRILHA_LIMIT, "REGISTRY_APPLY_TOO_LARGE", "more than %d versions in one call",
-                              TRILHA_REGISTRY_APPLY_MAX);
-  if (status == TRILHA_OK) status = apply(registry, &plan, dry_run, &failure);
+  const trilha_status status = apply_unless_applied(registry, &plan, dry_run, &failure);
   if (status != TRILHA_OK) fail_all(plan.results, count, &failure);
   free(own);
   return trilha_error_copy(err, &failure);

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "registry/history.h"
 
 /* --- what the store holds ---------------------------------------------------------------------------------- */
 
@@ -45,22 +46,49 @@ static trilha_status add_stored(void *user, const trilha_type_row *row, trilha_e
   return TRILHA_OK;
 }
 
+/* NULL when out of memory. */
+static trilha_known_version *index_version(trilha_registry_plan *plan, trilha_text tipo, trilha_text versao,
+                                           trilha_text schema) {
+  void **slot = trilha_table_slot(&plan->index, plan->arena, NULL, tipo);
+  if (slot != NULL && *slot == NULL) *slot = trilha_arena_zalloc(plan->arena, sizeof(trilha_type_history));
+  trilha_type_history *type = slot == NULL ? NULL : *slot;
+  slot = type == NULL ? NULL : trilha_table_slot(&plan->index, plan->arena, type, versao);
+  if (slot == NULL || *slot != NULL) return slot == NULL ? NULL : *slot;
+  trilha_known_version *known = trilha_arena_alloc(plan->arena, sizeof *known);
+  if (known == NULL) return NULL;
+  *known = (trilha_known_version){.type = type, .versao = versao, .schema = schema};
+  *(type->last == NULL ? &type->first : &type->last->next) = known;
+  type->last = known;
+  type->count++;
+  *slot = known;
+  return known;
+}
+
 trilha_status trilha_registry_plan_read(trilha_registry_plan *plan, trilha_store *store, trilha_text tipo,
                                         trilha_deadline deadline, trilha_error *err) {
   plan->stored_count = 0;
-  return store->op->types_list(store, tipo, deadline, add_stored, plan, err);
+  plan->index = (trilha_table){0};
+  const trilha_status status =
+      store == NULL ? TRILHA_OK : store->op->types_list(store, tipo, deadline, add_stored, plan, err);
+  if (status != TRILHA_OK || plan->count == 0) return status;
+  for (size_t i = 0; i < plan->stored_count; i++) {
+    const trilha_type_row *row = &plan->stored[i];
+    trilha_known_version *known = index_version(plan, row->tipo, row->versao, row->schema);
+    if (known == NULL) return trilha_error_no_memory(err);
+    known->stored = row;
+  }
+  for (const trilha_type_version *v = plan->versions; v < plan->versions + plan->count; v++) {
+    trilha_known_version *known = index_version(plan, v->tipo, v->versao, v->schema);
+    if (known == NULL) return trilha_error_no_memory(err);
+    if (known->given == NULL) known->given = v;
+  }
+  return TRILHA_OK;
 }
 
-static const trilha_type_row *find_row(const trilha_type_row *rows, size_t count, trilha_text tipo,
-                                       trilha_text versao) {
-  for (size_t i = 0; i < count; i++)
-    if (trilha_text_equal(rows[i].tipo, tipo) && trilha_text_equal(rows[i].versao, versao)) return &rows[i];
-  return NULL;
-}
-
-const trilha_type_row *trilha_registry_plan_find(const trilha_registry_plan *plan, trilha_text tipo,
-                                                 trilha_text versao) {
-  return find_row(plan->stored, plan->stored_count, tipo, versao);
+trilha_known_version *trilha_registry_plan_find(const trilha_registry_plan *plan, trilha_text tipo,
+                                                trilha_text versao) {
+  const trilha_type_history *type = trilha_table_get(&plan->index, NULL, tipo);
+  return type == NULL ? NULL : trilha_table_get(&plan->index, type, versao);
 }
 
 /* --- writes and audit rows ----------------------------------------------------------------------------------- */
@@ -124,13 +152,8 @@ static trilha_status check_words(const trilha_type_version *v, trilha_error *err
 
 /* References reach what is registered and what this call registers. */
 static trilha_text look_up(void *user, trilha_text tipo, trilha_text versao) {
-  const trilha_registry_plan *plan = user;
-  const trilha_type_row *stored = trilha_registry_plan_find(plan, tipo, versao);
-  if (stored != NULL) return stored->schema;
-  for (size_t i = 0; i < plan->count; i++)
-    if (trilha_text_equal(plan->versions[i].tipo, tipo) && trilha_text_equal(plan->versions[i].versao, versao))
-      return plan->versions[i].schema;
-  return (trilha_text){NULL, 0};
+  const trilha_known_version *known = trilha_registry_plan_find(user, tipo, versao);
+  return known == NULL ? (trilha_text){NULL, 0} : known->schema;
 }
 
 trilha_status trilha_registry_plan_compile(trilha_registry_plan *plan, trilha_text text, bool is_new,
@@ -182,7 +205,7 @@ static trilha_status plan_new(trilha_registry_plan *plan, const trilha_type_vers
     trilha_schema *schema = NULL;
     trilha_status status = trilha_registry_plan_compile(plan, v->schema, true, &schema, &result->error);
     trilha_schema_free(schema);
-    if (status == TRILHA_OK) status = trilha_registry_plan_enforce(plan, v, &result->error);
+    if (status == TRILHA_OK) status = trilha_type_history_enforce(plan, v, &result->error);
     if (status == TRILHA_NO_MEMORY) return trilha_error_copy(err, &result->error);
     if (status != TRILHA_OK) return TRILHA_OK; /* refused: the result says why */
   }
@@ -228,32 +251,37 @@ static trilha_status plan_repeated(const trilha_type_version *v, const trilha_ty
   return TRILHA_OK;
 }
 
-static const trilha_type_version *given_before(const trilha_registry_plan *plan, size_t n) {
-  for (size_t i = 0; i < n; i++)
-    if (trilha_text_equal(plan->versions[i].tipo, plan->versions[n].tipo) &&
-        trilha_text_equal(plan->versions[i].versao, plan->versions[n].versao))
-      return &plan->versions[i];
-  return NULL;
-}
-
 static trilha_status plan_one(trilha_registry_plan *plan, size_t n, trilha_error *err) {
   const trilha_type_version *v = &plan->versions[n];
   trilha_registry_result *result = &plan->results[n];
   *result = (trilha_registry_result){.change = TRILHA_REGISTRY_REFUSED};
   if (check_words(v, &result->error) != TRILHA_OK) return TRILHA_OK;
-  const trilha_type_version *first = given_before(plan, n);
-  const trilha_type_row *stored = trilha_registry_plan_find(plan, v->tipo, v->versao);
-  trilha_status status = first != NULL    ? plan_repeated(v, first, result, err)
-                         : stored != NULL ? plan_present(plan, v, stored, result, err)
-                                          : plan_new(plan, v, result, err);
+  const trilha_known_version *known = trilha_registry_plan_find(plan, v->tipo, v->versao);
+  trilha_status status = known->given != v       ? plan_repeated(v, known->given, result, err)
+                         : known->stored != NULL ? plan_present(plan, v, known->stored, result, err)
+                                                 : plan_new(plan, v, result, err);
   trilha_error_while(&result->error, "registering %.*s@%.*s", (int)v->tipo.size, v->tipo.data, (int)v->versao.size,
                      v->versao.data);
   return status;
 }
 
+static trilha_status check_size(const trilha_registry_plan *plan, trilha_error *err) {
+  size_t added = 0;
+  for (size_t i = 0; i < plan->count; i++) {
+    const trilha_type_version *v = &plan->versions[i];
+    const trilha_known_version *known = trilha_registry_plan_find(plan, v->tipo, v->versao);
+    added += known->given == v && known->stored == NULL;
+  }
+  if (plan->stored_count + added <= TRILHA_REGISTRY_VERSIONS_MAX) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_LIMIT, "REGISTRY_APPLY_TOO_LARGE",
+                          "with these %zu new versions the registry would hold more than %d; nothing was registered",
+                          added, TRILHA_REGISTRY_VERSIONS_MAX);
+}
+
 trilha_status trilha_registry_plan_make(trilha_registry_plan *plan, trilha_error *err) {
   plan->write_count = plan->audit_count = 0;
-  trilha_status status = TRILHA_OK;
+  trilha_status status = check_size(plan, err);
   for (size_t i = 0; i < plan->count && status == TRILHA_OK; i++) status = plan_one(plan, i, err);
+  trilha_type_history_unload(plan);
   return status;
 }

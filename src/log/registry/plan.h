@@ -3,7 +3,24 @@
 #define TRILHA_REGISTRY_PLAN_H
 
 #include "audit/audit.h"
+#include "base/table.h"
 #include "registry/registry_internal.h"
+
+/* A version that is stored, given, or both. */
+typedef struct trilha_known_version {
+  struct trilha_known_version *next; /* of its type: the stored ones, then the given ones */
+  struct trilha_type_history *type;
+  trilha_text versao, schema; /* the stored schema, if the version is stored */
+  const trilha_type_row *stored;
+  const trilha_type_version *given; /* the first mention in the call, or NULL */
+  struct trilha_version_review *review;
+} trilha_known_version;
+
+typedef struct trilha_type_history {
+  trilha_known_version *first, *last;
+  size_t count;
+  size_t loaded_bytes; /* of the schemas whose compiled form is kept */
+} trilha_type_history;
 
 /* Everything lives in `arena` except the documents of the candidates. */
 typedef struct trilha_registry_plan {
@@ -18,21 +35,20 @@ typedef struct trilha_registry_plan {
   trilha_audit_row *audits; /* at most 2 * count */
   size_t audit_count;
   trilha_text user;
+  trilha_table index;                 /* trilha_type_history by tipo, and trilha_known_version by history and versao */
+  struct trilha_type_history *loaded; /* the one type whose compiled versions are kept */
 } trilha_registry_plan;
 
-/* Reads the store's rows of one type, or of all when `tipo` is absent. */
+/* Reads the store's rows of one type, or of all when `tipo` is absent, and indexes them with the given versions.
+ * Without a store there are no rows. */
 trilha_status trilha_registry_plan_read(trilha_registry_plan *plan, trilha_store *store, trilha_text tipo,
                                         trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
-/* NULL when there is none. */
-const trilha_type_row *trilha_registry_plan_find(const trilha_registry_plan *plan, trilha_text tipo,
-                                                 trilha_text versao);
+/* NULL when the version is neither stored nor given. */
+trilha_known_version *trilha_registry_plan_find(const trilha_registry_plan *plan, trilha_text tipo, trilha_text versao);
 
 /* Compiles a schema whose references reach the stored and the given versions. Free *ret_schema after a failure too. */
 trilha_status trilha_registry_plan_compile(trilha_registry_plan *plan, trilha_text text, bool is_new,
                                            trilha_schema **ret_schema, trilha_error *err) TRILHA_MUST_USE;
-/* Returns INVALID, code EVENT_TYPE_INCOMPATIBLE, if the type requires compatibility and the new version lacks it. */
-trilha_status trilha_registry_plan_enforce(trilha_registry_plan *plan, const trilha_type_version *v,
-                                           trilha_error *err) TRILHA_MUST_USE;
 
 /* Judges every version and fills results, writes and audits. OK also when some were refused (their results say so);
  * else a failure of ours. */

@@ -15,7 +15,6 @@
 enum {
   TRILHA_REGISTRY_REFRESH_MS = 1000,     /* when the caller gives 0 */
   TRILHA_REGISTRY_VERSIONS_MAX = 100000, /* of the whole registry: each costs memory in every process */
-  TRILHA_REGISTRY_APPLY_MAX = 1000,      /* of one application: one transaction */
   TRILHA_REGISTRY_REFERENCES_MAX = 64,   /* documents that one schema may reach through $ref */
   TRILHA_REGISTRY_TIPO_MAX = 255,        /* characters (ruling R2) */
   TRILHA_REGISTRY_VERSAO_MAX = 20,       /* characters (ruling R2) */

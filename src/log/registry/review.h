@@ -4,10 +4,15 @@
 
 #include "registry/registry.h"
 
-/* Appends the result of trilha_registry_check() if `compare` is set, else of trilha_registry_explain(). `registry` may
- * be NULL. */
+typedef enum trilha_review_mode {
+  TRILHA_REVIEW_EXPLAIN,
+  TRILHA_REVIEW_CHECK,
+  TRILHA_REVIEW_CHECK_NEW
+} trilha_review_mode;
+
+/* Appends the result of the public function that `mode` names. `registry` may be NULL. */
 trilha_status trilha_registry_review(trilha_registry *registry, const trilha_type_version *versions, size_t count,
-                                     bool compare, trilha_text sample, trilha_buffer *out,
+                                     trilha_review_mode mode, trilha_text sample, trilha_buffer *out,
                                      trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -31,7 +31,7 @@ static trilha_status complete(const trilha_registry_plan *plan, version *v, tril
   trilha_status status = trilha_registry_check_tipo(given->tipo, err);
   if (status == TRILHA_OK) status = trilha_registry_check_versao(given->versao, err);
   if (status != TRILHA_OK) return status;
-  const trilha_type_row *stored = trilha_registry_plan_find(plan, given->tipo, given->versao);
+  const trilha_type_row *stored = trilha_registry_plan_find(plan, given->tipo, given->versao)->stored;
   given->versao.data = trilha_arena_copy(plan->arena, given->versao); /* with a terminator */
   if (given->versao.data == NULL) return trilha_error_no_memory(err);
   v->is_new = stored == NULL;
@@ -88,25 +88,38 @@ static trilha_status declare(trilha_ts_module *module, trilha_registry_plan *pla
   return status;
 }
 
-static bool has_member(const version *versions, size_t count, trilha_text name) {
-  for (const version *v = versions; v < versions + count; v++)
-    for (size_t i = 0; i < v->member_count; i++)
-      if (trilha_text_equal(v->members[i], name)) return true;
-  return false;
+/* A member of some version of a type. */
+typedef struct member {
+  struct member *next;
+  trilha_text name;
+  const version *owner; /* the latest that was found to have it */
+} member;
+
+/* Marks the members of `v` in the list of its type. Returns the end of the list. */
+static member **mark_members(trilha_ts_module *module, const version *v, member **end) {
+  for (size_t i = 0; i < v->member_count; i++) {
+    void **slot = trilha_table_slot(&module->members, &module->arena, NULL, v->members[i]);
+    if (slot != NULL && *slot == NULL && (*end = trilha_arena_zalloc(&module->arena, sizeof **end)) != NULL) {
+      *slot = *end;
+      (*end)->name = v->members[i];
+      end = &(*end)->next;
+    }
+    module->no_memory |= slot == NULL || *slot == NULL;
+    if (slot != NULL && *slot != NULL) ((member *)*slot)->owner = v;
+  }
+  return end;
 }
 
 /* Marks the members that only other versions have as absent, so that a handler can read them without a type guard. */
-static void write_absent(trilha_buffer *out, const version *v, const version *versions, size_t count) {
+static void write_absent(trilha_buffer *out, const version *v, const member *members) {
   bool any = false;
-  for (size_t other = 0; other < count && v->member_count > 0; other++)
-    for (size_t i = 0; i < versions[other].member_count; i++) {
-      const trilha_text name = versions[other].members[i];
-      if (has_member(v, 1, name) || has_member(versions, other, name) || trilha_ts_is_inherited(name)) continue;
-      trilha_buffer_add_string(out, any ? "; " : " & { ");
-      trilha_ts_add_key(out, name);
-      trilha_buffer_add_string(out, "?: undefined");
-      any = true;
-    }
+  for (const member *m = members; m != NULL && v->member_count > 0; m = m->next) {
+    if (m->owner == v || trilha_ts_is_inherited(m->name)) continue;
+    trilha_buffer_add_string(out, any ? "; " : " & { ");
+    trilha_ts_add_key(out, m->name);
+    trilha_buffer_add_string(out, "?: undefined");
+    any = true;
+  }
   if (any) trilha_buffer_add_string(out, " }");
 }
 
@@ -120,25 +133,31 @@ static void write_version_entry(trilha_buffer *out, const version *v) {
 }
 
 /* The versions of one type. */
-static void write_entries(trilha_buffer *out, int form, const version *versions, size_t count) {
+static void write_entries(trilha_ts_module *module, int form, const version *versions, size_t count) {
+  trilha_buffer *out = module->out;
+  member *members = NULL, **end = &members;
+  module->members = (trilha_table){0};
+  for (const version *v = versions; v < versions + count; v++) end = mark_members(module, v, end);
   trilha_buffer_add_string(out, "    ");
   trilha_ts_add_string(out, versions->given.tipo);
   trilha_buffer_add_char(out, ':');
   for (const version *v = versions; v < versions + count; v++) {
     trilha_buffer_add_format(out, "%s%s", count > 1 ? "\n      | " : " ", v->names[form]);
-    write_absent(out, v, versions, count);
+    end = mark_members(module, v, end);
+    write_absent(out, v, members);
   }
   trilha_buffer_add_string(out, ";\n");
   for (size_t i = 0; form == PUBLISHED && i < count; i++) write_version_entry(out, &versions[i]);
 }
 
-static void write_interfaces(trilha_buffer *out, const version *versions, size_t count) {
+static void write_interfaces(trilha_ts_module *module, const version *versions, size_t count) {
+  trilha_buffer *out = module->out;
   trilha_buffer_add_string(out, "\ndeclare module 'trilha' {\n");
   for (int form = 0; form < FORMS; form++) {
     trilha_buffer_add_format(out, "  interface %sEventTypes {\n", form == STORED ? "Stored" : "");
     for (size_t first = 0, end = 0; first < count; first = end) {
       while (end < count && trilha_text_equal(versions[end].given.tipo, versions[first].given.tipo)) end++;
-      write_entries(out, form, versions + first, end - first);
+      write_entries(module, form, versions + first, end - first);
     }
     trilha_buffer_add_string(out, "  }\n");
   }
@@ -176,7 +195,7 @@ static trilha_status write_module(trilha_ts_module *module, trilha_registry_plan
       status = declare(module, plan, &all[count++], err);
     }
   }
-  if (status == TRILHA_OK) write_interfaces(module->out, all, count);
+  if (status == TRILHA_OK) write_interfaces(module, all, count);
   return status;
 }
 
@@ -184,10 +203,9 @@ trilha_status trilha_registry_write_typescript(trilha_registry *registry, const 
                                                size_t count, trilha_buffer *out, trilha_error *err) {
   trilha_ts_module module = {.out = out};
   trilha_registry_plan plan = {.arena = &module.arena, .versions = versions, .count = count};
-  trilha_status status = registry == NULL
-                             ? TRILHA_OK
-                             : trilha_registry_plan_read(&plan, registry->store, (trilha_text){NULL, 0},
-                                                         trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS), err);
+  trilha_status status =
+      trilha_registry_plan_read(&plan, registry == NULL ? NULL : registry->store, (trilha_text){NULL, 0},
+                                trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS), err);
   if (status == TRILHA_OK) status = write_module(&module, &plan, err);
   if (status == TRILHA_OK) status = module.no_memory ? trilha_error_no_memory(err) : trilha_buffer_check(out, err);
   trilha_arena_done(&module.arena);

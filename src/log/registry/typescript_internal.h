@@ -15,6 +15,7 @@ typedef struct trilha_ts_module {
   trilha_buffer *out;
   trilha_arena arena; /* holds the names */
   struct trilha_ts_name *names[TRILHA_TS_BUCKETS];
+  trilha_table members; /* of the type whose versions are being listed */
   bool no_memory;
 } trilha_ts_module;
 

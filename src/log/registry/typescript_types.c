@@ -10,7 +10,8 @@
 enum {
   SHORT_TEXT_MAX = 80,  /* a longer type gets a name before it is repeated */
   TUPLE_ITEMS_MAX = 16, /* a longer list of fixed length stays a list */
-  REFERENCES_MAX = 32   /* in a chain of plain references */
+  REFERENCES_MAX = 32,  /* in a chain of plain references */
+  INDEXED_FROM = 16     /* alternatives of a union */
 };
 
 typedef trilha_schema_field field;
@@ -18,6 +19,8 @@ typedef trilha_schema_field field;
 typedef struct alternative {
   struct alternative *next;
   const char *text;
+  struct alternative *last; /* in the first, as is `count` */
+  size_t count;
 } alternative;
 
 /* No alternative: never. */
@@ -34,7 +37,7 @@ typedef struct subject {
 } subject;
 
 typedef struct entry {
-  struct entry *next_in_bucket, *next_named;
+  struct entry *next_named;
   subject subject;
   const char *name;
   trilha_text description;
@@ -46,7 +49,8 @@ typedef struct generator {
   trilha_ts_module *module;
   trilha_analysis analysis;
   const char *published, *stored; /* the names of the roots */
-  entry *buckets[TRILHA_TS_BUCKETS];
+  const trilha_explanation *explanation;
+  const trilha_json_value **labels; /* by value of the schema: the nearest key above it */
   entry *first_named, **last_named;
   int depth;
 } generator;
@@ -59,9 +63,20 @@ static type type_of(generator *g, subject s);
 static void add(generator *g, type *t, const char *text) {
   if (t->first != NULL && strcmp(t->first->text, "unknown") == 0) return;
   if (strcmp(text, "unknown") == 0) t->first = NULL;
-  alternative **at = &t->first;
-  while (*at != NULL && strcmp((*at)->text, text) != 0) at = &(*at)->next;
-  if (*at == NULL && (*at = trilha_analysis_alloc(&g->analysis, 1, sizeof **at)) != NULL) (*at)->text = text;
+  alternative *first = t->first;
+  const bool indexed = first != NULL && first->count >= INDEXED_FROM;
+  if (indexed && !trilha_analysis_first(&g->analysis, first, trilha_text_of(text))) return;
+  for (const alternative *a = first; a != NULL && !indexed; a = a->next)
+    if (strcmp(a->text, text) == 0) return;
+  alternative *added = trilha_analysis_alloc(&g->analysis, 1, sizeof *added);
+  if (added == NULL) return;
+  added->text = text;
+  if (first == NULL) t->first = first = added;
+  if (first != added) first->last->next = added;
+  first->last = added;
+  if (++first->count != INDEXED_FROM) return;
+  for (const alternative *a = first; a != NULL; a = a->next)
+    (void)trilha_analysis_first(&g->analysis, first, trilha_text_of(a->text));
 }
 
 static const char *keep(generator *g, const trilha_buffer *text) {
@@ -85,8 +100,10 @@ static void write_type(trilha_buffer *out, type t, bool indented) {
 
 static bool is_short(type t) {
   size_t size = 0;
-  for (const alternative *a = t.first; a != NULL; a = a->next)
-    size += strchr(a->text, '\n') != NULL ? SHORT_TEXT_MAX + 1 : strlen(a->text);
+  for (const alternative *a = t.first; a != NULL && size <= SHORT_TEXT_MAX; a = a->next) {
+    const size_t length = strnlen(a->text, SHORT_TEXT_MAX + 1);
+    size += memchr(a->text, '\n', length) != NULL ? SHORT_TEXT_MAX + 1 : length;
+  }
   return size <= SHORT_TEXT_MAX;
 }
 
@@ -104,22 +121,8 @@ static subject subject_of(const trilha_seeds *seeds, const field *f) {
   return s;
 }
 
-static const field *children_of(const field *parent) {
-  return parent->same_as != NULL ? parent->same_as->children : parent->children;
-}
-
-/* The member of that name, else the one that stands for unlisted names, else NULL. */
-static const field *find_member(const field *parent, trilha_text name) {
-  const field *unlisted = NULL;
-  for (const field *f = children_of(parent); f != NULL; f = f->next) {
-    if (f->name.data != NULL && name.data != NULL && trilha_text_equal(f->name, name)) return f;
-    if (f->name.data == NULL && !f->is_item) unlisted = f;
-  }
-  return unlisted;
-}
-
 static type member_type(generator *g, const trilha_seeds *seeds, const field *parent, trilha_text name) {
-  const field *f = parent == NULL ? NULL : find_member(parent, name);
+  const field *f = parent == NULL ? NULL : trilha_field_member(g->explanation, parent, name);
   if (parent != NULL && f == NULL) return (type){.droppable = true};
   type t = type_of(g, subject_of(seeds, f));
   t.droppable |= parent != NULL && (!seeds->listed || t.first == NULL);
@@ -149,8 +152,8 @@ static type item_type(generator *g, const trilha_case *c, const field *parent, s
   trilha_case_item(c, index, &seeds);
   if (parent == NULL) return type_of(g, subject_of(&seeds, NULL));
   type t = {0};
-  for (const field *f = children_of(parent); f != NULL; f = f->next) {
-    if (!f->is_item || f->index < index) continue;
+  for (const field *f = trilha_field_base(parent)->items; f != NULL; f = f->next) {
+    if (f->index < index) continue;
     merge(g, &t, type_of(g, subject_of(&seeds, f)));
     if (!onward) break;
   }
@@ -196,6 +199,10 @@ typedef struct member {
   bool required, conditional;
 } member;
 
+typedef struct member_list {
+  member *first, *last;
+} member_list;
+
 static trilha_text description_of(const trilha_seeds *seeds) {
   trilha_text text = {0};
   for (size_t i = 0; i < seeds->count && text.data == NULL; i++)
@@ -204,14 +211,18 @@ static trilha_text description_of(const trilha_seeds *seeds) {
 }
 
 /* `conditional`: the case applies only under a condition, and another one may give the member another type. */
-static void add_member(generator *g, member **at, const trilha_case *c, const field *f, trilha_text name,
+static void add_member(generator *g, member_list *members, const trilha_case *c, const field *f, trilha_text name,
                        bool conditional) {
-  while (*at != NULL && !trilha_text_equal((*at)->name, name)) at = &(*at)->next;
-  if (*at != NULL && !(*at)->conditional) return;
-  if (*at == NULL && (*at = trilha_analysis_alloc(&g->analysis, 1, sizeof **at)) == NULL) return;
+  void **slot = trilha_analysis_slot(&g->analysis, members, name);
+  member *m = slot == NULL ? NULL : *slot;
+  if (slot == NULL || (m != NULL && !m->conditional)) return;
+  if (m == NULL) {
+    if ((m = trilha_analysis_alloc(&g->analysis, 1, sizeof *m)) == NULL) return;
+    *(members->first == NULL ? &members->first : &members->last->next) = m;
+    *slot = members->last = m;
+  }
   trilha_seeds seeds;
   trilha_case_member(c, name, &seeds);
-  member *m = *at;
   m->name = name;
   m->description = description_of(&seeds);
   merge(g, &m->type, member_type(g, &seeds, f, name));
@@ -219,7 +230,8 @@ static void add_member(generator *g, member **at, const trilha_case *c, const fi
   m->conditional = conditional;
 }
 
-static void add_listed_members(generator *g, member **members, const trilha_case *c, const field *f, bool conditional) {
+static void add_listed_members(generator *g, member_list *members, const trilha_case *c, const field *f,
+                               bool conditional) {
   for (size_t i = 0; i < c->count; i++) {
     TRILHA_EACH_KEY(key, c->parts[i].outline->kw[KW_PROPERTIES]) {
       add_member(g, members, c, f, trilha_json_text(key), conditional);
@@ -227,7 +239,7 @@ static void add_listed_members(generator *g, member **members, const trilha_case
   }
 }
 
-static void add_conditional_members(generator *g, member **members, const trilha_json_value *node, const field *f) {
+static void add_conditional_members(generator *g, member_list *members, const trilha_json_value *node, const field *f) {
   if (node == NULL || node->type != TRILHA_JSON_OBJECT) return;
   const trilha_seeds seeds = {.count = 1, .items = {{.node = node}}};
   trilha_case *cases = NULL;
@@ -237,21 +249,23 @@ static void add_conditional_members(generator *g, member **members, const trilha
 
 /* *ret_listed: some `properties` of the case itself has a name. */
 static member *members_of(generator *g, const trilha_case *c, const field *f, bool *ret_listed) {
-  member *members = NULL;
-  add_listed_members(g, &members, c, f, false);
-  *ret_listed = members != NULL;
+  member_list *members = trilha_analysis_alloc(&g->analysis, 1, sizeof *members);
+  *ret_listed = false;
+  if (members == NULL) return NULL;
+  add_listed_members(g, members, c, f, false);
+  *ret_listed = members->first != NULL;
   for (size_t i = 0; i < c->count; i++) {
     const trilha_json_value *const *kw = c->parts[i].outline->kw;
-    TRILHA_EACH_ITEM(name, kw[KW_REQUIRED]) add_member(g, &members, c, f, trilha_json_text(name), false);
+    TRILHA_EACH_ITEM(name, kw[KW_REQUIRED]) add_member(g, members, c, f, trilha_json_text(name), false);
   }
   for (size_t i = 0; i < c->count; i++) {
     const trilha_json_value *const *kw = c->parts[i].outline->kw;
-    add_conditional_members(g, &members, kw[KW_THEN], f);
-    add_conditional_members(g, &members, kw[KW_ELSE], f);
-    TRILHA_EACH_KEY(key, kw[KW_DEPENDENT_SCHEMAS]) add_conditional_members(g, &members, key + 1, f);
-    TRILHA_EACH_KEY(key, kw[KW_DEPENDENCIES]) add_conditional_members(g, &members, key + 1, f);
+    add_conditional_members(g, members, kw[KW_THEN], f);
+    add_conditional_members(g, members, kw[KW_ELSE], f);
+    TRILHA_EACH_KEY(key, kw[KW_DEPENDENT_SCHEMAS]) add_conditional_members(g, members, key + 1, f);
+    TRILHA_EACH_KEY(key, kw[KW_DEPENDENCIES]) add_conditional_members(g, members, key + 1, f);
   }
-  return members;
+  return members->first;
 }
 
 static void write_member(generator *g, trilha_buffer *out, member *m) {
@@ -429,11 +443,14 @@ static void work_out(generator *g, entry *e) {
   e->state = DONE;
 }
 
-static bool same_subject(const subject *a, const subject *b) {
-  bool same = a->field == b->field && a->types == b->types && a->seeds.count == b->seeds.count &&
-              (a->field == NULL || a->seeds.listed == b->seeds.listed);
-  for (size_t i = 0; same && i < a->seeds.count; i++) same = a->seeds.items[i].node == b->seeds.items[i].node;
-  return same;
+/* Whether two fields with the same children also have the same outcomes. */
+static bool are_alike(const field *a, const field *b) {
+  const trilha_outcome *x = a->outcomes, *y = b->outcomes;
+  for (; x != NULL && y != NULL; x = x->next, y = y->next)
+    if (x->types != y->types || strcmp(x->stored, y->stored) != 0 || strcmp(x->reason, y->reason) != 0 ||
+        (x->subject.data == NULL) != (y->subject.data == NULL))
+      return false;
+  return x == y;
 }
 
 /* *ret_referred: the value is described by one reference. NULL when out of memory. */
@@ -444,11 +461,18 @@ static entry *find_entry(generator *g, subject s, bool *ret_referred) {
     s.types &= trilha_analysis_outline(&g->analysis, s.seeds.items[i].node)->types;
   }
   *ret_referred = s.seeds.count == 1 && s.seeds.items[0].node != given;
-  const uintptr_t hash = ((uintptr_t)s.seeds.items[0].node + (uintptr_t)s.field) / sizeof(trilha_json_value);
-  entry **at = &g->buckets[hash % TRILHA_TS_BUCKETS];
-  while (*at != NULL && !same_subject(&(*at)->subject, &s)) at = &(*at)->next_in_bucket;
-  if (*at == NULL && (*at = trilha_analysis_alloc(&g->analysis, 1, sizeof **at)) != NULL) (*at)->subject = s;
-  return *at;
+  if (g->explanation->shares && s.field != NULL && s.field->same_as != NULL && are_alike(s.field, s.field->same_as))
+    s.field = s.field->same_as;
+  uintptr_t key[2 + TRILHA_ANALYSIS_SEEDS_MAX] = {(uintptr_t)s.field,
+                                                  s.types * 2 + (s.field != NULL && s.seeds.listed)};
+  for (size_t i = 0; i < s.seeds.count; i++) key[2 + i] = (uintptr_t)s.seeds.items[i].node;
+  void **slot =
+      trilha_analysis_slot(&g->analysis, g, (trilha_text){(const char *)key, (2 + s.seeds.count) * sizeof *key});
+  if (slot == NULL || *slot != NULL) return slot == NULL ? NULL : *slot;
+  entry *e = trilha_analysis_alloc(&g->analysis, 1, sizeof *e);
+  if (e != NULL) e->subject = s;
+  *slot = e;
+  return e;
 }
 
 static void declare_later(generator *g, entry *e, const char *name, trilha_text description) {
@@ -458,15 +482,24 @@ static void declare_later(generator *g, entry *e, const char *name, trilha_text 
   g->last_named = &e->next_named;
 }
 
-/* The subschema's key in its document, such as the one in $defs; else its title. */
-static trilha_text label_of(const generator *g, const trilha_json_value *node) {
-  const trilha_json_value *at = trilha_outline_root(g->analysis.schema), *key = NULL;
-  const bool inside = (uintptr_t)node > (uintptr_t)at && (uintptr_t)node < (uintptr_t)trilha_json_next(at);
-  while (inside && at != node) {
-    const bool in_object = at->type == TRILHA_JSON_OBJECT;
-    for (at++; trilha_json_next(at + in_object) <= node;) at = trilha_json_next(at + in_object);
-    if (in_object) key = at++;
+static void find_labels(generator *g) {
+  const trilha_json_value *root = trilha_outline_root(g->analysis.schema), *end = trilha_json_next(root);
+  g->labels = (const trilha_json_value **)trilha_analysis_alloc(&g->analysis, (size_t)(end - root),
+                                                                sizeof(trilha_json_value *));
+  for (const trilha_json_value *at = root; g->labels != NULL && at < end; at++) {
+    const trilha_json_value *object = at->type == TRILHA_JSON_OBJECT ? at : NULL,
+                            *array = at->type == TRILHA_JSON_ARRAY ? at : NULL;
+    TRILHA_EACH_KEY(key, object) g->labels[key + 1 - root] = key;
+    TRILHA_EACH_ITEM(item, array) g->labels[item - root] = g->labels[at - root];
   }
+}
+
+/* The subschema's key in its document, such as the one in $defs; else its title. */
+static trilha_text label_of(generator *g, const trilha_json_value *node) {
+  const trilha_json_value *root = trilha_outline_root(g->analysis.schema);
+  const bool inside = (uintptr_t)node > (uintptr_t)root && (uintptr_t)node < (uintptr_t)trilha_json_next(root);
+  if (g->labels == NULL) find_labels(g);
+  const trilha_json_value *key = inside && g->labels != NULL ? g->labels[node - root] : NULL;
   const trilha_text label = key != NULL ? trilha_json_text(key) : trilha_json_member_string(node, "title");
   return label.size > 0 ? label : TRILHA_TEXT("Part");
 }
@@ -478,13 +511,17 @@ static void give_name(generator *g, entry *e) {
   declare_later(g, e, trilha_ts_claim_name(g->module, &name), (trilha_text){0});
 }
 
-/* A published type behind a reference is worked out later, so that long chains of definitions do not nest. */
+/* A type behind a reference is worked out later, so that long chains of definitions do not nest. A stored type is
+ * that of one field, unless the explanation shares definitions. */
 static type type_of(generator *g, subject s) {
   bool referred;
   entry *e = find_entry(g, s, &referred);
   if (e == NULL) return (type){0};
   const bool repeated = e->state == RUNNING || (e->state == DONE && !is_short(e->result));
-  if (e->name == NULL && (repeated || (referred && s.field == NULL))) give_name(g, e);
+  if (e->name == NULL &&
+      (repeated ||
+       (referred && (s.field == NULL || (g->explanation->shares && trilha_field_base(s.field)->children != NULL)))))
+    give_name(g, e);
   if (e->name == NULL && e->state == WAITING) work_out(g, e);
   if (e->name == NULL) return e->result;
   type named = {.droppable = e->result.droppable};
@@ -496,7 +533,11 @@ static type type_of(generator *g, subject s) {
 
 void trilha_ts_declare(trilha_ts_module *module, const trilha_schema *schema, const trilha_explanation *explanation,
                        trilha_text description, const char *published, const char *stored) {
-  generator g = {.module = module, .analysis.schema = schema, .published = published, .stored = stored};
+  generator g = {.module = module,
+                 .analysis.schema = schema,
+                 .explanation = explanation,
+                 .published = published,
+                 .stored = stored};
   g.last_named = &g.first_named;
   bool referred;
   subject root = {.seeds = trilha_analysis_root(&g.analysis), .types = TRILHA_TYPES_OBJECT};

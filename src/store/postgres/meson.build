@@ -63,6 +63,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227230000_replay_finished.sql',
     '../../../sql/postgres/migrations/20261227230100_kafka_server.sql',
+    '../../../sql/postgres/migrations/20261227234000_registry_applied.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -157,6 +158,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/delayed.sql',
+    '../../../sql/postgres/queries/registry_applied.sql',
     '../../../sql/postgres/queries/repair.sql',
     '../../../sql/postgres/queries/instances.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),

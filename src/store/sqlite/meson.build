@@ -58,6 +58,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227190000_service_instances.sql',
     '../../../sql/sqlite/migrations/20261227200000_repairs.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
+    '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -136,6 +137,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/delayed.sql',
+    '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/repair.sql',
     '../../../sql/sqlite/queries/instances.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),

@@ -110,5 +110,62 @@ def test_apply_warns_of_a_breaking_version_and_refuses_it_once_the_type_asks():
         assert registry(folder, version("2.0.0", {"required": ["id"]}), "apply").status == 0
 
 
+def linked(count, versao="1.0.0", last=None, wraps=True, **more):
+    """Definitions that each refer to the next three. The last one has the fields of `last`."""
+    def fields(i):
+        return {"cpf": HASH, **{f"r{k}": {"$ref": f"#/$defs/d{(i + k) % count}"} for k in (1, 2, 3) if wraps or i + k < count}}
+    defs = {f"d{i}": {"type": "object", "properties": {**fields(i), **((last or {}) if i == count - 1 else {})}} for i in range(count)}
+    return version(versao, {"$defs": defs}, root_field={"$ref": "#/$defs/d0"}, **more)
+
+
+def test_changes_behind_shared_and_recursive_definitions_are_decided():
+    with Folder() as folder:
+        folder.run("init")
+        for count, wraps in (6, True), (12, True), (200, True), (200, False):
+            def check(last, count=count, wraps=wraps):
+                return registry(folder, f"[{linked(count, wraps=wraps)}, {linked(count, '1.1.0', last, wraps)}]", "check")
+            assert (done := check({"new": KEEP})).status == 0, done
+            assert (done := check({"cpf": {**HASH, "maxLength": 3}})).out.count("/cpf has a new or changed maxLength") == 1 and "breaking" in done.out, done
+            assert (done := check({"cpf": KEEP})).out.count("/cpf becomes readable") == 1 and done.status == 3, done
+            explained = json.loads(registry(folder, linked(count, wraps=wraps), "explain", "--json").out)
+            assert sum(f["pointer"].endswith("/cpf") for f in explained["fields"]) == count and explained["warnings"] == [], explained
+            assert ": unknown;" not in registry(folder, linked(count, wraps=wraps), "typescript").out
+
+
+def test_a_reference_that_moves_to_a_readable_definition_is_reported():
+    def schema(versao, target):
+        parsed = json.loads(linked(6, versao, {"r1": {"$ref": f"#/$defs/{target}"}}, shown={"$ref": "#/$defs/open"}))
+        parsed["schema"]["$defs"]["open"] = {"type": "object", "properties": {"cpf": KEEP}}
+        return parsed
+    with Folder() as folder:
+        folder.run("init")
+        done = registry(folder, json.dumps([schema("1.0.0", "d0"), schema("1.1.0", "open")]), "check")
+        assert "/root_field/r2/r3/r1/cpf becomes readable: hashed -> kept" in done.out, done
+
+
+def test_a_small_shared_definition_is_explained_at_each_use():
+    with Folder() as folder:
+        address = {"$ref": "#/$defs/a"}
+        done = registry(folder, version(root={"$defs": {"a": {"properties": {"zip": HASH}}}}, billing=address, shipping=address), "explain")
+        assert "/billing/zip" in done.out and "/shipping/zip" in done.out, done
+
+
+def test_a_field_that_returns_with_another_type_breaks_only_the_version_that_had_it():
+    history = [version("1.0.0"), version("1.1.0", a=KEEP), version("1.2.0"), version("1.3.0", b=KEEP), version("1.10.0", b=KEEP, a={**KEEP, "type": "integer"})]
+    with Folder() as folder:
+        folder.run("init")
+        last = json.loads(registry(folder, f"[{','.join(reversed(history))}]", "check", "--json").out.splitlines()[0])
+        assert {c["versao"]: c["result"] for c in last["comparisons"]} == \
+            {"1.0.0": "compatible", "1.1.0": "breaking", "1.2.0": "compatible", "1.3.0": "compatible"}, last
+
+
+def test_control_characters_of_a_name_are_escaped_in_an_example():
+    name = "a\u009b\u202eb"
+    with Folder() as folder:
+        folder.run("init")
+        done = registry(folder, f"[{version(**{name: KEEP})}, {version('1.1.0', **{name: {**KEEP, 'type': 'integer'}})}]", "check")
+        assert json.loads(done.out.split("refused now: ")[1].splitlines()[0]) == {name: "a"} and done.out.isascii(), done
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -38,6 +38,10 @@ def draw(r, depth):
 def draw_root(r):
     root = {"type": "object", "properties": {"id": {"type": "string", "x-redacao": "manter"}, "a": draw(r, 3), "b": draw(r, 2)},
             "$defs": {"d": {"type": "object", "properties": {"a": draw(r, 0), "c": {"$ref": "#/$defs/d"}}}}}
+    if r.random() < 0.3:  # definitions that refer to each other are explained once
+        refs = {name: {"$ref": f"#/$defs/{name}"} for name in "def"}
+        root["$defs"] = {name: {"type": "object", "properties": {"a": draw(r, 0), "b": refs[others[0]], "c": refs[others[1]]}}
+                         for name, others in (("d", "ef"), ("e", "fd"), ("f", "de"))}
     return {**root, "x-redacao": "manter"} if r.random() < 0.25 else root
 
 
@@ -45,7 +49,7 @@ def value_for(r, node, root, depth=0):
     """Usually valid."""
     if not isinstance(node, dict) or depth > 6:
         return {}
-    inner = (root["$defs"]["d"] if "$ref" in node else r.choice([node["then"], node["else"]]) if "if" in node else
+    inner = (root["$defs"][node["$ref"][-1]] if "$ref" in node else r.choice([node["then"], node["else"]]) if "if" in node else
              r.choice(node.get("anyOf") or node.get("allOf") or [None]))
     if inner is not None:
         return value_for(r, inner, root, depth + 1)
@@ -89,12 +93,17 @@ def compare(fields, field, before, after, present, inherited, counts):
 
 def index_of(explanation):
     """Fields by pointer, kind and parent. An item and an unlisted name can share a pointer, so their children can too."""
-    fields, path = {}, []
+    fields, path, holders = {}, [], {}
     for number, field in enumerate(explanation["fields"]):
         del path[field["pointer"].count("/"):]
         field["is"] = next((f["is"] for f in path if f["pointer"] == field.get("same_as")), number)
         fields[field["pointer"], field["kind"], path[-1]["is"] if path else None] = field
+        if path:
+            holders.setdefault(path[-1]["pointer"], path[-1]["is"])
         path.append(field)
+    for number, field in enumerate(explanation["fields"]):
+        if field["is"] == number:
+            field["is"] = holders.get(field.get("same_as"), number)
     return fields
 
 
@@ -161,6 +170,78 @@ def test_a_compatible_version_accepts_old_payloads_and_every_example_is_real():
         assert (old and not new) if is_example else (new or not old), (payload, versions[2 * i:2 * i + 2])
     verdicts = [c["result"] for c in results]
     assert min(verdicts.count("compatible"), verdicts.count("breaking")) > len(verdicts) // 10, verdicts
+
+
+# --- unions of definitions that refer to each other
+
+LEAVES = [{"type": "string"}, {"type": "integer"}, {"type": ["string", "null"]}, {"enum": ["s", 7]}, {"type": "integer", "minimum": 5}, {}]
+
+
+def draw_member(r):
+    ref = {"$ref": f"#/$defs/{r.choice('uvxyz')}"}
+    return copy.deepcopy(r.choice(LEAVES + [ref] * 3 + [{"type": "array", "items": ref}, {"oneOf": [{"type": "null"}, ref]}, {"not": ref}]))
+
+
+def draw_branch(r, tag):
+    """All branches list the same names, so that no payload relies on a name being unused."""
+    members = {"a": draw_member(r), "b": draw_member(r), "kind": r.choice([{"const": tag}] * 6 + [{"enum": [tag, "x"]}, {}])}
+    return {"type": "object", "properties": members, "required": [n for n, odds in (("kind", 0.6), ("a", 0.2), ("b", 0.1)) if r.random() < odds],
+            **({"additionalProperties": False} if r.random() < 0.3 else {})}
+
+
+def draw_unions(r):
+    defs = {tag: draw_branch(r, tag) for tag in "xyz"}
+    defs |= {name: {r.choice(["oneOf", "oneOf", "anyOf"]): [{"$ref": f"#/$defs/{tag}"} for tag in r.sample("xyz", r.randint(2, 3))]} for name in "uv"}
+    return {"type": "object", "x-redacao": "manter", "properties": {"a": {"$ref": "#/$defs/u"}}, "$defs": defs}
+
+
+def changed_unions(r, schema):
+    newer = copy.deepcopy(schema)
+    branch, union = newer["$defs"][r.choice("xyz")], next(iter(newer["$defs"][r.choice("uv")].values()))
+    change = r.choice(["field", "field", "branch", "branch", "member", "member", "required", "order", "removal"])
+    if change == "field":
+        branch["properties"].setdefault(r.choice(["new", "newer"]), draw_member(r))
+    elif change == "branch":
+        union.insert(r.randint(0, len(union)), draw_branch(r, r.choice("wwx")))
+    elif change == "member":
+        branch["properties"][r.choice("ab")] = draw_member(r)
+    elif change == "required":
+        branch["required"] = r.sample(["kind", "a", "b"], r.randint(0, 2))
+    elif change == "order" or len(union) < 2:
+        r.shuffle(union)
+    else:
+        union.pop()
+    return newer
+
+
+def any_value(r, depth):
+    if depth == 0 or (depth < 3 and r.random() < 0.5):
+        return r.choice(["s", "t", 1, 7, None, {}, [], [{"kind": r.choice("xyz")}]])
+    return {**{n: any_value(r, depth - 1) for n in "ab" if r.random() < 0.5}, **({"kind": r.choice("xyzw")} if r.random() < 0.75 else {})}
+
+
+def test_compatible_unions_accept_every_old_payload_and_every_example_is_real():
+    r, steps = random.Random(3), 3
+    histories = [[draw_unions(r)] for _ in range(COUNT // 3)]
+    for history in histories:
+        while len(history) < steps:
+            history.append(changed_unions(r, history[-1]))
+    with Folder() as folder:
+        prepare(folder, [{"tipo": str(i), "versao": f"1.{k}.0", "schema": s} for i, history in enumerate(histories) for k, s in enumerate(history)])
+        results = [(v["tipo"], v["versao"], c) for v in map(json.loads, folder.run("registry", "check", "--json", "t.json").out.splitlines())
+                   for c in v["comparisons"]]
+        payloads = [{"a": any_value(r, 3)} for _ in range(int(os.environ.get("TRILHA_RANDOM_PAYLOADS", "40")))]
+        trials = [(tipo, c["versao"], versao, p, False) for tipo, versao, c in results if c["result"] == "compatible" for p in payloads]
+        trials += [(tipo, c["versao"], versao, d["example"], True) for tipo, versao, c in results for d in c["differences"] if d["example"]]
+        requests = {(tipo, versao, json.dumps(payload)): payload for tipo, *versoes, payload, _ in trials for versao in versoes}
+        stored = publish_all(folder, [(tipo, versao, payload) for (tipo, versao, _), payload in requests.items()])
+    valid = {key for n, key in enumerate(requests) if n in stored}
+    for tipo, older, newer, payload, is_example in trials:
+        old, new = ((tipo, versao, json.dumps(payload)) in valid for versao in (older, newer))
+        assert (old and not new) if is_example else (new or not old), (payload, older, newer, json.dumps(histories[int(tipo)]))
+    outcomes = [c["result"] for *_, c in results]
+    print(f"# {[(result, outcomes.count(result)) for result in sorted(set(outcomes))]}, {len(valid)} of {len(requests)} payloads valid")
+    assert min(outcomes.count("compatible"), outcomes.count("breaking")) > len(outcomes) // 10 and len(valid) > len(requests) // 10, outcomes
 
 
 if __name__ == "__main__":

@@ -69,6 +69,10 @@ int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_type_fi
                                                trilha_cli_user(user, sizeof user), results, &error);
   bool refused = false;
   for (size_t i = 0; i < files->count; i++) refused = refused || results[i].change == TRILHA_REGISTRY_REFUSED;
+  /* It is in every result, but no single version is at fault. */
+  if (!cli->json &&
+      (strcmp(error.code, "REGISTRY_APPLY_TOO_LARGE") == 0 || strcmp(error.code, "REGISTRY_TOO_LARGE") == 0))
+    refused = false;
   for (size_t i = 0; (status == TRILHA_OK || refused) && i < files->count; i++) {
     if (refused && results[i].change != TRILHA_REGISTRY_REFUSED) continue; /* all or none: nothing became of it */
     if (cli->json) {

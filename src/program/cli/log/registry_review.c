@@ -10,6 +10,8 @@
 #include "schema/analysis.h"
 #include "trilha/registry.h"
 
+enum { REVIEW_BYTES_MAX = 512 << 20 };
+
 static const struct {
   const char *code;
   trilha_cli_words words;
@@ -107,7 +109,8 @@ static void put_value(trilha_cli_output *to, const char *label, const trilha_jso
   TRILHA_BUFFER_SCOPED json = {0};
   trilha_json_write(&json, value);
   trilha_cli_puts(to, label);
-  trilha_cli_put_json(to, trilha_buffer_text(&json));
+  /* Without a label the line is JSON for a program. */
+  (*label == '\0' ? trilha_cli_put_json : trilha_cli_put_safe)(to, trilha_buffer_text(&json));
   trilha_cli_puts(to, "\n");
 }
 
@@ -255,30 +258,34 @@ static void put_explanation(trilha_cli *cli, const trilha_json_value *version) {
   (void)put_warnings(cli, version);
 }
 
-/* Calls the library and parses its answer; NULL sets the error. */
+/* Parses the library's answer, which may be larger than a payload; NULL sets the error. */
+static trilha_json_document *parse_review(trilha_status status, char *take_json, trilha_error *error) {
+  trilha_json_document *document = NULL;
+  trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  limits.bytes_max = REVIEW_BYTES_MAX;
+  if (status == TRILHA_OK) status = trilha_json_parse(trilha_text_of(take_json), &limits, &document, NULL, error);
+  trilha_free(take_json);
+  return status == TRILHA_OK ? document : NULL;
+}
+
 static trilha_json_document *review(trilha *handle, const trilha_type_files *files, bool compare, trilha_text sample,
                                     trilha_error *error) {
   char *json = NULL;
-  trilha_json_document *document = NULL;
-  trilha_json_limits limits = TRILHA_JSON_LIMITS;
   trilha_status status = compare ? trilha_registry_check(handle, files->versions, files->count, &json, error)
                                  : trilha_registry_explain(handle, files->versions, files->count, sample, &json, error);
-  if (status == TRILHA_OK) status = trilha_json_parse(trilha_text_of(json), &limits, &document, NULL, error);
-  trilha_free(json);
-  return status == TRILHA_OK ? document : NULL;
+  return parse_review(status, json, error);
 }
 
 int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files, bool strict) {
   trilha_error error = {0};
-  trilha_json_document *document = review(handle, files, true, (trilha_text){NULL, 0}, &error);
+  char *json = NULL;
+  const trilha_status status = trilha_registry_check_new(handle, files->versions, files->count, &json, &error);
+  trilha_json_document *document = parse_review(status, json, &error);
   if (document == NULL) return trilha_cli_fail(cli, &error);
   size_t warnings = 0;
   TRILHA_EACH_ITEM(version, document->values) {
-    const trilha_json_value *registered = trilha_json_member(version, "registered");
-    if (registered == NULL || registered->type == TRILHA_JSON_TRUE) continue; /* refused by apply, or immutable */
     warnings += put_warnings(cli, version);
     TRILHA_EACH_ITEM(comparison, trilha_json_member(version, "comparisons")) {
-      if (passes(comparison)) continue;
       put_comparison(cli, &cli->err, version, comparison);
       warnings++;
     }

@@ -1,0 +1,12 @@
+-- The sets of versions that the registry is known to hold unchanged.
+
+-- name: registry_applied
+-- $1 digest. No locks.
+SELECT r.revision, pg_catalog.strpos(r.applied, $1::text)::int8 FROM core.registry_revision r;
+
+-- name: registry_note_applied
+-- $1 digest, $2 the revision that it was checked against, $3 characters to keep. Locks the one row, unless a change holds it.
+/* acknowledges nothing */
+UPDATE core.registry_revision SET applied = pg_catalog.left($1::text || applied, $3::int8::int)
+WHERE only_row = (SELECT r.only_row FROM core.registry_revision r
+                  WHERE r.revision = $2::int8 AND pg_catalog.strpos(r.applied, $1::text) = 0 FOR UPDATE SKIP LOCKED);

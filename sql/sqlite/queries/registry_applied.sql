@@ -1,0 +1,9 @@
+-- The sets of versions that the registry is known to hold unchanged.
+
+-- name: registry_applied
+-- ?1 digest. Index: the table itself (one row).
+SELECT revision, instr(applied, ?1) FROM core_registry_revision WHERE id = 1;
+
+-- name: registry_note_applied
+-- ?1 digest, ?2 the revision that it was checked against, ?3 characters to keep. Needs the write transaction.
+UPDATE core_registry_revision SET applied = substr(?1 || applied, 1, ?3) WHERE id = 1 AND revision = ?2 AND instr(applied, ?1) = 0;

@@ -1,0 +1,33 @@
+/* registry/history: compares a version with the earlier ones of its major version. Private header. */
+#ifndef TRILHA_REGISTRY_HISTORY_H
+#define TRILHA_REGISTRY_HISTORY_H
+
+#include "redaction/explain.h"
+#include "registry/plan.h"
+
+typedef struct trilha_loaded_version {
+  trilha_arena arena;
+  trilha_schema *schema;
+  trilha_explanation explanation;
+  trilha_type_options options;
+} trilha_loaded_version;
+
+/* Compiles and explains a schema. Call trilha_loaded_version_done() after a failure too. */
+trilha_status trilha_loaded_version_init(trilha_registry_plan *plan, trilha_text schema, bool is_new,
+                                         trilha_loaded_version *loaded, trilha_error *err) TRILHA_MUST_USE;
+void trilha_loaded_version_done(trilha_loaded_version *loaded);
+
+/* Appends the JSON members "comparisons" and "compatibility_required". `v` is one of the plan's versions, and `loaded`
+ * its schema. Returns OK or NO_MEMORY. */
+trilha_status trilha_type_history_write(trilha_registry_plan *plan, const trilha_type_version *v,
+                                        const trilha_loaded_version *loaded, bool only_failures, trilha_buffer *out,
+                                        trilha_error *err) TRILHA_MUST_USE;
+/* Returns INVALID, code EVENT_TYPE_INCOMPATIBLE, if the type requires compatibility and the new version lacks it. */
+trilha_status trilha_type_history_enforce(trilha_registry_plan *plan, const trilha_type_version *v,
+                                          trilha_error *err) TRILHA_MUST_USE;
+/* Whether an earlier version may have a sealed field. False when out of memory. */
+bool trilha_type_history_seals(trilha_registry_plan *plan, const trilha_type_version *v);
+/* Frees the compiled schemas that the functions above keep in the plan. */
+void trilha_type_history_unload(trilha_registry_plan *plan);
+
+#endif
