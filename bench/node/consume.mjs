@@ -3,10 +3,11 @@
 //   node consume.mjs PACKAGE URL drain KEYS EVENTS_OF_A_KEY CONCURRENCY WAIT_MS
 //   node consume.mjs PACKAGE URL cpu EVENTS
 //   node consume.mjs PACKAGE URL snapshot EVENTS
-//   node consume.mjs PACKAGE URL publish MS CALLERS...
+//   node consume.mjs PACKAGE URL publish      for each line `CALLERS MS` of its input, one such line
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { laneWatch } from '../peers/lanes.mjs';
 
@@ -93,20 +94,19 @@ const turns = {
     return { first_us: (at[1] - at[0]) / SAMPLE, last_us: (at[3] - at[2]) / SAMPLE };
   },
 
-  async publish(ms, ...callerCounts) {
-    async function rate(callers, duration) {
-      const begin = performance.now();
-      let count = 0;
+  async publish() {
+    for await (const line of createInterface({ input: process.stdin })) {
+      const [callers, ms] = line.split(' ').map(Number);
+      const server = await serverMicroseconds(), own = process.cpuUsage(), begin = performance.now();
+      let events = 0;
       async function caller(_, lane) {
-        while (performance.now() < begin + duration) await publishOne(lane, ++count);
+        while (performance.now() < begin + ms) await publishOne(lane, ++events);
       }
       await Promise.all(Array.from({ length: callers }, caller));
-      return (count / (performance.now() - begin)) * 1000;
+      const rate = (events / (performance.now() - begin)) * 1000, { user, system } = process.cpuUsage(own);
+      console.log(JSON.stringify({ rate, own_us: (user + system) / events, server_us: ((await serverMicroseconds()) - server) / events }));
     }
-    await rate(Math.max(...callerCounts), ms / 2); // warm-up
-    const rates = [];
-    for (const callers of callerCounts) rates.push(await rate(callers, ms));
-    return { rates };
+    return {};
   },
 };
 
