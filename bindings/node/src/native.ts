@@ -95,9 +95,12 @@ function toText(name: string, value: unknown): string {
 /** Flattens options for the addon, which reads them by name. Undefined and null are left out. */
 export function toArguments(options: object): Arguments {
   const flat: Arguments = [];
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || value === null) continue;
-    for (const item of Array.isArray(value) ? value : [value]) flat.push(name, toText(name, item));
+  // Every publish with a tenant or an aggregate comes here, and Object.entries() would allocate for each member.
+  for (const name in options) {
+    const value: unknown = options[name as keyof object];
+    if (value === undefined || value === null || !Object.hasOwn(options, name)) continue;
+    if (Array.isArray(value)) for (const item of value) flat.push(name, toText(name, item));
+    else flat.push(name, toText(name, value));
   }
   return flat;
 }

@@ -278,9 +278,9 @@ export class Session implements Acknowledger {
     this.log({ level: 'warn', name, message, fields });
   }
 
-  warnOfUnknownMembers(call: string, given: object | undefined, known: object): void {
+  warnOfUnknownMembers(call: string, given: object | undefined, known: Record<string, true>): void {
     for (const name in given) {
-      if (Object.hasOwn(known, name) || !Object.hasOwn(given, name)) continue;
+      if (known[name] === true || !Object.hasOwn(given, name)) continue;
       const message = `${call} ignores the member ${JSON.stringify(name)}; it knows ${Object.keys(known).join(', ')}`;
       this.warnOnce('call.member_unknown', message);
     }
