@@ -218,6 +218,14 @@ def test_a_cursor_that_is_deleted_or_set_back_by_hand_replays_what_was_finished_
                 assert s.orders() == orders, (statement, s.orders())
 
 
+def test_a_page_that_is_cut_by_its_size_skips_nothing():
+    orders = [str(n) * 900_000 for n in range(7)]
+    for postgres in (False, True):
+        with backlog("log", postgres, orders, keys=1) as s:
+            s.ok(*consume(*FOUR, "--once"))
+            assert [(order[0], len(order)) for order in s.orders()] == [(order[0], len(order)) for order in orders]
+
+
 def test_a_payload_without_the_key_is_logged_once():
     with backlog("log", False, ["a", "b"], keys=2) as s:
         assert s.ok(*consume(*FOUR, "--once", "--order-by", "/pedidos")).err.count("consumer.order_key_missing") == 1

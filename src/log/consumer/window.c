@@ -7,36 +7,26 @@
  * recorded first. An event that is running at a second crash runs alone from then on, so only the guilty one can use up
  * its attempts.
  *
- * Locks and ownership: everything belongs to the consumer's thread, with two exceptions. confirm() runs on the
- * handler's thread and reads only its entry's `finish` and `lease`. The watcher thread waits for new events; it shares
- * the atomics of `watcher`, and the semaphore makes it wait once for each post. */
+ * Locks and ownership: everything but the pager belongs to the consumer's thread. Only confirm() runs on the handler's
+ * thread, and it reads only its entry's `finish` and `lease`. */
 #include "consumer/window.h"
 
-#include <semaphore.h>
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "bus/deferred.h"
+#include "consumer/pager.h"
 
 enum { REPORT_MS = 1000, YIELD_MS = 500, CRASHES_BEFORE_ALONE = 2 };
 
-typedef struct watcher {
-  pthread_t thread;
-  sem_t asked;
-  _Atomic int64_t after;
-  _Atomic bool waiting, ending;
-} watcher;
-
 typedef struct turn {
   trilha_window w; /* first */
-  watcher watcher;
-  trilha_arena scratch;
+  trilha_pager pager;
   size_t next_recorded;
   trilha_suspects suspects;
-  int64_t suspects_end; /* the log's end when the turn began */
-  size_t page_rows;
-  bool page_cut;
+  int64_t suspects_end;     /* the log's end when the turn began */
   bool caught_up;           /* the last page was empty */
+  int64_t scanned_to;       /* by that page */
   bool left_over_end;       /* without concurrency: everything that needs the window has been read */
   bool must_record;         /* a checkpoint must come before the next call */
   trilha_entry reprocessed; /* stands for a dead letter's call in the pool */
@@ -83,14 +73,18 @@ static void report_soon(turn *t) {
   t->report_at = trilha_deadline_earlier(t->report_at, trilha_deadline_in_ms(TRILHA_CHECKPOINT_MS));
 }
 
+static void free_event(trilha_entry *e) {
+  e->job.event = NULL;
+  free(e->memory);
+  e->memory = NULL;
+}
+
 static void finish(turn *t, trilha_entry *e, bool succeeded) {
   t->must_record |= e->crashes > 0;
   if (e->job.failures > 0) report_soon(t);
   e->succeeded = succeeded;
   e->recorded_crashes = 0;
-  e->job.event = NULL;
-  free(e->memory);
-  e->memory = NULL;
+  free_event(e);
   trilha_schedule_finish(&t->w.schedule, &e->job.task);
   trilha_progress_note(&t->w, e);
 }
@@ -135,33 +129,6 @@ static const trilha_feed_operations window_feed = {confirm, is_committed, fence,
 
 /* --- reading ---------------------------------------------------------------------------------------------------- */
 
-static const char *pack(char **at, trilha_text text) {
-  if (text.data == NULL) return NULL;
-  char *copy = memcpy(*at, text.data, text.size);
-  copy[text.size] = '\0';
-  *at += text.size + 1;
-  return copy;
-}
-
-/* One allocation for each event, so that a slow event keeps no other in memory. */
-static bool keep_event(trilha_entry *e, trilha_event event, trilha_text sealed) {
-  const char **const texts[] = {&event.event_id,    &event.tipo,           &event.versao_schema, &event.timestamp,
-                                &event.origem,      &event.correlacao_id,  &event.criado_em,     &event.tenant_id,
-                                &event.company_id,  &event.aggregate_type, &event.aggregate_key, &event.causation_id,
-                                &event.traceparent, &event.tracestate};
-  size_t bytes = sizeof event + event.payload_size + sealed.size + 2;
-  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) bytes += trilha_text_of(*texts[i]).size + 1;
-  e->job.event = e->memory = malloc(bytes);
-  if (e->memory == NULL) return false;
-  char *at = (char *)(e->memory + 1);
-  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) *texts[i] = pack(&at, trilha_text_of(*texts[i]));
-  event.payload = pack(&at, (trilha_text){event.payload, event.payload_size});
-  e->job.due.sealed = (trilha_text){pack(&at, sealed), sealed.size};
-  e->job.task.bytes = bytes;
-  *e->memory = event;
-  return true;
-}
-
 static trilha_recorded recorded_of(turn *t, int64_t sequence_number) {
   const trilha_progress *p = &t->w.progress;
   trilha_recorded found = {0};
@@ -172,12 +139,12 @@ static trilha_recorded recorded_of(turn *t, int64_t sequence_number) {
 }
 
 /* An event with a dead letter may have left the dead holder's window, so it does not count against its size. */
-static int64_t crashes_of(turn *t, const trilha_due_row *row, int64_t recorded) {
-  const int64_t sequence_number = row->event->sequence_number;
+static int64_t crashes_of(turn *t, const trilha_entry *e, int64_t recorded) {
+  const int64_t sequence_number = e->finish.sequence_number, attempts = e->job.due.attempts;
   const bool suspect = t->suspects.unnamed > 0 && sequence_number <= t->suspects_end;
-  if (suspect && row->attempts == 0) t->suspects.unnamed--;
-  if (sequence_number == t->suspects.sequence_number && t->suspects.attempt - row->attempts > recorded)
-    return t->suspects.attempt - row->attempts;
+  if (suspect && attempts == 0) t->suspects.unnamed--;
+  if (sequence_number == t->suspects.sequence_number && t->suspects.attempt - attempts > recorded)
+    return t->suspects.attempt - attempts;
   return recorded == 0 ? suspect : recorded;
 }
 
@@ -187,90 +154,55 @@ static bool needs_window(const turn *t, int64_t sequence_number) {
          (t->suspects.unnamed > 0 && sequence_number <= t->suspects_end);
 }
 
-static trilha_status admit(void *user, const trilha_due_row *row, trilha_error *err) {
-  turn *t = user;
+/* After an error the entry is still the caller's. */
+static trilha_status admit(turn *t, trilha_entry *e, trilha_error *err) {
   trilha_consumer *c = t->w.consumer;
-  trilha_event event;
-  t->left_over_end = !needs_window(t, row->event->sequence_number);
-  t->page_cut = t->left_over_end || trilha_schedule_space(&t->w.schedule) == 0;
-  if (t->page_cut) return TRILHA_CANCELLED;
-  trilha_arena_reset(&t->scratch);
-  trilha_status status = trilha_event_from_row(&t->scratch, row->event, TRILHA_PAYLOAD_REDIGIDO, &event, err);
-  if (status != TRILHA_OK) return status;
-  trilha_entry *e = calloc(1, sizeof *e);
-  if (e == NULL) return trilha_error_no_memory(err);
-  const trilha_recorded recorded = recorded_of(t, event.sequence_number);
-  const int64_t crashes = crashes_of(t, row, recorded.crashes);
-  e->type = trilha_consumer_type(c, event.tipo);
-  e->finish = (trilha_finish){.tipo = c->types[e->type], .sequence_number = event.sequence_number};
-  memcpy(e->finish.event_id, row->event->event_id, sizeof e->finish.event_id);
+  const int64_t sequence_number = e->finish.sequence_number, attempts = e->job.due.attempts;
+  const trilha_recorded recorded = recorded_of(t, sequence_number);
+  const int64_t crashes = crashes_of(t, e, recorded.crashes);
   e->succeeded = e->committed = recorded.finished;
   /* A cursor would have passed a dead letter that has a later success. */
-  const bool skipped = recorded.finished || (row->closed && !c->everything[e->type]) ||
-                       (row->attempts > 0 && event.sequence_number < t->w.progress.last_finished[e->type]);
-  if (!skipped) status = trilha_consumer_key(c, &event, &e->job.task.key, err);
-  if (!skipped && status == TRILHA_OK && !keep_event(e, event, row->event->sealed))
-    status = trilha_error_no_memory(err);
-  if (status != TRILHA_OK) {
-    free(e);
-    return status;
-  }
+  const bool skipped = recorded.finished || (e->job.due.closed && !c->everything[e->type]) ||
+                       (attempts > 0 && sequence_number < t->w.progress.last_finished[e->type]);
+  const trilha_status status = skipped ? TRILHA_OK : trilha_consumer_key(c, e->job.event, &e->job.task.key, err);
+  if (status != TRILHA_OK) return status;
+  if (skipped) free_event(e);
   e->read_ns = trilha_clock_monotonic_ns();
   e->crashes = skipped ? 0 : crashes;
-  e->job.due.closed = row->closed;
-  e->job.due.attempts = row->attempts;
-  e->job.attempt = e->crashes == 0 ? 0 : row->attempts + e->crashes + 1;
+  e->job.attempt = e->crashes == 0 ? 0 : attempts + e->crashes + 1;
   e->job.alone = e->crashes >= CRASHES_BEFORE_ALONE;
   trilha_schedule_add(&t->w.schedule, &t->w.stream, &e->job.task, skipped);
   if (skipped) trilha_progress_note(&t->w, e);
-  c->positions[e->type].last_sequence = event.sequence_number;
-  t->page_rows++;
+  c->positions[e->type].last_sequence = sequence_number;
   return TRILHA_OK;
 }
 
-static void *watch(void *user) {
-  turn *t = user;
-  trilha_store *store = t->w.consumer->store;
-  for (;;) {
-    while (sem_wait(&t->watcher.asked) != 0) continue; /* a signal handler ran */
-    if (atomic_load(&t->watcher.ending)) return NULL;
-    trilha_error ignored = {0}; /* the next page reports it */
-    (void)!store->op->wait(store, atomic_load(&t->watcher.after), trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS),
-                           &ignored);
-    atomic_store(&t->watcher.waiting, false);
-    trilha_pool_wake(t->w.pool);
-  }
-}
-
-static bool wants_page(const turn *t) {
-  const trilha_consumer *c = t->w.consumer;
-  return !t->left_over_end && !(t->caught_up && c->options.once) && !atomic_load(&t->watcher.waiting) &&
-         t->w.schedule.ready.count < c->concurrency.calls && trilha_schedule_space(&t->w.schedule) > 0;
-}
-
-static trilha_status read_page(turn *t, trilha_error *err) {
+/* The events that do not fit are read again later. */
+static trilha_status admit_page(turn *t, const trilha_page *page, trilha_error *err) {
   trilha_consumer *c = t->w.consumer;
-  const size_t space = trilha_schedule_space(&t->w.schedule);
-  trilha_cursor from[TRILHA_CONSUMER_TYPES_MAX];
-  int64_t scanned_to[TRILHA_CONSUMER_TYPES_MAX];
-  trilha_error own = {0};
-  memcpy(from, c->positions, c->options.type_count * sizeof *from);
-  t->page_rows = 0;
-  t->page_cut = t->caught_up = false;
-  const trilha_status status =
-      c->store->delivery->events_due(c->store, c->options.colonia, from, c->options.type_count, &c->mark,
-                                     space < TRILHA_CONSUMER_PAGE_ROWS ? (int64_t)space : TRILHA_CONSUMER_PAGE_ROWS,
-                                     trilha_deadline_or_stop(soon(), &c->stopping), admit, t, scanned_to, &own);
-  if (t->page_cut) return TRILHA_OK;
-  if (status != TRILHA_OK) return trilha_error_copy(err, &own);
-  if (t->page_rows > 0) return TRILHA_OK;
-  t->caught_up = true;
+  trilha_status status = trilha_error_copy(err, &page->error);
+  size_t next = 0;
+  while (status == TRILHA_OK && next < page->count && trilha_schedule_space(&t->w.schedule) > 0) {
+    t->left_over_end = !needs_window(t, page->entries[next]->finish.sequence_number);
+    if (t->left_over_end) break;
+    status = admit(t, page->entries[next], err);
+    next += status == TRILHA_OK;
+  }
+  while (next < page->count) trilha_entry_free(page->entries[next++]);
+  t->caught_up = status == TRILHA_OK && page->count == 0;
+  if (!t->caught_up) return status;
   t->left_over_end = c->concurrency.calls == 1;
-  atomic_store(&t->watcher.after, trilha_consumer_note_scanned(c, scanned_to));
-  if (t->left_over_end || c->options.once) return TRILHA_OK;
-  atomic_store(&t->watcher.waiting, true);
-  sem_post(&t->watcher.asked);
+  t->scanned_to = trilha_consumer_note_scanned(c, page->scanned_to);
   return TRILHA_OK;
+}
+
+/* The next page is read while up to a page of events can still start. */
+static void ask_for_page(turn *t) {
+  const trilha_consumer *c = t->w.consumer;
+  const trilha_schedule *s = &t->w.schedule;
+  if (t->left_over_end || (t->caught_up && c->options.once) || !trilha_pager_is_idle(&t->pager)) return;
+  if (s->ready.count < c->concurrency.calls + TRILHA_CONSUMER_PAGE_ROWS && trilha_schedule_space(s) > 0)
+    trilha_pager_ask(&t->pager, trilha_schedule_space(s), t->caught_up ? t->scanned_to : -1);
 }
 
 /* --- starting calls --------------------------------------------------------------------------------------------- */
@@ -374,10 +306,12 @@ static trilha_status step(turn *t, int64_t wait_ms, trilha_error *err) {
   const bool frees_space = w->progress.passable * 4 >= w->schedule.window;
   if (status == TRILHA_OK && trilha_progress_is_stale(w) && (frees_space || trilha_deadline_passed(t->checkpoint_at)))
     status = checkpoint(t, false, err);
-  if (status == TRILHA_OK && wants_page(t)) {
-    status = read_page(t, err);
+  const trilha_page *page = status == TRILHA_OK ? trilha_pager_take(&t->pager) : NULL;
+  if (page != NULL) {
+    status = admit_page(t, page, err);
     wait_ms = 0;
   }
+  if (status == TRILHA_OK) ask_for_page(t);
   if (status == TRILHA_OK && trilha_deadline_passed(t->report_at)) status = report(t, false, err);
   if (status != TRILHA_OK) return status;
   if (trilha_progress_is_stale(w)) wait_ms = trilha_deadline_left_ms(t->checkpoint_at, wait_ms);
@@ -434,18 +368,14 @@ static trilha_status end_turn(turn *t, trilha_status status, trilha_error *err) 
 static trilha_status follow(turn *t, trilha_error *err) {
   trilha_consumer *c = t->w.consumer;
   trilha_chores chores = trilha_chores_begin(TRILHA_CHECKPOINT_MS);
-  sem_init(&t->watcher.asked, 0, 0);
-  const int failed = pthread_create(&t->watcher.thread, NULL, watch, t);
-  if (failed != 0) {
-    sem_destroy(&t->watcher.asked);
-    return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a consumer's thread could not be started");
-  }
+  trilha_status status = trilha_pager_start(&t->pager, c, t->w.pool, err);
+  if (status != TRILHA_OK) return status;
   t->report_at = trilha_deadline_in_ms(TRILHA_CHECKPOINT_MS);
   c->before_reprocess = before_reprocess;
   c->run_reprocessed = run_reprocessed;
   c->before_reprocess_user = t;
   /* Without it, the next holder could not tell which cursors the first rows belong to. */
-  trilha_status status = trilha_progress_checkpoint(&t->w, true, err);
+  status = trilha_progress_checkpoint(&t->w, true, err);
   while (status == TRILHA_OK && !is_over(t)) {
     status = trilha_consumer_do_chores(c, &chores, err);
     if (status == TRILHA_OK) status = trilha_error_copy(err, &t->failure);
@@ -454,10 +384,7 @@ static trilha_status follow(turn *t, trilha_error *err) {
   c->before_reprocess = NULL;
   c->run_reprocessed = NULL;
   status = end_turn(t, status, err);
-  atomic_store(&t->watcher.ending, true);
-  sem_post(&t->watcher.asked);
-  pthread_join(t->watcher.thread, NULL);
-  sem_destroy(&t->watcher.asked);
+  trilha_pager_stop(&t->pager);
   return status;
 }
 
@@ -476,10 +403,9 @@ trilha_status trilha_consumer_follow_window(trilha_consumer *c, trilha_error *er
     if (status == TRILHA_OK) status = follow(&t, err);
   }
   trilha_pool_free(t.w.pool);
-  for (trilha_task *task; (task = trilha_schedule_drop(&t.w.schedule, &t.w.stream)) != NULL; free(task))
-    free(trilha_entry_of(task)->memory);
+  for (trilha_task *task; (task = trilha_schedule_drop(&t.w.schedule, &t.w.stream)) != NULL;)
+    trilha_entry_free(trilha_entry_of(task));
   trilha_schedule_done(&t.w.schedule);
-  trilha_arena_done(&t.scratch);
   free(p->recorded);
   return status;
 }

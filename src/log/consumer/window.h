@@ -1,5 +1,5 @@
 /* consumer/window: the events of the log that a concurrent consumer has read and its cursors have not passed. Private
- * header of window.c and progress.c. */
+ * header of window.c, pager.c and progress.c. */
 #ifndef TRILHA_CONSUMER_WINDOW_H
 #define TRILHA_CONSUMER_WINDOW_H
 

@@ -151,6 +151,16 @@ static void nothing_beyond_the_window_is_begun(void **state) {
   expect(l, 5);
 }
 
+static void the_next_page_is_read_while_every_call_is_busy(void **state) {
+  enum { EVENTS = 510 }; /* more than a page */
+  loop *l = open_with(state, "");
+  for (int i = 0; i < EVENTS / 10; i++) publish(l, "abcdefghij");
+  consume(l, 2);
+  expect(l, 1);
+  expect(l, 2);
+  WAIT_UNTIL(details(l).window_used == EVENTS);
+}
+
 static void the_key_can_be_chosen(void **state) {
   static const struct {
     const char *order_by;
@@ -496,6 +506,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       LOOP_TEST(a_slow_key_holds_up_only_itself_and_the_cursor),
       LOOP_TEST(nothing_beyond_the_window_is_begun),
+      LOOP_TEST(the_next_page_is_read_while_every_call_is_busy),
       LOOP_TEST(the_key_can_be_chosen),
       LOOP_TEST(options_that_cannot_work_are_refused),
       LOOP_TEST(a_key_that_waits_to_retry_uses_no_call_and_a_move_skips_its_event),
