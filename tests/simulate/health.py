@@ -36,7 +36,7 @@ def expectations(world):
             yield f"messages for {destination} are stuck", f"outbox {outbox}", LANE_CHECKS, levels
     for name, cause in world.causes.items():
         if cause.shows:
-            yield name, None, {cause.shows}, ("problem",)
+            yield name, None, {cause.shows}, ("problem", cause.level)
 
 
 def check_honest(world):
@@ -101,7 +101,7 @@ def follow_until_healthy(world):
     for _ in range(ROUNDS):
         world.drain()
         found = findings(world)
-        todo = [row for row in found if row["level"] == "problem" or (world.model.paused and " resume " in (row["fix"] or ""))]
+        todo = [row for row in found if row["level"] == "problem" or row["check"] == "service" or (world.model.paused and " resume " in (row["fix"] or ""))]
         if not todo:
             return
         for finding in todo:

@@ -75,7 +75,7 @@ def draw_swarm(seed, store, excluded, included):
 
 
 def draw_steps(world, seed, swarm, count):
-    """Each step is a weighted draw among the operations that apply. In half of the histories, an argument mostly keeps one value."""
+    """Each step is a weighted draw among the operations that apply. Some arguments keep one value, so that steps meet on it."""
     for index in range(count):
         def rank(each, index=index):
             return -math.log(chance(seed, index, each.name)) / each.weight
@@ -83,8 +83,7 @@ def draw_steps(world, seed, swarm, count):
         if not usable:
             return
         chosen = min(usable, key=rank)
-        narrow = chance(seed, "narrow") < 0.5
-        yield Step(chosen.name, {name: pick(values, seed, name) if narrow and chance(seed, index, name, "keep") < 0.7 else pick(values, seed, index, name)
+        yield Step(chosen.name, {name: pick(values, seed, name) if chance(seed, "fixed", name) < 0.5 else pick(values, seed, index, name)
                                  for name, values in chosen.choices.items()})
 
 

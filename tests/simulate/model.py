@@ -8,6 +8,7 @@ import uuid
 
 PLACED, BILLED, SEALED = "order.placed", "order.billed", "complaint.received"
 TYPES = (PLACED, SEALED, BILLED)
+UNREGISTERED = "9.0.0"  # a version that is registered only after its first messages
 TENANTS = ("acme", "beta")
 PEOPLE = ("ana", "bia")
 KEYS = ("a", "b", "c")
@@ -73,6 +74,10 @@ class Item:
     @property
     def lane(self):
         return self.outbox, self.tenant, self.key
+
+    def is_in(self, tenant, payload):
+        """An erasure leaves nothing of a message whose version was not registered."""
+        return tenant == self.tenant and (payload.get("n") == self.number or (self.erased and self.version == UNREGISTERED and "n" not in payload))
 
     def payload(self):
         sealed = {"person": self.person, "text": f"zq-{self.number:04}.x9-kw"} if self.type == SEALED else {}

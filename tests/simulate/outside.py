@@ -65,7 +65,7 @@ class Outside:
         item = self.model.by_id.get(id)
         require(item and item.state != ABSENT, 1, "something was delivered that was never committed", f"{sink} got {item or id}")
         require(item.state != DELAYED, 2, "a delayed message was delivered early", item)
-        require(tenant == item.tenant and payload.get("n") == item.number, 5, "a delivery has another tenant or payload", (item, tenant, payload))
+        require(item.is_in(tenant, payload), 5, "a delivery has another tenant or payload", (item, tenant, payload))
         readable = canaries_in(json.dumps(payload))
         require(not (readable and item.erased), 4, f"an erased value was delivered to {sink}", item)
         if sink in self.model.colonies and sink != GRANTED:

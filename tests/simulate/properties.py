@@ -18,7 +18,7 @@ def replay(world):
         require(item not in logged, 2, "the log has an event twice", item)
         require(item.sequence in (None, sequence), 2, "an event changed its sequence number", (item, item.sequence, sequence))
         require(not logged or logged[-1].sequence < sequence, 2, "a replay is out of order", item)
-        require((row.get("tenant_id"), row["payload"].get("n")) == (item.tenant, item.number), 5, "an event has another tenant or payload", row)
+        require(item.is_in(row.get("tenant_id"), row["payload"]), 5, "an event has another tenant or payload", row)
         if item.type == SEALED:
             readable = canaries_in(json.dumps(row))
             require(not (item.erased and readable), 4, "a replay shows an erased value", item)
@@ -96,6 +96,7 @@ def check_application(world, logged):
     rows = {int(number) for number, in world.store.sql("SELECT number FROM orders")}
     expected = {item.number for item in world.model.having(COMMITTED) if item.outbox and not item.delay_key}
     require(rows == expected, 5, "the application's rows changed", f"items {sorted(rows ^ expected)}")
+    logged = [item for item in logged if not item.is_in(item.tenant, {})]
     if logged and world.has("0.2.0"):
         item = logged[len(logged) // 2]
         for tenant in TENANTS:

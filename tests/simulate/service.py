@@ -1,5 +1,6 @@
 """Processes of `trilha serve`. After every step they get time to finish their work, so that a seed repeats its history."""
 import json
+import math
 import signal
 import subprocess
 import time
@@ -10,11 +11,11 @@ from program import TIMEOUT_S
 
 
 class Service:
-    def __init__(self, world):
+    def __init__(self, world, **overrides):
         self.world, self.program, self.refused = world, world.program, False
         world.state["services"] = number = world.state.get("services", 0) + 1
         self.file, self.log = f"service-{number}.yaml", world.folder / f"service-{number}.log"
-        self.write()
+        self.write(**overrides)
         world.commands.append(f"trilha serve --config {self.file} &")
         with open(self.log, "w", encoding="utf-8") as log:
             self.process = self.program.start(world.folder, ["serve", "--verbose", "--config", self.file], world.environment(),
@@ -74,9 +75,10 @@ def remaining_work(world):
                 clock.end_backoffs(world)
                 return f"a lane to {lane['destination']}", lane
     cursors = {(row["colonia"], row["tipo"]): row for row in world.read("consumers", "list")}
+    failed = [] if world.has("0.3.0") else world.dead_letters()  # earlier releases count them as lag
     for colony in (each for each in COLONIES if each not in world.model.paused):
         for name in world.model.colonies[colony]:
-            if cursors.get((colony, name), {}).get("lag_events") != 0:
+            if cursors.get((colony, name), {}).get("lag_events", math.inf) > sum((row["colonia"], row["tipo"]) == (colony, name) for row in failed):
                 return "a consumer's lag", cursors.get((colony, name))
     return None
 

@@ -33,6 +33,7 @@ class Cause:
     remove: Callable
     shows: str | None = None
     may_show: tuple = ()
+    level: str = "problem"  # that of `shows`
     commands_work: bool = False
     blocks: Callable = lambda item: False
 
@@ -102,9 +103,9 @@ class World(contextlib.ExitStack):
         self.process.kill()
         self.outside.ignore_running_processes()
 
-    def write_secret(self, secret):
+    def write_secret(self, *secrets):
         (self.folder / "erp.secret").touch(0o600)
-        (self.folder / "erp.secret").write_text(f"whsec_{base64.b64encode(secret).decode()}\n")
+        (self.folder / "erp.secret").write_text("".join(f"whsec_{base64.b64encode(each).decode()}\n" for each in secrets))
 
     def configuration(self):
         sources = [{"name": outbox, "store": self.store.url, "schema": outbox, "attempts": ATTEMPTS, "timeout_ms": TIMEOUT_S * 1000,
@@ -180,12 +181,12 @@ class World(contextlib.ExitStack):
     def handler(self, colony, timeout_s=100):
         return ["--each", "--timeout", timeout_s, "--exec", *self.outside.command(colony)]
 
-    def consume(self, colony, timeout_s=TIMEOUT_S, **more):
+    def consume(self, colony, timeout_s=TIMEOUT_S, flags=(), **more):
         """One run of a consumer, to the end of the log. A paused one would wait."""
         if colony in self.model.paused:
             return None
         types = [word for name in self.model.colonies[colony] if name != SEALED or self.has("0.2.0") for word in ("--type", name)]
-        flags = [word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value)]
+        flags = [*flags, *(word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value))]
         more.setdefault("may_fail", self.commands_may_fail())
         return self.run("consume", "--colony", colony, *types, *flags, "--from", "start", "--once", *self.handler(colony, timeout_s), **more)
 
@@ -197,7 +198,7 @@ class World(contextlib.ExitStack):
 
     def dead_letters(self):
         """The open ones."""
-        return [row for row in self.read("dlq", "list", "--limit", "500") if not row["resolvido_em"]]
+        return [row for row in self.read("dlq", "list", "--limit", "500") if row["status"] != "resolved"]
 
     def drain(self):
         """Runs workers and consumers until they can do no more. Running services do that themselves."""

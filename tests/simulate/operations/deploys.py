@@ -59,7 +59,7 @@ def kill_services(world):
     world.outside.ignore_running_processes()
     clock.end_leases(world)
     world.causes.pop(REFUSED_RELOAD, None)
-    world.causes[KILLED] = Cause(lambda: None, shows="service", commands_work=True)
+    world.causes[KILLED] = Cause(lambda: None, shows="service", level="warning", commands_work=True)
 
 
 @hook("advice")
@@ -123,6 +123,17 @@ def add_version(world, type):
     version = f"1.{len(world.performed) + 1}.0"
     installation.register(world.run, world.folder, type, version)
     world.model.versions[type] = version
+
+
+@operation(when=lambda world: "receiver" not in world.causes, weight=0.5)
+def rotate_secret(world):
+    """The workers sign with a new secret beside the old one, the receiver changes over, and the old one is removed."""
+    old, new = world.outside.secret, bytes([len(world.performed)]) * 32
+    world.write_secret(new, old)
+    deploy(world)
+    world.outside.secret = new
+    world.write_secret(new)
+    deploy(world)
 
 
 @operation(outbox=OUTBOXES, remove=(True, False))

@@ -1,6 +1,7 @@
 """What operators do on purpose."""
 import json
 
+import properties
 from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK
 from operations.deploys import restart_services
 from registry import hook, operation
@@ -73,10 +74,10 @@ def open_dead_letters(world, colony):
     return sorted((row for row in world.dead_letters() if row["colonia"] == colony), key=lambda row: int(row["sequence_number"]))
 
 
-@operation(when=works, needs=("handler_fails",), before_upgrade=True, colony=COLONIES)
-def reprocess(world, colony):
-    """Runs a colony's dead letters again, by its running consumer if there is one."""
-    if not (world.services and colony in world.model.paused):
+@operation(when=works, needs=("handler_fails",), before_upgrade=True, colony=COLONIES, times=(1, 5))
+def reprocess(world, colony, times):
+    """Runs a colony's dead letters again, by its running consumer if there is one. Five times use up their attempts."""
+    for _ in range(0 if world.services and colony in world.model.paused else times):
         world.run("dlq", "reprocess", "--colony", colony, *(() if world.services else world.handler(colony)), may_fail=True)
 
 
@@ -93,6 +94,15 @@ def rewind_consumer(world, colony, type):
     """Moves a cursor to the start of the log."""
     world.state.setdefault("rewound", set()).add(colony)
     world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "start", *REASON, may_fail=True)
+
+
+@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
+def skip_events(world, colony, type):
+    """Moves a cursor to the end of the log. Dead letters stay open."""
+    logged, failed = properties.replay(world), {row["event_id"] for row in open_dead_letters(world, colony)}
+    if not world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "end", *REASON, may_fail=True).returncode:
+        for item in (each for each in logged if each.type == type and each.id not in failed and each not in world.model.done[colony]):
+            item.excused.add(colony)
 
 
 @operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES)

@@ -2,8 +2,11 @@
 import json
 
 import clock
-from model import ABSENT, COLONIES, COMMITTED, DELAYED, DESTINATIONS, KEYS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES, require
-from registry import operation
+import installation
+import properties
+from model import (ABSENT, COLONIES, COMMITTED, DELAYED, DESTINATIONS, GRANTED, KEYS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES,
+                   UNREGISTERED, require)
+from registry import hook, operation
 
 ITEM = {"type": (*TYPES, SEALED), "tenant": TENANTS, "key": KEYS, "person": PEOPLE}
 
@@ -123,3 +126,30 @@ def pass_a_day(world):
             listed = world.run("outbox", "delayed", "--source", outbox, "--json", quiet=True).stdout
             require(not any(item.id in listed for item in due), 1, "a delayed message that is due was not promoted", listed)
         world.eventually(require_promoted)
+
+
+@operation(before_upgrade=True, weight=0.5, outbox=OUTBOXES, **ITEM)
+def enqueue_unregistered(world, **fields):
+    """A producer is deployed before its version of a type is registered."""
+    item = new(world, **fields)
+    item.version = UNREGISTERED
+    world.enqueue(item)
+
+
+@hook("advice")
+def register_the_missing_version(world, finding):
+    if finding["check"] == "lanes":
+        for name in sorted({item.type for item in world.model.owed(LOG) if item.version == UNREGISTERED}):
+            installation.register(world.run, world.folder, name, UNREGISTERED)
+
+
+@operation(when=no_service, since="0.2.0", needs=("erase",))
+def consume_requiring_full(world):
+    """The colony with a grant refuses incomplete payloads. It can never get an erased event, which is no lasting problem."""
+    if GRANTED not in world.model.paused and not world.commands_may_fail():
+        properties.replay(world)
+        failed = {row["event_id"] for row in world.dead_letters() if row["colonia"] == GRANTED}
+        world.consume(GRANTED, flags=["--require-full"])
+        failed &= {row["event_id"] for row in world.dead_letters() if row["colonia"] == GRANTED}  # these still wait for their retry
+        for item in (each for each in world.model.owed(GRANTED) if each.erased and each.id not in failed):
+            item.excused.add(GRANTED)
