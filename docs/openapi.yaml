@@ -2035,6 +2035,9 @@ components:
         quota: {type: integer, minimum: 0}
         weight: {type: integer, minimum: 1}
         messages_days: {type: integer, minimum: 0}
+        receipts_days: {type: integer, minimum: 0}
+        aggregates_days: {type: integer, minimum: 0}
+        inbox_marks_days: {type: integer, minimum: 0}
         inbox_days: {type: integer, minimum: 0}
         retry_days: {type: integer, minimum: 0}
         restore_days: {type: integer, minimum: 0}

@@ -31,7 +31,7 @@ TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_vi
                                                  trilha_error *error) TRILHA_MUST_USE;
 
 /** Counts the aggregates whose next sequence number is already taken by a stored message, as after restoring single
- * tables. It reads one index entry for each aggregate. On PostgreSQL only the owner may call it (DENIED). Not
+ * tables. It examines a sample of 300 messages. On PostgreSQL only the owner may call it (DENIED). Not
  * thread-safe on one handle. */
 TRILHA_API trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind,
                                                    trilha_error *error) TRILHA_MUST_USE;

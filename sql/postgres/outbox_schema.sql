@@ -9,6 +9,14 @@ CREATE TYPE billing.outbox_enqueued AS (
 	message_id uuid,
 	aggregate_sequence bigint
 );
+CREATE TYPE billing.outbox_purge_batch AS (
+	purged bigint,
+	oldest_us bigint,
+	newest_us bigint,
+	next_major bigint,
+	next_minor bigint,
+	ended boolean
+);
 CREATE FUNCTION billing.inbox_accept(tenant_id text, consumer text, message_id uuid, payload_sha256 text, OUT outcome text, OUT result text) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -269,12 +277,27 @@ BEGIN
     INSERT INTO "billing".inbox_last_purge AS l (id, at, untracked)
     SELECT 1, clock_timestamp(), bool_or(g.aggregate_sequence IS NULL) FROM gone g HAVING count(*) > 0
     ON CONFLICT (id) DO UPDATE SET at = greatest(l.at, excluded.at), untracked = l.untracked OR excluded.untracked;
-    INSERT INTO "billing".inbox_purged AS p (tenant_id, consumer, aggregate_type, aggregate_key, purged_sequence)
-    SELECT g.tenant_id, g.consumer, g.aggregate_type, g.aggregate_key, max(g.aggregate_sequence) FROM gone g
+    INSERT INTO "billing".inbox_purged AS p (tenant_id, consumer, aggregate_type, aggregate_key, purged_sequence, accepted_at)
+    SELECT g.tenant_id, g.consumer, g.aggregate_type, g.aggregate_key, max(g.aggregate_sequence), max(g.accepted_at) FROM gone g
     WHERE g.aggregate_sequence IS NOT NULL GROUP BY 1, 2, 3, 4
-    ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET purged_sequence = greatest(p.purged_sequence, excluded.purged_sequence);
+    ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET purged_sequence = greatest(p.purged_sequence, excluded.purged_sequence),
+        accepted_at = greatest(p.accepted_at, excluded.accepted_at);
     RETURN NULL;
 END
+$$;
+CREATE FUNCTION billing.inbox_plan_marks(p_older_ms bigint) RETURNS billing.outbox_purge_batch
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT count(*), "billing".outbox_to_us(min(x.at)), "billing".outbox_to_us(max(x.at)), 0::bigint, 0::bigint, true
+    FROM (SELECT u.tenant_id, u.consumer, u.aggregate_type, u.aggregate_key, max(u.sequence) AS sequence, max(u.accepted_at) AS at
+        FROM (SELECT p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key, greatest(p.purged_sequence, p.untracked_sequence) AS sequence, p.accepted_at
+                FROM "billing".inbox_purged p WHERE p.accepted_at < now() - p_older_ms * interval '1 ms'
+            UNION ALL SELECT i.tenant_id, i.consumer, i.aggregate_type, i.aggregate_key, i.aggregate_sequence, i.accepted_at
+                FROM "billing".inbox_message i WHERE i.accepted_at < now() - p_older_ms * interval '1 ms' AND i.aggregate_sequence IS NOT NULL) u
+        GROUP BY 1, 2, 3, 4) x
+    JOIN "billing".inbox_order o USING (tenant_id, consumer, aggregate_type, aggregate_key) WHERE o.last_sequence <= x.sequence
 $$;
 CREATE FUNCTION billing.inbox_position(p_tenant text, p_consumer text, p_type text, p_key text) RETURNS bigint
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -311,6 +334,44 @@ BEGIN
         VALUES ('trilha.inbox-message.purged', 'inbox_message', older, purged, p_user, p_reason);
     END IF;
     RETURN NEXT;
+END
+$$;
+CREATE FUNCTION billing.inbox_purge_marks(p_older_ms bigint, p_major bigint, p_batch bigint, p_user text, p_reason text) RETURNS billing.outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    older timestamptz := coalesce(timestamptz 'epoch' + nullif(p_major, 0) * interval '1 microsecond', clock_timestamp() - p_older_ms * interval '1 ms');
+    seen bigint := 0;
+    p record;
+    last bigint;
+    r "billing".outbox_purge_batch := ROW(0, NULL, NULL, "billing".outbox_to_us(older), 0, true);
+BEGIN
+    FOR p IN SELECT k.ctid, k.* FROM "billing".inbox_purged k WHERE k.accepted_at < older ORDER BY k.accepted_at LIMIT p_batch FOR UPDATE SKIP LOCKED LOOP
+        seen := seen + 1;
+        SELECT o.last_sequence INTO last FROM "billing".inbox_order o
+        WHERE (o.tenant_id, o.consumer, o.aggregate_type, o.aggregate_key) = (p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key) FOR UPDATE SKIP LOCKED;
+        IF (last <= greatest(p.purged_sequence, p.untracked_sequence)) IS NOT TRUE OR EXISTS (SELECT FROM "billing".outbox_aggregate a
+                WHERE (a.tenant_id, a.aggregate_type, a.aggregate_key) = (p.tenant_id, p.aggregate_type, p.aggregate_key)) THEN
+            UPDATE "billing".inbox_purged k SET accepted_at = greatest(clock_timestamp(), older) WHERE k.ctid = p.ctid;
+            CONTINUE;
+        END IF;
+        DELETE FROM "billing".inbox_order o
+        WHERE (o.tenant_id, o.consumer, o.aggregate_type, o.aggregate_key) = (p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key);
+        DELETE FROM "billing".inbox_purged k WHERE k.ctid = p.ctid;
+        r.purged := r.purged + 1;
+        r.newest_us := "billing".outbox_to_us(p.accepted_at);
+        r.oldest_us := coalesce(r.oldest_us, r.newest_us);
+    END LOOP;
+    r.ended := seen < p_batch;
+    IF r.purged > 0 THEN
+        INSERT INTO "billing".outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+        VALUES ('trilha.inbox-mark.purged', 'inbox_order', older, r.purged, p_user, p_reason);
+    END IF;
+    RETURN r;
 END
 $$;
 CREATE FUNCTION billing.inbox_subject_rows(p_search uuid, p_tenant text, p_messages jsonb) RETURNS TABLE(message_id uuid, consumer text, result text)
@@ -365,6 +426,11 @@ BEGIN
     PERFORM set_config('lock_timeout', p_wait, true);
     INSERT INTO "billing".outbox_aggregate (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
     VALUES (p_tenant, p_type, p_key, 0, clock_timestamp(), 0, 0) ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET woken = 0 WHERE false;
+    IF FOUND THEN -- it was inserted
+        UPDATE "billing".outbox_aggregate k SET last_sequence = f.highest
+        FROM (SELECT greatest(s.first_sequence - 1, pg_sequence_last_value('"billing".outbox_highest_purged')) FROM "billing".outbox_state s WHERE s.id = 1) f (highest)
+        WHERE k.tenant_id = p_tenant COLLATE "C" AND k.aggregate_type = p_type COLLATE "C" AND k.aggregate_key = p_key COLLATE "C" AND f.highest > 0;
+    END IF;
     RETURN true;
 EXCEPTION WHEN lock_not_available THEN
     RETURN false;
@@ -981,6 +1047,13 @@ BEGIN
     ORDER BY 1, 2, 3 LIMIT p_limit;
 END
 $$;
+CREATE FUNCTION billing.outbox_destination_name(p_destination smallint, p_at timestamp with time zone) RETURNS text
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT coalesce((SELECT f.name FROM "billing".outbox_former_destination f WHERE f.destination = p_destination AND f.retired_at >= p_at ORDER BY f.retired_at LIMIT 1),
+        (SELECT d.name FROM "billing".outbox_destination d WHERE d.destination = p_destination))
+$$;
 CREATE FUNCTION billing.outbox_destination_number(p_name text) RETURNS smallint
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -990,6 +1063,49 @@ DECLARE
 BEGIN
     SELECT destination INTO d FROM "billing".outbox_destination WHERE name = p_name;
     IF d IS NULL THEN RAISE EXCEPTION 'this outbox has no such destination: a route makes it known' USING ERRCODE = 'TL004'; END IF;
+    RETURN d;
+END
+$$;
+CREATE FUNCTION billing.outbox_destination_take_over(p_name text) RETURNS smallint
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+DECLARE
+    d smallint;
+    used bigint;
+BEGIN
+    IF current_setting('transaction_isolation') = 'read committed' AND EXISTS (SELECT FROM "billing".outbox_destination_unused) THEN
+        LOCK TABLE "billing".outbox_purged IN SHARE ROW EXCLUSIVE MODE; -- no purge or resend meanwhile
+        BEGIN
+            LOCK TABLE "billing".outbox_routing IN ACCESS EXCLUSIVE MODE;
+            -- The error releases the lock, so that producers do not wait for the scan. They must, if this transaction has changed routes that they still see.
+            IF NOT EXISTS (SELECT FROM pg_locks k WHERE k.pid = pg_backend_pid() AND k.relation = '"billing".outbox_routing'::regclass
+                    AND k.mode = 'ShareRowExclusiveLock') THEN
+                RAISE no_data_found;
+            END IF;
+        EXCEPTION WHEN no_data_found THEN
+        END;
+        SELECT coalesce(bit_or(m.destinations), 0) INTO used FROM (SELECT o.destinations FROM "billing".outbox_message o
+            UNION ALL SELECT o.destinations FROM "billing".outbox_delayed o
+            UNION ALL SELECT 1::bigint << o.destination FROM "billing".outbox_operation o JOIN "billing".outbox_message k USING (aggregate_id, aggregate_sequence)
+                WHERE o.action = 'trilha.outbox-message.discarded') m;
+        SELECT min(u.destination) INTO d FROM "billing".outbox_destination_unused u WHERE (used >> u.destination) & 1 = 0;
+    END IF;
+    IF d IS NULL THEN
+        RAISE EXCEPTION 'an outbox has at most 63 destinations. To free a slot, remove a destination''s routes and service grants, stop its workers and purge its messages'
+            USING ERRCODE = 'TL001';
+    END IF;
+    INSERT INTO "billing".outbox_former_destination SELECT d, clock_timestamp(), t.name FROM "billing".outbox_destination t WHERE t.destination = d;
+    WITH gone AS (DELETE FROM "billing".outbox_purged p WHERE p.destination = d RETURNING p.aggregate_id, p.delivered_at)
+    INSERT INTO "billing".outbox_purge_queue SELECT 'aggregate', coalesce(g.delivered_at, now()), g.aggregate_id, 0 FROM gone g ON CONFLICT DO NOTHING;
+    DELETE FROM "billing".outbox_delivery y WHERE y.destination = d;
+    DELETE FROM "billing".outbox_renumbered r WHERE r.destination = d;
+    DELETE FROM "billing".outbox_handler h WHERE h.destination = d;
+    DELETE FROM "billing".outbox_pause p WHERE p.destination = d;
+    DELETE FROM "billing".outbox_breaker b WHERE b.destination = d;
+    INSERT INTO "billing".outbox_breaker (destination, version, dispatch_held) SELECT d, 0, s.dispatch_held FROM "billing".outbox_state s FOR SHARE;
+    UPDATE "billing".outbox_destination t SET name = p_name WHERE t.destination = d;
     RETURN d;
 END
 $$;
@@ -1013,6 +1129,8 @@ DECLARE
     woken bigint;
     range_start text;
     minimum bigint;
+    first bigint;
+    highest_purged bigint;
     wants_keys boolean;
     has_keys boolean;
     enqueued "billing".outbox_enqueued;
@@ -1041,17 +1159,23 @@ BEGIN
         PERFORM "billing".outbox_delayed_check_id(outbox_enqueue.message_id);
     END;
     -- All columns in the table's order: the scan then needs no projection.
-    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys, r.first_sequence INTO range_start, targets, minimum, wants_keys, first
     FROM "billing".outbox_routing r WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := "billing".outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
     minimum := greatest(minimum, coalesce(nullif(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint,
         "billing".outbox_identity_notice()));
     INSERT INTO "billing".outbox_aggregate AS k (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
-    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum, clock_timestamp(), targets, targets)
+    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, greatest(minimum, first), clock_timestamp(), targets, targets)
     ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = greatest(k.last_sequence + 1, minimum),
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake, awake = k.awake | targets
     WHERE NOT k.deferred
-    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys INTO aggregate, sequence, at, woken, has_keys;
+    RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
+        CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('"billing".outbox_highest_purged') END -- only for a row that was inserted
+    INTO aggregate, sequence, at, woken, has_keys, highest_purged;
+    IF highest_purged >= sequence THEN -- a purge that this snapshot does not see may have deleted the aggregate
+        sequence := highest_purged + 1;
+        UPDATE "billing".outbox_aggregate k SET last_sequence = sequence WHERE k.aggregate_id = aggregate;
+    END IF;
     IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed') IS NOT FALSE THEN -- NULL: deferred
         SELECT x.aggregate, x.sequence, x.at, x.woken INTO aggregate, sequence, at, woken
         FROM "billing".outbox_enqueue_special(outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, targets, wants_keys,
@@ -1434,7 +1558,8 @@ BEGIN
         INSERT INTO "billing".outbox_identity_change (generation, after_step, previous, identity, next_sequence, newest_at)
         SELECT s.generation + 1, (SELECT max(r.id) FROM "billing".outbox_restore_step r), s.known, present,
             -- A copy of an empty template is a new outbox, and starts at 1.
-            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM "billing".outbox_aggregate) OR EXISTS (SELECT FROM "billing".outbox_delayed)))
+            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM "billing".outbox_aggregate)
+                    OR EXISTS (SELECT FROM "billing".outbox_state o WHERE o.first_sequence > 1) OR EXISTS (SELECT FROM "billing".outbox_delayed)))
                 THEN "billing".outbox_jump_target(s.minimum) END,
             CASE WHEN s.difference IS NOT NULL THEN coalesce("billing".outbox_newest_write(), (SELECT max(r.at) FROM "billing".outbox_restore_step r)) END
         FROM seen s WHERE NOT string_to_array(s.known, ', ') @> string_to_array(present, ', ')
@@ -1639,6 +1764,12 @@ CREATE FUNCTION billing.outbox_import_follow_minimum() RETURNS trigger
 BEGIN
     NEW.imported := greatest(NEW.imported, (SELECT s.minimum_sequence FROM "billing".outbox_state s),
         coalesce(nullif(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint, "billing".outbox_identity_notice()));
+    IF TG_OP = 'INSERT' AND (SELECT s.first_sequence > 1 FROM "billing".outbox_state s WHERE s.id = 1) THEN -- a new aggregate does not start at 1
+        NEW.imported := greatest(NEW.imported, (SELECT a.last_sequence FROM "billing".outbox_aggregate a
+            WHERE (a.tenant_id, a.aggregate_type, a.aggregate_key) = (NEW.tenant_id, NEW.aggregate_type, NEW.aggregate_key)
+                AND NOT EXISTS (SELECT FROM "billing".outbox_message m WHERE m.aggregate_id = a.aggregate_id AND m.aggregate_sequence < a.last_sequence)
+                AND NOT EXISTS (SELECT FROM "billing".outbox_purged p WHERE p.aggregate_id = a.aggregate_id)));
+    END IF;
     RETURN NEW;
 END
 $$;
@@ -2124,6 +2255,27 @@ EXCEPTION
     WHEN statement_too_complex THEN RETURN 'payload nests too deeply';
 END
 $$;
+CREATE FUNCTION billing.outbox_plan_aggregates(p_older_ms bigint, p_major bigint, p_batch bigint) RETURNS billing.outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
+    r "billing".outbox_purge_batch := ROW(0, 0, 0, 0, 0, true);
+BEGIN
+    SELECT count(x.at), "billing".outbox_to_us(min(x.at)), "billing".outbox_to_us(max(x.at)), max(x.aggregate_id), 0, count(*) < p_batch INTO r
+    FROM (SELECT a.aggregate_id, CASE WHEN a.last_created_at < older
+            AND CASE WHEN a.lane_keys THEN (SELECT true FROM "billing".outbox_lane_key k WHERE k.aggregate_id = a.aggregate_id LIMIT 1) IS NULL ELSE a.awake = 0 END
+            AND (SELECT true FROM "billing".outbox_message_settled s WHERE s.aggregate_id = a.aggregate_id AND s.settled_at >= older LIMIT 1) IS NULL
+            AND (SELECT true FROM "billing".outbox_purged_last v WHERE v.aggregate_id = a.aggregate_id AND (v.lost OR v.delivered_at >= older) LIMIT 1) IS NULL
+            THEN a.last_created_at END AS at
+        FROM "billing".outbox_aggregate a WHERE a.aggregate_id > p_major ORDER BY a.aggregate_id LIMIT p_batch OFFSET 0) x;
+    RETURN r;
+END
+$$;
 CREATE FUNCTION billing.outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2162,6 +2314,160 @@ CREATE FUNCTION billing.outbox_public_cause(p_code text, p_text text) RETURNS te
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
         || 'the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`' END
 $_$;
+CREATE FUNCTION billing.outbox_purge_aggregates(p_older_ms bigint, p_major bigint, p_minor bigint, p_batch bigint, p_user text, p_reason text) RETURNS billing.outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
+    after timestamptz := timestamptz 'epoch' + p_major * interval '1 microsecond';
+    ids bigint[];
+    idle bigint[];
+    reached timestamptz;
+    marks bigint;
+    highest bigint;
+    r "billing".outbox_purge_batch := ROW(0, 0, 0, p_major, p_minor, true);
+BEGIN
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE EXCEPTION 'outbox_purge_aggregates needs a READ COMMITTED transaction: a snapshot could hide a message' USING ERRCODE = 'invalid_transaction_state';
+    END IF;
+    LOCK TABLE "billing".outbox_purged IN SHARE ROW EXCLUSIVE MODE;
+    SELECT array_agg(x.id ORDER BY x.at, x.id), max(x.at) INTO ids, reached FROM (
+        (SELECT p.delivered_at, p.aggregate_id FROM "billing".outbox_purged p WHERE (p.delivered_at, p.aggregate_id) > (after, p_minor) AND p.delivered_at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        UNION ALL (SELECT q.at, q.aggregate_id FROM "billing".outbox_purge_queue q WHERE q.stage = 'aggregate' AND (q.at, q.aggregate_id) > (after, p_minor) AND q.at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        ORDER BY 1, 2 LIMIT p_batch) x (at, id);
+    IF ids IS NULL THEN RETURN r; END IF;
+    r := ROW(0, 0, 0, "billing".outbox_to_us(reached), ids[cardinality(ids)], cardinality(ids) < p_batch);
+    idle := ARRAY(SELECT a.aggregate_id FROM "billing".outbox_aggregate a WHERE a.aggregate_id = ANY (ids)
+        AND (SELECT true FROM "billing".outbox_message m WHERE m.aggregate_id = a.aggregate_id LIMIT 1) IS NULL FOR UPDATE SKIP LOCKED);
+    -- An aggregate that cannot go yet keeps its marks, so that the next purge finds it again. One that has messages will get new ones.
+    ids := ARRAY(SELECT u.id FROM unnest(ids) u (id) LEFT JOIN LATERAL (SELECT * FROM "billing".outbox_aggregate g WHERE g.aggregate_id = u.id OFFSET 0) a ON true
+        WHERE (SELECT true FROM "billing".outbox_lost x WHERE x.destination = ANY (ARRAY(SELECT d.destination FROM "billing".outbox_destination d)) AND x.aggregate_id = u.id
+                LIMIT 1) IS NULL
+            AND (a.aggregate_id IS NULL OR (SELECT true FROM "billing".outbox_message m WHERE m.aggregate_id = u.id LIMIT 1) OR (u.id IN (SELECT unnest(idle))
+                AND CASE WHEN a.lane_keys THEN (SELECT true FROM "billing".outbox_lane_key k WHERE k.aggregate_id = u.id LIMIT 1) IS NULL ELSE a.awake = 0 END
+                AND (SELECT i.closed FROM "billing".outbox_import_aggregate b JOIN "billing".outbox_import i ON i.name = b.name
+                    WHERE (b.tenant_id, b.aggregate_type, b.aggregate_key) = (a.tenant_id, a.aggregate_type, a.aggregate_key)) IS NOT FALSE)));
+    DELETE FROM "billing".outbox_purged p WHERE p.aggregate_id = ANY (ids) AND p.delivered_at < older
+        AND (SELECT v.delivered_at FROM "billing".outbox_purged_last v WHERE v.aggregate_id = p.aggregate_id AND v.destination = p.destination) < older;
+    GET DIAGNOSTICS marks = ROW_COUNT;
+    DELETE FROM "billing".outbox_purge_queue q WHERE q.stage = 'aggregate' AND q.at BETWEEN after AND reached AND q.aggregate_id = ANY (ids);
+    WITH gone AS (
+        DELETE FROM "billing".outbox_aggregate a WHERE a.aggregate_id = ANY (ARRAY(SELECT unnest(ids) INTERSECT SELECT unnest(idle))) AND a.last_created_at < older
+            AND (SELECT true FROM "billing".outbox_message m WHERE m.aggregate_id = a.aggregate_id LIMIT 1) IS NULL
+            AND (SELECT true FROM "billing".outbox_purged p WHERE p.aggregate_id = a.aggregate_id LIMIT 1) IS NULL RETURNING a.*),
+    renumbered AS (DELETE FROM "billing".outbox_renumbered n WHERE n.aggregate_id = ANY (ARRAY(SELECT g.aggregate_id FROM gone g))),
+    imported AS (DELETE FROM "billing".outbox_import_aggregate b USING gone g
+        WHERE (b.tenant_id, b.aggregate_type, b.aggregate_key) = (g.tenant_id, g.aggregate_type, g.aggregate_key))
+    SELECT count(*), "billing".outbox_to_us(min(g.last_created_at)), "billing".outbox_to_us(max(g.last_created_at)), max(g.last_sequence)
+    INTO r.purged, r.oldest_us, r.newest_us, highest FROM gone g;
+    IF r.purged + marks > 0 THEN
+        INSERT INTO "billing".outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+        VALUES ('trilha.outbox-aggregate.purged', 'outbox_aggregate', older, r.purged, p_user, p_reason);
+    END IF;
+    IF highest > coalesce(pg_sequence_last_value('"billing".outbox_highest_purged'), 0) THEN PERFORM setval('"billing".outbox_highest_purged', highest); END IF;
+    IF highest >= (SELECT s.first_sequence FROM "billing".outbox_state s) THEN
+        UPDATE "billing".outbox_state s SET first_sequence = highest + 1 WHERE s.id = 1;
+    END IF;
+    RETURN r;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_claim(p_interval_ms bigint, p_settings text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF p_interval_ms < 0 THEN
+        DELETE FROM "billing".outbox_purge_schedule s WHERE s.id = 1;
+        RETURN false;
+    END IF;
+    INSERT INTO "billing".outbox_purge_schedule AS s VALUES (1, clock_timestamp(), p_settings) ON CONFLICT (id) DO UPDATE SET at = clock_timestamp(), settings = p_settings
+    WHERE s.settings <> p_settings OR s.at NOT BETWEEN clock_timestamp() - p_interval_ms * interval '1 ms' AND clock_timestamp();
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_date_marks(p_batch bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+BEGIN
+    LOCK TABLE "billing".outbox_purged IN SHARE ROW EXCLUSIVE MODE;
+    UPDATE "billing".outbox_purged p SET delivered_at = coalesce((SELECT v.delivered_at FROM "billing".outbox_purged_last v
+        WHERE v.aggregate_id = p.aggregate_id AND v.destination = p.destination), now())
+    WHERE p.ctid = ANY (ARRAY(SELECT o.ctid FROM "billing".outbox_purged o WHERE o.delivered_at IS NULL LIMIT p_batch));
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_due_messages(p_older_ms bigint, p_major bigint, p_minor bigint, p_batch bigint, p_user text, p_reason text) RETURNS billing.outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
+    after timestamptz := timestamptz 'epoch' + p_major * interval '1 microsecond';
+    ids bigint[];
+    reached timestamptz;
+    r "billing".outbox_purge_batch := ROW(0, 0, 0, p_major, p_minor, true);
+BEGIN
+    LOCK TABLE "billing".outbox_purged IN SHARE ROW EXCLUSIVE MODE;
+    SELECT array_agg(x.id ORDER BY x.at, x.id), max(x.at) INTO ids, reached FROM (
+        (SELECT y.delivered_at, y.aggregate_id FROM "billing".outbox_delivery y WHERE (y.delivered_at, y.aggregate_id) > (after, p_minor) AND y.delivered_at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        UNION ALL (SELECT q.at, q.aggregate_id FROM "billing".outbox_purge_queue q WHERE q.stage = 'message' AND (q.at, q.aggregate_id) > (after, p_minor) AND q.at < older
+            ORDER BY 1, 2 LIMIT p_batch)
+        ORDER BY 1, 2 LIMIT p_batch) x (at, id);
+    IF ids IS NULL THEN RETURN r; END IF;
+    WITH prefix AS MATERIALIZED (SELECT * FROM "billing".outbox_purge_prefixes(ids, older, p_batch)),
+    gone AS (
+        DELETE FROM "billing".outbox_message m WHERE m.ctid = ANY (ARRAY(SELECT o.ctid FROM prefix f CROSS JOIN LATERAL (SELECT k.ctid FROM "billing".outbox_message k
+            WHERE k.aggregate_id = f.aggregate AND k.aggregate_sequence <= f.last FOR UPDATE) o))
+        RETURNING m.aggregate_id, m.aggregate_sequence, m.destinations, m.message_id, m.created_at),
+    marked AS (
+        INSERT INTO "billing".outbox_purged (aggregate_id, destination, last_sequence)
+        SELECT g.aggregate_id, d.destination, max(g.aggregate_sequence) FROM gone g JOIN "billing".outbox_destination d ON (g.destinations >> d.destination) & 1 = 1
+        WHERE NOT EXISTS (SELECT FROM "billing".outbox_operation o WHERE o.aggregate_id = g.aggregate_id AND o.aggregate_sequence = g.aggregate_sequence
+            AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded')
+        GROUP BY 1, 2 ON CONFLICT (aggregate_id, destination) DO UPDATE SET last_sequence = excluded.last_sequence),
+    emptied AS (UPDATE "billing".outbox_revision v SET payload = NULL WHERE v.message_id = ANY (ARRAY(SELECT g.message_id FROM gone g)) AND v.payload IS NOT NULL)
+    SELECT count(*), "billing".outbox_to_us(min(g.created_at)), "billing".outbox_to_us(max(g.created_at)) INTO r.purged, r.oldest_us, r.newest_us FROM gone g;
+    DELETE FROM "billing".outbox_delivery y WHERE y.aggregate_id = ANY (ids) AND y.sequence_to < coalesce(
+        (SELECT min(m.aggregate_sequence) FROM "billing".outbox_message m WHERE m.aggregate_id = y.aggregate_id), 9223372036854775807);
+    DELETE FROM "billing".outbox_purge_queue q WHERE q.stage = 'message' AND q.at BETWEEN after AND reached
+        AND (SELECT true FROM "billing".outbox_message m WHERE m.aggregate_id = q.aggregate_id AND m.aggregate_sequence = q.aggregate_sequence) IS NULL;
+    IF r.purged > 0 THEN
+        INSERT INTO "billing".outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+        VALUES ('trilha.outbox-message.purged', 'outbox_message', older, r.purged, p_user, p_reason);
+    END IF;
+    r.ended := r.purged < p_batch AND cardinality(ids) < p_batch;
+    IF r.purged < p_batch THEN -- otherwise these aggregates may have more
+        r.next_major := "billing".outbox_to_us(reached);
+        r.next_minor := ids[cardinality(ids)];
+    END IF;
+    RETURN r;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_is_due(p_older_ms bigint, p_aggregates boolean) RETURNS boolean
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    AS $$
+    SELECT coalesce(least((SELECT min(y.delivered_at) FROM "billing".outbox_delivery y), (SELECT min(q.at) FROM "billing".outbox_purge_queue q WHERE q.stage = 'message'),
+        CASE WHEN p_aggregates THEN least((SELECT min(p.delivered_at) FROM "billing".outbox_purged p),
+            (SELECT min(q.at) FROM "billing".outbox_purge_queue q WHERE q.stage = 'aggregate'),
+            (SELECT timestamptz '-infinity' FROM "billing".outbox_purged p WHERE p.delivered_at IS NULL LIMIT 1)) END) < now() - p_older_ms * interval '1 ms', false)
+$$;
 CREATE FUNCTION billing.outbox_purge_messages(p_older_ms bigint, p_aggregate bigint, p_sequence bigint, p_batch bigint, p_dry_run boolean, p_user text, p_reason text) RETURNS TABLE(purged bigint, oldest timestamp with time zone, newest timestamp with time zone, next_aggregate bigint, next_sequence bigint, ended boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2220,6 +2526,84 @@ BEGIN
         VALUES ('trilha.outbox-message.purged', 'outbox_message', older, purged, p_user, p_reason);
     END IF;
     RETURN NEXT;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_prefixes(p_aggregates bigint[], p_older timestamp with time zone, p_limit bigint) RETURNS TABLE(aggregate bigint, last bigint)
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    head bigint;
+    m record;
+BEGIN
+    FOR aggregate, head IN SELECT x.id, min(x.head) FROM (SELECT u.id, 9223372036854775807 AS head FROM unnest(p_aggregates) u (id)
+            UNION ALL SELECT l.aggregate_id, l.head_sequence FROM "billing".outbox_lane l WHERE l.aggregate_id IN (SELECT unnest(p_aggregates))) x
+        GROUP BY x.id ORDER BY x.id
+    LOOP
+        last := NULL;
+        FOR m IN SELECT s.aggregate_sequence, s.settled_at FROM "billing".outbox_message_settled s WHERE s.aggregate_id = aggregate AND s.aggregate_sequence < head
+            ORDER BY s.aggregate_sequence
+        LOOP
+            EXIT WHEN m.settled_at >= p_older OR p_limit = 0;
+            last := m.aggregate_sequence;
+            p_limit := p_limit - 1;
+        END LOOP;
+        IF last IS NOT NULL THEN RETURN NEXT; END IF;
+        EXIT WHEN p_limit = 0;
+    END LOOP;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_queue_add() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO "billing".outbox_purge_queue VALUES ('message', NEW.at, NEW.aggregate_id, NEW.aggregate_sequence),
+        ('aggregate', NEW.at, NEW.aggregate_id, NEW.aggregate_sequence) ON CONFLICT DO NOTHING;
+    RETURN NULL;
+END
+$$;
+CREATE FUNCTION billing.outbox_purge_receipts(p_older_ms bigint, p_major bigint, p_batch bigint, p_messages_ms bigint, p_user text, p_reason text) RETURNS billing.outbox_purge_batch
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
+    ids bigint[] := '{}';
+    seen bigint := 0;
+    f record;
+    r "billing".outbox_purge_batch := ROW(0, 0, 0, p_major, 0, true);
+BEGIN
+    FOR f IN SELECT o.id, o.recorded_at, o.aggregate_id, o.aggregate_sequence FROM "billing".outbox_receipt o WHERE o.id > p_major ORDER BY o.id LIMIT p_batch LOOP
+        EXIT WHEN f.recorded_at BETWEEN older AND clock_timestamp();
+        seen := seen + 1;
+        r.next_major := f.id;
+        CONTINUE WHEN f.recorded_at >= older OR EXISTS (SELECT FROM "billing".outbox_message_settled s
+            WHERE s.aggregate_id = f.aggregate_id AND s.aggregate_sequence = f.aggregate_sequence
+                AND (p_messages_ms IS NULL OR s.settled_at >= clock_timestamp() - p_messages_ms * interval '1 ms'
+                    OR s.settled_at = s.created_at)); -- not acknowledged
+        ids := ids || f.id;
+    END LOOP;
+    r.ended := seen < p_batch;
+    IF cardinality(ids) = 0 THEN RETURN r; END IF;
+    IF p_messages_ms IS NOT NULL THEN
+        SELECT count(*), "billing".outbox_to_us(min(o.recorded_at)), "billing".outbox_to_us(max(o.recorded_at)) INTO r.purged, r.oldest_us, r.newest_us
+        FROM "billing".outbox_receipt o WHERE o.id = ANY (ids);
+        RETURN r;
+    END IF;
+    PERFORM set_config('trilha.purges_receipts', 'on', true);
+    WITH gone AS (DELETE FROM "billing".outbox_receipt o WHERE o.id = ANY (ids) RETURNING o.recorded_at)
+    SELECT count(*), "billing".outbox_to_us(min(g.recorded_at)), "billing".outbox_to_us(max(g.recorded_at)) INTO r.purged, r.oldest_us, r.newest_us FROM gone g;
+    PERFORM set_config('trilha.purges_receipts', '', true);
+    INSERT INTO "billing".outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+    VALUES ('trilha.outbox-receipt.purged', 'outbox_receipt', older, r.purged, p_user, p_reason);
+    RETURN r;
 END
 $$;
 CREATE FUNCTION billing.outbox_purged_date() RETURNS trigger
@@ -2299,7 +2683,7 @@ CREATE FUNCTION billing.outbox_receipts(p_message uuid) RETURNS TABLE(destinatio
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     SELECT d.name, f.fact, f.revision, f.operation_id, f.stated_at, f.recorded_at, f.source, f.user_name, f.note
-    FROM "billing".outbox_receipt f JOIN "billing".outbox_destination d ON d.destination = f.destination WHERE f.message_id = p_message
+    FROM "billing".outbox_receipt f CROSS JOIN "billing".outbox_destination_name(f.destination, f.recorded_at) d (name) WHERE f.message_id = p_message
         AND NOT EXISTS (SELECT 1 FROM "billing".outbox_message m WHERE m.message_id = p_message
             AND (m.aggregate_id, m.aggregate_sequence) <> (f.aggregate_id, f.aggregate_sequence))
     ORDER BY f.id
@@ -2924,6 +3308,26 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_renumber_attempted()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_refused()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_undo()', '', 'EXECUTE', ''),
+    ('sequence', 'outbox_highest_purged', '', 'USAGE', ''),
+    ('table', 'outbox_purge_queue', '', 'SELECT', ''),
+    ('table', 'outbox_purge_schedule', '', 'SELECT', ''),
+    ('table', 'outbox_message_settled', '', 'SELECT', ''),
+    ('function', 'outbox_purge_queue_add()', '', 'EXECUTE', ''),
+    ('function', 'outbox_to_us(timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_purge_prefixes(bigint[], timestamptz, bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_purge_claim(bigint, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_purge_is_due(bigint, boolean)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_purge_due_messages(bigint, bigint, bigint, bigint, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_purge_date_marks(bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_purge_aggregates(bigint, bigint, bigint, bigint, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_plan_aggregates(bigint, bigint, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_purge_receipts(bigint, bigint, bigint, bigint, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'inbox_purge_marks(bigint, bigint, bigint, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'inbox_plan_marks(bigint)', 'operator', 'EXECUTE', ''),
+    ('table', 'outbox_former_destination', '', 'SELECT', ''),
+    ('table', 'outbox_destination_unused', '', 'SELECT', ''),
+    ('function', 'outbox_destination_name(smallint, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_destination_take_over(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
@@ -3052,8 +3456,11 @@ BEGIN
     SELECT t.destination INTO d FROM "billing".outbox_destination t WHERE t.name = outbox_route_add.destination_name;
     IF d IS NULL THEN
         SELECT min(n) INTO d FROM generate_series(0, 62) n WHERE NOT EXISTS (SELECT 1 FROM "billing".outbox_destination t WHERE t.destination = n);
-        IF d IS NULL THEN RAISE EXCEPTION 'an outbox has at most 63 destinations' USING ERRCODE = 'TL001'; END IF;
-        INSERT INTO "billing".outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
+        IF d IS NULL THEN
+            d := "billing".outbox_destination_take_over(outbox_route_add.destination_name);
+        ELSE
+            INSERT INTO "billing".outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
+        END IF;
     END IF;
     INSERT INTO "billing".outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
 END
@@ -3159,7 +3566,7 @@ CREATE FUNCTION billing.outbox_service_grants() RETURNS TABLE(credential text, d
     AS $$
     SELECT DISTINCT ON (c.credential, d.name, c.tenant_id, c.company_id, c.operation) c.credential, d.name, c.tenant_id, nullif(c.company_id, ''),
         c.operation, c.action = 'trilha.service-grant.granted', c.at, c.user_name, c.reason
-    FROM "billing".outbox_service_change c JOIN "billing".outbox_destination d ON d.destination = c.destination
+    FROM "billing".outbox_service_change c CROSS JOIN "billing".outbox_destination_name(c.destination, c.at) d (name)
     ORDER BY c.credential, d.name, c.tenant_id, c.company_id, c.operation, c.id DESC
 $$;
 CREATE FUNCTION billing.outbox_service_may(p_credential text, p_destination smallint, p_tenants text[], p_companies text[], p_operations text[]) RETURNS TABLE(credential text, proven boolean, granted boolean)
@@ -3383,8 +3790,8 @@ CREATE FUNCTION billing.outbox_state_copy() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    UPDATE "billing".outbox_routing r SET minimum_sequence = s.minimum_sequence, lane_keys = s.lane_keys FROM "billing".outbox_state s
-    WHERE (r.minimum_sequence, r.lane_keys) <> (s.minimum_sequence, s.lane_keys);
+    UPDATE "billing".outbox_routing r SET minimum_sequence = s.minimum_sequence, lane_keys = s.lane_keys, first_sequence = s.first_sequence FROM "billing".outbox_state s
+    WHERE (r.minimum_sequence, r.lane_keys, r.first_sequence) <> (s.minimum_sequence, s.lane_keys, s.first_sequence);
     RETURN NULL;
 END
 $$;
@@ -3601,6 +4008,12 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_to_us(p_at timestamp with time zone) RETURNS bigint
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT (extract(epoch FROM p_at) * 1000000)::bigint
+$$;
 CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limit bigint, p_message uuid) RETURNS TABLE(kind bigint, id bigint, at timestamp with time zone, action text, user_name text, reason text, message_id uuid, destination text, reconciliation text, subject text, row_count bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3609,7 +4022,7 @@ CREATE FUNCTION billing.outbox_trail(p_operation bigint, p_upkeep bigint, p_limi
 BEGIN
     RETURN QUERY SELECT x.* FROM (
         (SELECT 0::bigint AS kind, o.id, o.at, o.action, o.user_name, o.reason, o.message_id,
-            (SELECT d.name FROM "billing".outbox_destination d WHERE d.destination = o.destination), o.reconciliation, NULL::text, NULL::bigint
+            "billing".outbox_destination_name(o.destination, o.at), o.reconciliation, NULL::text, NULL::bigint
         FROM "billing".outbox_operation o WHERE o.id < p_operation AND (p_message IS NULL OR o.message_id = p_message) ORDER BY o.id DESC LIMIT p_limit)
         UNION ALL
         (SELECT 1, u.id, u.at, u.action, u.user_name, u.reason, NULL, NULL, NULL, u.subject, u.row_count
@@ -3741,7 +4154,8 @@ CREATE TABLE billing.inbox_purged (
     aggregate_type text NOT NULL COLLATE pg_catalog."C",
     aggregate_key text NOT NULL COLLATE pg_catalog."C",
     purged_sequence bigint DEFAULT 0 NOT NULL,
-    untracked_sequence bigint DEFAULT 0 NOT NULL
+    untracked_sequence bigint DEFAULT 0 NOT NULL,
+    accepted_at timestamp with time zone DEFAULT now() NOT NULL
 );
 CREATE TABLE billing.inbox_repeat (
     id bigint NOT NULL,
@@ -3898,10 +4312,90 @@ CREATE TABLE billing.outbox_destination (
     CONSTRAINT outbox_destination_name_form CHECK ((name ~ '^[a-z][a-z0-9-]{0,62}$'::text)),
     CONSTRAINT outbox_destination_range CHECK (((destination >= 0) AND (destination <= 62)))
 );
+CREATE TABLE billing.outbox_lane (
+    aggregate_id bigint NOT NULL,
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    aggregate_type text NOT NULL COLLATE pg_catalog."C",
+    aggregate_key text NOT NULL COLLATE pg_catalog."C",
+    head_sequence bigint NOT NULL,
+    attempts integer DEFAULT 0 NOT NULL,
+    empty_polls integer DEFAULT 0 NOT NULL,
+    due_at timestamp with time zone NOT NULL,
+    state "char" DEFAULT 'R'::"char" NOT NULL,
+    lease_owner text,
+    lease_token bigint DEFAULT 0 NOT NULL,
+    error_code text,
+    error_text text,
+    failed_at timestamp with time zone
+)
+WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
+ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
+ALTER TABLE ONLY billing.outbox_lane REPLICA IDENTITY FULL;
+CREATE TABLE billing.outbox_lost (
+    destination smallint NOT NULL,
+    aggregate_id bigint NOT NULL,
+    aggregate_sequence bigint NOT NULL
+);
+CREATE TABLE billing.outbox_route (
+    type_pattern text NOT NULL,
+    destination smallint NOT NULL,
+    CONSTRAINT outbox_route_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text)))
+);
+CREATE TABLE billing.outbox_service_change (
+    id bigint NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    action text NOT NULL,
+    credential text NOT NULL,
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    company_id text NOT NULL COLLATE pg_catalog."C",
+    operation text NOT NULL COLLATE pg_catalog."C",
+    user_name text NOT NULL,
+    database_role text DEFAULT SESSION_USER NOT NULL,
+    reason text NOT NULL,
+    CONSTRAINT outbox_service_change_action_known CHECK ((action = ANY (ARRAY['trilha.service-grant.granted'::text, 'trilha.service-grant.revoked'::text]))),
+    CONSTRAINT outbox_service_change_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
+);
+CREATE TABLE billing.outbox_worker (
+    worker text NOT NULL,
+    destinations text NOT NULL,
+    threads bigint NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    expected_by timestamp with time zone NOT NULL,
+    drain_at timestamp with time zone,
+    drain_user text,
+    drain_reason text,
+    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
+    tenant_quota bigint
+)
+WITH (fillfactor='50');
+CREATE VIEW billing.outbox_destination_unused AS
+ SELECT d.destination
+   FROM billing.outbox_destination d
+  WHERE ((NOT (EXISTS ( SELECT
+           FROM billing.outbox_route r
+          WHERE (r.destination = d.destination)))) AND (NOT (EXISTS ( SELECT
+           FROM billing.outbox_worker w
+          WHERE ((d.name = ANY (string_to_array(w.destinations, ', '::text))) AND (w.expected_by >= (now() - '1 day'::interval)))))) AND (NOT (EXISTS ( SELECT
+           FROM billing.outbox_lane l
+          WHERE (l.destination = d.destination)))) AND (NOT (EXISTS ( SELECT
+           FROM billing.outbox_lost x
+          WHERE (x.destination = d.destination)))) AND (NOT (EXISTS ( SELECT
+           FROM billing.outbox_service_change c
+          WHERE ((c.destination = d.destination) AND (c.action = 'trilha.service-grant.granted'::text) AND (NOT (EXISTS ( SELECT
+                   FROM billing.outbox_service_change n
+                  WHERE ((n.id > c.id) AND ((n.credential = c.credential) AND (n.destination = c.destination) AND (n.tenant_id = c.tenant_id) AND (n.company_id = c.company_id) AND (n.operation = c.operation)))))))))));
 CREATE TABLE billing.outbox_duty (
     role_name text NOT NULL,
     duty text NOT NULL,
     granted boolean DEFAULT true NOT NULL
+);
+CREATE TABLE billing.outbox_former_destination (
+    destination smallint NOT NULL,
+    retired_at timestamp with time zone NOT NULL,
+    name text NOT NULL
 );
 CREATE TABLE billing.outbox_handler (
     destination smallint NOT NULL,
@@ -3912,6 +4406,12 @@ CREATE TABLE billing.outbox_handler (
     CONSTRAINT outbox_handler_guarantee_known CHECK ((guarantee = ANY (ARRAY['atomic'::text, 'durable'::text, 'best effort'::text]))),
     CONSTRAINT outbox_handler_reason_given CHECK (((guarantee <> 'best effort'::text) OR (because <> ''::text)))
 );
+CREATE SEQUENCE billing.outbox_highest_purged
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1;
 CREATE TABLE billing.outbox_identity_change (
     id uuid DEFAULT gen_random_uuid() NOT NULL,
     generation bigint NOT NULL,
@@ -3946,26 +4446,6 @@ CREATE TABLE billing.outbox_import_aggregate (
     name text NOT NULL,
     imported bigint NOT NULL
 );
-CREATE TABLE billing.outbox_lane (
-    aggregate_id bigint NOT NULL,
-    destination smallint NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    aggregate_type text NOT NULL COLLATE pg_catalog."C",
-    aggregate_key text NOT NULL COLLATE pg_catalog."C",
-    head_sequence bigint NOT NULL,
-    attempts integer DEFAULT 0 NOT NULL,
-    empty_polls integer DEFAULT 0 NOT NULL,
-    due_at timestamp with time zone NOT NULL,
-    state "char" DEFAULT 'R'::"char" NOT NULL,
-    lease_owner text,
-    lease_token bigint DEFAULT 0 NOT NULL,
-    error_code text,
-    error_text text,
-    failed_at timestamp with time zone
-)
-WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
-ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
-ALTER TABLE ONLY billing.outbox_lane REPLICA IDENTITY FULL;
 CREATE TABLE billing.outbox_lane_key (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL
@@ -3977,16 +4457,6 @@ CREATE SEQUENCE billing.outbox_lease_token
     NO MINVALUE
     NO MAXVALUE
     CACHE 1;
-CREATE TABLE billing.outbox_lost (
-    destination smallint NOT NULL,
-    aggregate_id bigint NOT NULL,
-    aggregate_sequence bigint NOT NULL
-);
-CREATE TABLE billing.outbox_migration (
-    name text NOT NULL,
-    checksum text NOT NULL,
-    applied_at timestamp with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL
-);
 CREATE TABLE billing.outbox_operation (
     id bigint NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
@@ -4004,6 +4474,27 @@ CREATE TABLE billing.outbox_operation (
     CONSTRAINT outbox_operation_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
 ALTER TABLE ONLY billing.outbox_operation ALTER COLUMN reconciliation SET STATISTICS 0;
+CREATE VIEW billing.outbox_message_settled AS
+ SELECT m.aggregate_id,
+    m.aggregate_sequence,
+    m.created_at,
+    COALESCE(( SELECT max(COALESCE(( SELECT 'infinity'::timestamp with time zone AS timestamptz
+                   FROM billing.outbox_lost x
+                  WHERE ((x.destination = d.destination) AND (x.aggregate_id = m.aggregate_id) AND (x.aggregate_sequence = m.aggregate_sequence))), ( SELECT o.at
+                   FROM billing.outbox_operation o
+                  WHERE ((o.aggregate_id = m.aggregate_id) AND (o.aggregate_sequence = m.aggregate_sequence) AND (o.destination = d.destination) AND (o.action = 'trilha.outbox-message.discarded'::text))), ( SELECT y.delivered_at
+                   FROM billing.outbox_delivery y
+                  WHERE ((y.aggregate_id = m.aggregate_id) AND (y.destination = d.destination) AND (y.sequence_from <= m.aggregate_sequence) AND (y.sequence_to >= m.aggregate_sequence))
+                  ORDER BY y.sequence_from DESC
+                 LIMIT 1), m.created_at)) AS max
+           FROM billing.outbox_destination d
+          WHERE (((m.destinations >> (d.destination)::integer) & (1)::bigint) = 1)), '-infinity'::timestamp with time zone) AS settled_at
+   FROM billing.outbox_message m;
+CREATE TABLE billing.outbox_migration (
+    name text NOT NULL,
+    checksum text NOT NULL,
+    applied_at timestamp with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL
+);
 ALTER TABLE billing.outbox_operation ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_operation_id_seq
     START WITH 1
@@ -4029,6 +4520,18 @@ CREATE TABLE billing.outbox_pause (
     user_name text NOT NULL,
     reason text NOT NULL
 );
+CREATE TABLE billing.outbox_purge_queue (
+    stage text NOT NULL,
+    at timestamp with time zone NOT NULL,
+    aggregate_id bigint NOT NULL,
+    aggregate_sequence bigint NOT NULL
+);
+CREATE TABLE billing.outbox_purge_schedule (
+    id smallint NOT NULL,
+    at timestamp with time zone NOT NULL,
+    settings text NOT NULL,
+    CONSTRAINT outbox_purge_schedule_id_check CHECK ((id = 1))
+);
 CREATE TABLE billing.outbox_purged (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL,
@@ -4045,7 +4548,7 @@ CREATE TABLE billing.outbox_upkeep (
     user_name text NOT NULL,
     database_role text DEFAULT SESSION_USER NOT NULL,
     reason text NOT NULL,
-    CONSTRAINT outbox_upkeep_action_known CHECK ((action = ANY (ARRAY['trilha.outbox-worker.drained'::text, 'trilha.outbox-message.purged'::text, 'trilha.inbox-message.purged'::text, 'trilha.outbox-path.held'::text, 'trilha.outbox-path.taken'::text, 'trilha.outbox-message.imported'::text, 'trilha.outbox-destination.paused'::text, 'trilha.outbox-destination.resumed'::text, 'trilha.outbox-destination.probed'::text, 'trilha.outbox-delayed.cancelled'::text]))),
+    CONSTRAINT outbox_upkeep_action_known CHECK ((action = ANY (ARRAY['trilha.outbox-worker.drained'::text, 'trilha.outbox-message.purged'::text, 'trilha.inbox-message.purged'::text, 'trilha.outbox-path.held'::text, 'trilha.outbox-path.taken'::text, 'trilha.outbox-message.imported'::text, 'trilha.outbox-destination.paused'::text, 'trilha.outbox-destination.resumed'::text, 'trilha.outbox-destination.probed'::text, 'trilha.outbox-delayed.cancelled'::text, 'trilha.outbox-receipt.purged'::text, 'trilha.outbox-aggregate.purged'::text, 'trilha.inbox-mark.purged'::text]))),
     CONSTRAINT outbox_upkeep_purge_counted CHECK (((action !~~ '%.purged'::text) OR ((older_than IS NOT NULL) AND (row_count IS NOT NULL)))),
     CONSTRAINT outbox_upkeep_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
@@ -4130,21 +4633,6 @@ CREATE VIEW billing.outbox_restore_open AS
   WHERE ((s.action = 'started'::text) AND (s.id = ( SELECT max(x.id) AS max
            FROM billing.outbox_restore_step x
           WHERE (x.action = ANY (ARRAY['started'::text, 'finished'::text])))));
-CREATE TABLE billing.outbox_service_change (
-    id bigint NOT NULL,
-    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    action text NOT NULL,
-    credential text NOT NULL,
-    destination smallint NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    company_id text NOT NULL COLLATE pg_catalog."C",
-    operation text NOT NULL COLLATE pg_catalog."C",
-    user_name text NOT NULL,
-    database_role text DEFAULT SESSION_USER NOT NULL,
-    reason text NOT NULL,
-    CONSTRAINT outbox_service_change_action_known CHECK ((action = ANY (ARRAY['trilha.service-grant.granted'::text, 'trilha.service-grant.revoked'::text]))),
-    CONSTRAINT outbox_service_change_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
-);
 CREATE VIEW billing.outbox_restore_grant AS
  SELECT c.credential,
     c.destination,
@@ -4172,16 +4660,12 @@ CREATE TABLE billing.outbox_revision (
     CONSTRAINT outbox_revision_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
 ALTER TABLE ONLY billing.outbox_revision ALTER COLUMN payload SET STATISTICS 0;
-CREATE TABLE billing.outbox_route (
-    type_pattern text NOT NULL,
-    destination smallint NOT NULL,
-    CONSTRAINT outbox_route_pattern_form CHECK (((type_pattern ~ '^[^*]{0,255}[*]?$'::text) AND (type_pattern <> ''::text)))
-);
 CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",
     destinations bigint,
     minimum_sequence bigint DEFAULT 1 NOT NULL,
-    lane_keys boolean DEFAULT false NOT NULL
+    lane_keys boolean DEFAULT false NOT NULL,
+    first_sequence bigint DEFAULT 1 NOT NULL
 );
 ALTER TABLE billing.outbox_service_change ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_service_change_id_seq
@@ -4197,6 +4681,7 @@ CREATE TABLE billing.outbox_state (
     minimum_sequence bigint DEFAULT 1 NOT NULL,
     lane_keys boolean DEFAULT false NOT NULL,
     outbox_id bigint DEFAULT 1 NOT NULL,
+    first_sequence bigint DEFAULT 1 NOT NULL,
     CONSTRAINT outbox_state_one CHECK ((id = 1))
 );
 CREATE TABLE billing.outbox_subject_erasure (
@@ -4229,20 +4714,6 @@ ALTER TABLE billing.outbox_upkeep ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTI
     NO MAXVALUE
     CACHE 1
 );
-CREATE TABLE billing.outbox_worker (
-    worker text NOT NULL,
-    destinations text NOT NULL,
-    threads bigint NOT NULL,
-    started_at timestamp with time zone NOT NULL,
-    seen_at timestamp with time zone NOT NULL,
-    expected_by timestamp with time zone NOT NULL,
-    drain_at timestamp with time zone,
-    drain_user text,
-    drain_reason text,
-    holds jsonb DEFAULT '{}'::jsonb NOT NULL,
-    tenant_quota bigint
-)
-WITH (fillfactor='50');
 CREATE VIEW billing.producer_outbox AS
  SELECT m.tenant_id,
     m.aggregate_type,
@@ -4308,6 +4779,8 @@ ALTER TABLE ONLY billing.outbox_destination
     ADD CONSTRAINT outbox_destination_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_duty
     ADD CONSTRAINT outbox_duty_pkey PRIMARY KEY (role_name, duty);
+ALTER TABLE ONLY billing.outbox_former_destination
+    ADD CONSTRAINT outbox_former_destination_pkey PRIMARY KEY (destination, retired_at);
 ALTER TABLE ONLY billing.outbox_handler
     ADD CONSTRAINT outbox_handler_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_identity_change
@@ -4334,6 +4807,10 @@ ALTER TABLE ONLY billing.outbox_path
     ADD CONSTRAINT outbox_path_pkey PRIMARY KEY (type_pattern);
 ALTER TABLE ONLY billing.outbox_pause
     ADD CONSTRAINT outbox_pause_pkey PRIMARY KEY (destination);
+ALTER TABLE ONLY billing.outbox_purge_queue
+    ADD CONSTRAINT outbox_purge_queue_pkey PRIMARY KEY (stage, at, aggregate_id, aggregate_sequence);
+ALTER TABLE ONLY billing.outbox_purge_schedule
+    ADD CONSTRAINT outbox_purge_schedule_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_purged
     ADD CONSTRAINT outbox_purged_pkey PRIMARY KEY (aggregate_id, destination);
 ALTER TABLE ONLY billing.outbox_receipt
@@ -4365,21 +4842,25 @@ ALTER TABLE ONLY billing.outbox_upkeep
 ALTER TABLE ONLY billing.outbox_worker
     ADD CONSTRAINT outbox_worker_pkey PRIMARY KEY (worker);
 CREATE INDEX inbox_message_accepted_at_idx ON billing.inbox_message USING btree (accepted_at);
+CREATE INDEX inbox_purged_due ON billing.inbox_purged USING btree (accepted_at);
 CREATE INDEX inbox_repeat_at_idx ON billing.inbox_repeat USING btree (at);
 CREATE INDEX inbox_repeat_conflict_idx ON billing.inbox_repeat USING btree (id) WHERE (outcome = 'conflict'::text);
 CREATE INDEX inbox_repeat_message_idx ON billing.inbox_repeat USING btree (tenant_id, consumer, message_id, outcome);
 CREATE INDEX outbox_delayed_due ON billing.outbox_delayed USING btree (id_taken, due_at, written_at, message_id);
 CREATE UNIQUE INDEX outbox_delayed_key ON billing.outbox_delayed USING btree (tenant_id, delay_key) WHERE (delay_key IS NOT NULL);
+CREATE INDEX outbox_delivery_due ON billing.outbox_delivery USING btree (delivered_at, aggregate_id);
 CREATE UNIQUE INDEX outbox_lane_dead ON billing.outbox_lane USING btree (destination, tenant_id, aggregate_id) WHERE (state = 'X'::"char");
 CREATE UNIQUE INDEX outbox_lane_due ON billing.outbox_lane USING btree (destination, tenant_id, due_at, aggregate_id) WHERE (state <> 'X'::"char");
 CREATE INDEX outbox_lane_leased ON billing.outbox_lane USING btree (destination, tenant_id, due_at) WHERE (state = 'L'::"char");
 CREATE UNIQUE INDEX outbox_operation_discarded ON billing.outbox_operation USING btree (aggregate_id, aggregate_sequence, destination) WHERE (action = 'trilha.outbox-message.discarded'::text);
 CREATE INDEX outbox_operation_message ON billing.outbox_operation USING btree (message_id);
+CREATE INDEX outbox_purged_due ON billing.outbox_purged USING btree (delivered_at, aggregate_id);
 CREATE INDEX outbox_receipt_applied ON billing.outbox_receipt USING btree (id) WHERE (fact = 'Applied'::text);
 CREATE INDEX outbox_receipt_message ON billing.outbox_receipt USING btree (message_id, destination, id);
 CREATE UNIQUE INDEX outbox_receipt_once ON billing.outbox_receipt USING btree (aggregate_id, aggregate_sequence, destination, revision, fact) WHERE (fact = ANY (ARRAY['Received'::text, 'Applied'::text]));
 CREATE INDEX outbox_revision_message ON billing.outbox_revision USING btree (message_id);
 CREATE INDEX outbox_service_change_key ON billing.outbox_service_change USING btree (credential, destination, tenant_id, company_id, operation, id);
+CREATE INDEX outbox_upkeep_purges ON billing.outbox_upkeep USING btree (action, older_than) WHERE (older_than IS NOT NULL);
 CREATE TRIGGER inbox_message_purged AFTER DELETE ON billing.inbox_message REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.inbox_mark_purged();
 CREATE TRIGGER inbox_repeat_sequence BEFORE INSERT ON billing.inbox_repeat FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();
 CREATE CONSTRAINT TRIGGER outbox_attempt_renumbers AFTER INSERT ON billing.outbox_attempt DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((new.error_code = ANY (ARRAY['AGGREGATE_SEQUENCE_REUSED'::text, 'INBOX_CONFLICT'::text, 'COMMAND_REFUSED'::text, 'WEBHOOK_REFUSED'::text]))) EXECUTE FUNCTION billing.outbox_renumber_attempted();
@@ -4404,10 +4885,11 @@ CREATE TRIGGER outbox_operation_insert_only BEFORE DELETE OR UPDATE OF id, at, a
 ALTER TABLE billing.outbox_operation ENABLE ALWAYS TRIGGER outbox_operation_insert_only;
 CREATE TRIGGER outbox_operation_only_erased BEFORE UPDATE OF reconciliation ON billing.outbox_operation FOR EACH ROW WHEN ((new.reconciliation IS DISTINCT FROM '[removed]'::text)) EXECUTE FUNCTION billing.outbox_refuse_change();
 ALTER TABLE billing.outbox_operation ENABLE ALWAYS TRIGGER outbox_operation_only_erased;
+CREATE TRIGGER outbox_operation_queues_purge AFTER INSERT ON billing.outbox_operation FOR EACH ROW WHEN ((new.action = ANY (ARRAY['trilha.outbox-message.discarded'::text, 'trilha.outbox-message.abandoned'::text]))) EXECUTE FUNCTION billing.outbox_purge_queue_add();
 CREATE TRIGGER outbox_operation_sequence BEFORE INSERT ON billing.outbox_operation FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();
 CREATE TRIGGER outbox_path_renews AFTER INSERT OR DELETE OR UPDATE OF type_pattern OR TRUNCATE ON billing.outbox_path FOR EACH STATEMENT WHEN (((current_setting('session_replication_role'::text) <> 'replica'::text) OR (current_query() IS NOT NULL))) EXECUTE FUNCTION billing.outbox_routing_renew();
 ALTER TABLE billing.outbox_path ENABLE ALWAYS TRIGGER outbox_path_renews;
-CREATE TRIGGER outbox_receipt_insert_only BEFORE DELETE OR UPDATE OF id, message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_at, recorded_at, source, user_name OR TRUNCATE ON billing.outbox_receipt FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_refuse_change();
+CREATE TRIGGER outbox_receipt_insert_only BEFORE DELETE OR UPDATE OF id, message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_at, recorded_at, source, user_name OR TRUNCATE ON billing.outbox_receipt FOR EACH STATEMENT WHEN ((current_setting('trilha.purges_receipts'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION billing.outbox_refuse_change();
 ALTER TABLE billing.outbox_receipt ENABLE ALWAYS TRIGGER outbox_receipt_insert_only;
 CREATE TRIGGER outbox_receipt_only_erased BEFORE UPDATE OF note ON billing.outbox_receipt FOR EACH ROW WHEN ((new.note IS NOT NULL)) EXECUTE FUNCTION billing.outbox_refuse_change();
 ALTER TABLE billing.outbox_receipt ENABLE ALWAYS TRIGGER outbox_receipt_only_erased;
@@ -4426,6 +4908,7 @@ CREATE TRIGGER outbox_service_change_insert_only BEFORE DELETE OR UPDATE OR TRUN
 ALTER TABLE billing.outbox_service_change ENABLE ALWAYS TRIGGER outbox_service_change_insert_only;
 CREATE TRIGGER outbox_service_change_sequence BEFORE INSERT ON billing.outbox_service_change FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();
 CREATE TRIGGER outbox_state_copies AFTER UPDATE OF minimum_sequence, lane_keys ON billing.outbox_state FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_state_copy();
+CREATE TRIGGER outbox_state_copies_first AFTER UPDATE OF first_sequence ON billing.outbox_state FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_state_copy();
 CREATE TRIGGER outbox_state_copies_hold AFTER UPDATE ON billing.outbox_state FOR EACH ROW WHEN ((new.dispatch_held <> old.dispatch_held)) EXECUTE FUNCTION billing.outbox_hold_copy();
 CREATE TRIGGER outbox_state_minimum_rises BEFORE UPDATE ON billing.outbox_state FOR EACH ROW WHEN ((new.minimum_sequence < old.minimum_sequence)) EXECUTE FUNCTION billing.outbox_refuse_change();
 CREATE TRIGGER outbox_subject_search_insert_only BEFORE DELETE OR UPDATE OR TRUNCATE ON billing.outbox_subject_search FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_refuse_change();

@@ -95,6 +95,14 @@ CREATE TABLE billing_inbox_last_purge (
     untracked INTEGER NOT NULL -- a row without an aggregate was purged: any sequence up to untracked_sequence may be gone
 ) STRICT;
 
+CREATE VIEW billing_inbox_mark AS
+SELECT p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key, p.accepted_us,
+    NOT EXISTS (SELECT 1 FROM billing_inbox_order o WHERE o.tenant_id = p.tenant_id AND o.consumer = p.consumer AND o.aggregate_type = p.aggregate_type
+        AND o.aggregate_key = p.aggregate_key AND o.last_sequence > max(p.purged_sequence, p.untracked_sequence))
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_aggregate a WHERE a.tenant_id = p.tenant_id AND a.aggregate_type = p.aggregate_type
+        AND a.aggregate_key = p.aggregate_key) AS idle
+FROM billing_inbox_purged p;
+
 CREATE TABLE billing_inbox_message (
     tenant_id      TEXT    NOT NULL,
     consumer       TEXT    NOT NULL,
@@ -113,9 +121,10 @@ CREATE TRIGGER billing_inbox_message_purged AFTER DELETE ON billing_inbox_messag
     INSERT INTO billing_inbox_last_purge (id, at_ms, untracked)
     VALUES (1, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER), OLD.aggregate_sequence IS NULL)
     ON CONFLICT (id) DO UPDATE SET at_ms = max(at_ms, excluded.at_ms), untracked = untracked OR excluded.untracked;
-    INSERT INTO billing_inbox_purged (tenant_id, consumer, aggregate_type, aggregate_key, purged_sequence)
-    SELECT OLD.tenant_id, OLD.consumer, OLD.aggregate_type, OLD.aggregate_key, OLD.aggregate_sequence WHERE OLD.aggregate_sequence IS NOT NULL
-    ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET purged_sequence = max(purged_sequence, excluded.purged_sequence);
+    INSERT INTO billing_inbox_purged (tenant_id, consumer, aggregate_type, aggregate_key, purged_sequence, accepted_us)
+    SELECT OLD.tenant_id, OLD.consumer, OLD.aggregate_type, OLD.aggregate_key, OLD.aggregate_sequence, OLD.accepted_us WHERE OLD.aggregate_sequence IS NOT NULL
+    ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET purged_sequence = max(purged_sequence, excluded.purged_sequence),
+        accepted_us = max(accepted_us, excluded.accepted_us);
 END;
 
 CREATE TABLE billing_inbox_order (
@@ -133,9 +142,11 @@ CREATE TABLE billing_inbox_purged (
     aggregate_type     TEXT    NOT NULL,
     aggregate_key      TEXT    NOT NULL,
     purged_sequence    INTEGER NOT NULL DEFAULT 0, -- the highest sequence that was purged
-    untracked_sequence INTEGER NOT NULL DEFAULT 0, -- messages up to here were accepted before this migration, so their rows name no aggregate
+    untracked_sequence INTEGER NOT NULL DEFAULT 0, accepted_us INTEGER NOT NULL DEFAULT 0, -- messages up to here were accepted before this migration, so their rows name no aggregate
     CONSTRAINT inbox_purged_pkey PRIMARY KEY (tenant_id, consumer, aggregate_type, aggregate_key)
 ) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_inbox_purged_due ON billing_inbox_purged (accepted_us);
 
 CREATE VIEW billing_inbox_purged_range AS
 SELECT p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key, max(p.purged_sequence, l.untracked * p.untracked_sequence) AS last_sequence,
@@ -170,6 +181,11 @@ CREATE TABLE billing_outbox_aggregate (
     CONSTRAINT outbox_aggregate_key UNIQUE (tenant_id, aggregate_type, aggregate_key)
 ) STRICT;
 
+CREATE TRIGGER billing_outbox_aggregate_starts AFTER INSERT ON billing_outbox_aggregate
+WHEN NEW.last_sequence < (SELECT s.first_sequence - 1 FROM billing_outbox_state s WHERE s.id = 1) BEGIN
+    UPDATE billing_outbox_aggregate SET last_sequence = (SELECT s.first_sequence - 1 FROM billing_outbox_state s WHERE s.id = 1) WHERE aggregate_id = NEW.aggregate_id;
+END;
+
 CREATE TRIGGER billing_outbox_copy_jumps AFTER UPDATE OF last_created_us ON billing_outbox_aggregate
 WHEN (SELECT action FROM billing_outbox_restore_step WHERE instr('copied jumped started acknowledged', action) ORDER BY id DESC LIMIT 1) = 'copied' BEGIN
     UPDATE billing_outbox_state SET minimum_sequence = (
@@ -179,6 +195,13 @@ WHEN (SELECT action FROM billing_outbox_restore_step WHERE instr('copied jumped 
     INSERT INTO billing_outbox_restore_step (at_us, action, next_sequence, user_name, reason)
     SELECT NEW.last_created_us, 'jumped', minimum_sequence, 'trilha', 'first enqueue in a backup' FROM billing_outbox_state;
 END;
+
+CREATE VIEW billing_outbox_aggregate_in_use AS
+SELECT a.aggregate_id FROM billing_outbox_aggregate a
+WHERE EXISTS (SELECT 1 FROM billing_outbox_destination d CROSS JOIN billing_outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = a.aggregate_id)
+    OR (NOT EXISTS (SELECT 1 FROM billing_outbox_message m WHERE m.aggregate_id = a.aggregate_id)
+        AND EXISTS (SELECT 1 FROM billing_outbox_destination d CROSS JOIN billing_outbox_lane l WHERE l.destination = d.destination AND l.aggregate_id = a.aggregate_id))
+    OR EXISTS (SELECT 1 FROM billing_outbox_import_aggregate b CROSS JOIN billing_outbox_import i WHERE b.aggregate_id = a.aggregate_id AND i.name = b.name AND NOT i.closed);
 
 CREATE TABLE billing_outbox_answer (
     aggregate_id       INTEGER NOT NULL,
@@ -345,6 +368,8 @@ CREATE TABLE billing_outbox_delivery (
     CONSTRAINT outbox_delivery_pkey PRIMARY KEY (aggregate_id, destination, sequence_from)
 ) STRICT, WITHOUT ROWID;
 
+CREATE INDEX billing_outbox_delivery_due ON billing_outbox_delivery (delivered_us, aggregate_id);
+
 CREATE TRIGGER billing_outbox_delivery_dates_purged AFTER DELETE ON billing_outbox_delivery BEGIN
     UPDATE billing_outbox_purged SET delivered_us = max(coalesce(delivered_us, 0), OLD.delivered_us)
     WHERE aggregate_id = OLD.aggregate_id AND destination = OLD.destination AND OLD.sequence_from <= last_sequence;
@@ -356,6 +381,36 @@ CREATE TABLE billing_outbox_destination (
     CONSTRAINT outbox_destination_range CHECK (destination BETWEEN 0 AND 62),
     CONSTRAINT outbox_destination_name_form CHECK (name GLOB '[a-z]*' AND name NOT GLOB '*[^a-z0-9-]*' AND length(name) <= 63)
 ) STRICT;
+
+CREATE TRIGGER billing_outbox_destination_taken_over AFTER UPDATE OF name ON billing_outbox_destination BEGIN
+    INSERT INTO billing_outbox_former_destination VALUES (OLD.destination, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 + 999, OLD.name);
+    INSERT INTO billing_outbox_purge_queue SELECT 'aggregate', coalesce(p.delivered_us, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000), p.aggregate_id, 0
+    FROM billing_outbox_purged p WHERE p.destination = OLD.destination ON CONFLICT DO NOTHING;
+    DELETE FROM billing_outbox_purged WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_delivery WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_renumbered WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_handler WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_pause WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_breaker WHERE destination = OLD.destination;
+END;
+
+CREATE VIEW billing_outbox_destination_name AS
+SELECT f.destination, f.name, f.retired_us AS until_us FROM billing_outbox_former_destination f
+UNION ALL SELECT d.destination, d.name, 9223372036854775807 FROM billing_outbox_destination d;
+
+CREATE VIEW billing_outbox_destination_unused AS
+SELECT d.destination FROM billing_outbox_destination d
+WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_worker w WHERE instr(', ' || w.destinations || ', ', ', ' || d.name || ', ') AND w.expected_us >= CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 - 86400000000)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_lane l WHERE l.destination = d.destination)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_lost x WHERE x.destination = d.destination)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_service_change c WHERE c.destination = d.destination AND c.action = 'trilha.service-grant.granted'
+        AND NOT EXISTS (SELECT 1 FROM billing_outbox_service_change n WHERE n.id > c.id
+            AND (n.credential, n.destination, n.tenant_id, n.company_id, n.operation) = (c.credential, c.destination, c.tenant_id, c.company_id, c.operation)))
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_operation o CROSS JOIN billing_outbox_message m WHERE o.action = 'trilha.outbox-message.discarded'
+        AND o.destination = d.destination AND m.aggregate_id = o.aggregate_id AND m.aggregate_sequence = o.aggregate_sequence)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_delayed m WHERE (m.destinations >> d.destination) & 1 = 1)
+    AND NOT EXISTS (SELECT 1 FROM billing_outbox_message m WHERE (m.destinations >> d.destination) & 1 = 1);
 
 CREATE VIEW billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, message_id,
     company_id, causation_id, traceparent, occurred_at) AS
@@ -552,6 +607,12 @@ CREATE TABLE billing_outbox_fencing (
     token INTEGER NOT NULL
 ) STRICT;
 
+CREATE TABLE billing_outbox_former_destination (
+    destination INTEGER NOT NULL,
+    retired_us  INTEGER NOT NULL,
+    name        TEXT    NOT NULL
+) STRICT;
+
 CREATE TABLE billing_outbox_handler (
     destination INTEGER NOT NULL PRIMARY KEY REFERENCES billing_outbox_destination (destination),
     guarantee   TEXT    NOT NULL, -- atomic: once; durable: at least once, and a repeat is known by its id; best effort: neither
@@ -701,6 +762,19 @@ CREATE TRIGGER billing_outbox_message_takes_attempts AFTER DELETE ON billing_out
     DELETE FROM billing_outbox_attempt WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence;
 END;
 
+CREATE VIEW billing_outbox_message_settled AS
+SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce((SELECT 9223372036854775807 FROM billing_outbox_destination t CROSS JOIN billing_outbox_lane l
+        WHERE l.destination = t.destination AND l.aggregate_id = m.aggregate_id AND l.head_sequence <= m.aggregate_sequence),
+    (SELECT max(coalesce(
+        (SELECT 9223372036854775807 FROM billing_outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = m.aggregate_id
+            AND x.aggregate_sequence = m.aggregate_sequence),
+        (SELECT o.at_us FROM billing_outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
+            AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded'),
+        (SELECT y.delivered_us FROM billing_outbox_delivery y WHERE y.aggregate_id = m.aggregate_id AND y.destination = d.destination
+            AND y.sequence_from <= m.aggregate_sequence AND y.sequence_to >= m.aggregate_sequence ORDER BY y.sequence_from DESC LIMIT 1),
+        m.created_us)) FROM billing_outbox_destination d WHERE (m.destinations >> d.destination) & 1 = 1), 0) AS settled_us
+FROM billing_outbox_message m;
+
 CREATE TABLE billing_outbox_migration (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
 
 CREATE TABLE billing_outbox_operation (
@@ -747,6 +821,12 @@ BEGIN SELECT RAISE(ABORT, 'outbox_operation is insert-only: UPDATE refused'); EN
 CREATE TRIGGER billing_outbox_operation_only_erased BEFORE UPDATE OF reconciliation ON billing_outbox_operation WHEN NEW.reconciliation IS NOT '[removed]'
 BEGIN SELECT RAISE(ABORT, 'outbox_operation is insert-only: UPDATE refused'); END;
 
+CREATE TRIGGER billing_outbox_operation_queues_purge AFTER INSERT ON billing_outbox_operation
+WHEN NEW.action IN ('trilha.outbox-message.discarded', 'trilha.outbox-message.abandoned') BEGIN
+    INSERT INTO billing_outbox_purge_queue VALUES ('message', NEW.at_us, NEW.aggregate_id, NEW.aggregate_sequence),
+        ('aggregate', NEW.at_us, NEW.aggregate_id, NEW.aggregate_sequence) ON CONFLICT DO NOTHING;
+END;
+
 CREATE TABLE billing_outbox_path (
     type_pattern TEXT    NOT NULL PRIMARY KEY,
     holder       TEXT    NOT NULL, -- what people call the other dispatcher
@@ -775,12 +855,37 @@ CREATE TABLE billing_outbox_public_cause (
     number_at    INTEGER
 ) STRICT;
 
+CREATE TABLE billing_outbox_purge_page ( -- the rows of one batch; empty outside its transaction
+    kind         TEXT    NOT NULL,
+    aggregate_id INTEGER NOT NULL,
+    number       INTEGER NOT NULL,
+    at_us        INTEGER NOT NULL
+) STRICT;
+
+CREATE INDEX billing_outbox_purge_page_key ON billing_outbox_purge_page (kind, number);
+
+CREATE TABLE billing_outbox_purge_queue (
+    stage              TEXT    NOT NULL, -- 'message' or 'aggregate'
+    at_us              INTEGER NOT NULL,
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    CONSTRAINT outbox_purge_queue_pkey PRIMARY KEY (stage, at_us, aggregate_id, aggregate_sequence)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_purge_schedule (
+    id       INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    at_us    INTEGER NOT NULL,
+    settings TEXT    NOT NULL
+) STRICT;
+
 CREATE TABLE billing_outbox_purged (
     aggregate_id  INTEGER NOT NULL,
     destination   INTEGER NOT NULL,
     last_sequence INTEGER NOT NULL, delivered_us INTEGER,
     CONSTRAINT outbox_purged_pkey PRIMARY KEY (aggregate_id, destination)
 ) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_purged_due ON billing_outbox_purged (delivered_us, aggregate_id);
 
 CREATE VIEW billing_outbox_purged_last AS
 SELECT p.aggregate_id, p.destination, p.last_sequence,
@@ -817,7 +922,8 @@ CREATE INDEX billing_outbox_receipt_message ON billing_outbox_receipt (message_i
 CREATE UNIQUE INDEX billing_outbox_receipt_once ON billing_outbox_receipt (aggregate_id, aggregate_sequence, destination, revision, fact)
     WHERE fact IN ('Received', 'Applied');
 
-CREATE TRIGGER billing_outbox_receipt_no_delete BEFORE DELETE ON billing_outbox_receipt BEGIN
+CREATE TRIGGER billing_outbox_receipt_no_delete BEFORE DELETE ON billing_outbox_receipt
+WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_purge_page p WHERE p.kind = 'receipt' AND p.number = OLD.id) BEGIN
     SELECT RAISE(ABORT, 'outbox_receipt is insert-only: DELETE refused');
 END;
 
@@ -951,7 +1057,7 @@ CREATE TABLE billing_outbox_state (
     id               INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
     dispatch_held    INTEGER NOT NULL DEFAULT 0, -- while 1, claims return nothing
     minimum_sequence INTEGER NOT NULL DEFAULT 1  -- no message gets a lower aggregate_sequence
-, outbox_id INTEGER NOT NULL DEFAULT 1) STRICT;
+, outbox_id INTEGER NOT NULL DEFAULT 1, first_sequence INTEGER NOT NULL DEFAULT 1) STRICT;
 
 CREATE TRIGGER billing_outbox_state_minimum_rises BEFORE UPDATE ON billing_outbox_state WHEN NEW.minimum_sequence < OLD.minimum_sequence BEGIN
     SELECT RAISE(ABORT, 'outbox_state.minimum_sequence can only be raised');
@@ -1025,10 +1131,13 @@ CREATE TABLE billing_outbox_upkeep (
     reason        TEXT    NOT NULL,
     CONSTRAINT outbox_upkeep_action_known CHECK (action IN ('trilha.outbox-worker.drained', 'trilha.outbox-message.purged',
         'trilha.inbox-message.purged', 'trilha.outbox-path.held', 'trilha.outbox-path.taken', 'trilha.outbox-message.imported',
-        'trilha.outbox-destination.paused', 'trilha.outbox-destination.resumed', 'trilha.outbox-destination.probed', 'trilha.outbox-delayed.cancelled')),
+        'trilha.outbox-destination.paused', 'trilha.outbox-destination.resumed', 'trilha.outbox-destination.probed', 'trilha.outbox-delayed.cancelled',
+        'trilha.outbox-receipt.purged', 'trilha.outbox-aggregate.purged', 'trilha.inbox-mark.purged')),
     CONSTRAINT outbox_upkeep_purge_counted CHECK (action NOT LIKE '%.purged' OR (older_than_us IS NOT NULL AND row_count IS NOT NULL)),
     CONSTRAINT outbox_upkeep_reason_given CHECK (reason <> '' AND user_name <> '')
 ) STRICT;
+
+CREATE INDEX billing_outbox_upkeep_purges ON billing_outbox_upkeep (action, older_than_us);
 
 CREATE TRIGGER billing_outbox_upkeep_no_delete BEFORE DELETE ON billing_outbox_upkeep BEGIN
     SELECT RAISE(ABORT, 'outbox_upkeep is insert-only: DELETE refused');

@@ -146,6 +146,19 @@ enum {
   X(delayed_advance, true, "") /* ms */ \
   X(person_delayed_page, false, "nnutttttnntt") /* search id, tenant, after this message, limit: as person_page */ \
   X(person_delayed_erase, true, "t") /* as person_erase, with the time of writing in place of the diff */ \
+  /* Purges, in queries/purge.sql. */ \
+  X(purge_claim, true, "n") /* interval in ms, settings: whether the caller is to purge */ \
+  X(purge_is_due, false, "n") /* age in ms, also aggregates */ \
+  X(purge_date_marks, true, "n") /* limit: whether there may be more */ \
+  /* Batches. Age in ms, cursor (2), limit, user, reason, the messages' age in ms, now: rows, oldest, newest, cursor (2), ended. */ \
+  X(purge_messages, true, "nnnnnn") \
+  X(plan_messages, false, "nnnnnn") \
+  X(purge_receipts, true, "nnnnnn") \
+  X(plan_receipts, false, "nnnnnn") \
+  X(purge_aggregates, true, "nnnnnn") \
+  X(plan_aggregates, false, "nnnnnn") \
+  X(purge_inbox_marks, true, "nnnnnn") \
+  X(plan_inbox_marks, false, "nnnnnn") \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
   X(log_written, false, "n") \

@@ -162,7 +162,6 @@ typedef struct trilha_purge_batch {
   int64_t older_ms, rows_max;
   bool dry_run;
   trilha_text user, reason;
-  int64_t aggregate_id, sequence;       /* messages, in and out: behind which the next batch begins; 0, 0 at first */
   int64_t purged, oldest_us, newest_us; /* out; the times mean nothing when none went */
   bool ended;                           /* out: nothing is left */
 } trilha_purge_batch;
@@ -331,7 +330,6 @@ typedef struct trilha_outbox_operations {
   trilha_status (*quotas)(trilha_outbox_store *store, trilha_outbox_quota_visit visit, void *user, trilha_error *err);
 
   /* One transaction. */
-  trilha_status (*purge_messages)(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err);
   trilha_status (*purge_inbox)(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err);
 } trilha_outbox_operations;
 

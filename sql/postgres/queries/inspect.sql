@@ -36,7 +36,11 @@ FROM pg_catalog.pg_replication_slots s WHERE NOT s.active AND s.restart_lsn IS N
 ORDER BY s.restart_lsn LIMIT 1;
 
 -- name: aggregates
--- No locks. One probe of outbox_message_pkey for each aggregate.
+-- No locks. A sample, so that the cost does not grow: the aggregates of the 100 messages with the highest ids, and of the first and last 100 of the primary key.
 /* acknowledges nothing */
-SELECT 'aggregates_behind', count(*), NULL::text FROM {{p}}outbox_aggregate a, {{p}}outbox_state s
-WHERE (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m WHERE m.aggregate_id = a.aggregate_id) > greatest(a.last_sequence, s.minimum_sequence - 1);
+SELECT 'aggregates_behind', count(*), NULL::text FROM (
+    SELECT * FROM (SELECT m.aggregate_id FROM {{p}}outbox_message m ORDER BY m.message_id DESC LIMIT 100) newest
+    UNION SELECT * FROM (SELECT m.aggregate_id FROM {{p}}outbox_message m ORDER BY m.aggregate_id, m.aggregate_sequence LIMIT 100) lowest
+    UNION SELECT * FROM (SELECT m.aggregate_id FROM {{p}}outbox_message m ORDER BY m.aggregate_id DESC, m.aggregate_sequence DESC LIMIT 100) highest) x
+WHERE (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id)
+    > (SELECT greatest(a.last_sequence, s.minimum_sequence - 1) FROM {{p}}outbox_aggregate a, {{p}}outbox_state s WHERE a.aggregate_id = x.aggregate_id);

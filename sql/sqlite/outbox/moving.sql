@@ -58,6 +58,8 @@ SELECT ?1 IS NULL OR EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.importing 
 INSERT OR REPLACE INTO {{p}}outbox_import_aggregate (aggregate_id, name, imported)
 SELECT a.aggregate_id, ?1, a.last_sequence FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?2 AND a.aggregate_type = ?3 AND a.aggregate_key = ?4
     AND a.last_sequence = max((SELECT s.minimum_sequence FROM {{p}}outbox_state s),
+        coalesce((SELECT s.first_sequence FROM {{p}}outbox_state s WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_purged p WHERE p.aggregate_id = a.aggregate_id)
+            AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = a.aggregate_id AND m.aggregate_sequence < a.last_sequence)), 1),
         1 + coalesce((SELECT b.imported FROM {{p}}outbox_import_aggregate b WHERE b.aggregate_id = a.aggregate_id AND b.name = ?1), 0));
 
 -- name: import_at

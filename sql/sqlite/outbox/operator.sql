@@ -76,8 +76,9 @@ ORDER BY 1;
 
 -- name: receipts
 -- ?1 message.
-SELECT d.name, f.fact, f.revision, f.operation_id, f.stated_us, f.recorded_us, f.source, f.user_name, f.note
-FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = ?1
+SELECT (SELECT n.name FROM {{p}}outbox_destination_name n WHERE n.destination = f.destination AND n.until_us >= f.recorded_us ORDER BY n.until_us LIMIT 1),
+    f.fact, f.revision, f.operation_id, f.stated_us, f.recorded_us, f.source, f.user_name, f.note
+FROM {{p}}outbox_receipt f WHERE f.message_id = ?1
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = ?1
         AND (m.aggregate_id, m.aggregate_sequence) <> (f.aggregate_id, f.aggregate_sequence))
 ORDER BY f.id;

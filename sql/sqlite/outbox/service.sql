@@ -14,8 +14,9 @@ VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9);
 
 -- name: service_grants
 -- How each key stands, and who made it so.
-SELECT c.credential, d.name, c.tenant_id, nullif(c.company_id, ''), c.operation, c.action = 'trilha.service-grant.granted', c.at_us, c.user_name, c.reason
-FROM {{p}}outbox_service_change c JOIN {{p}}outbox_destination d ON d.destination = c.destination
+SELECT c.credential, (SELECT n.name FROM {{p}}outbox_destination_name n WHERE n.destination = c.destination AND n.until_us >= c.at_us ORDER BY n.until_us LIMIT 1),
+    c.tenant_id, nullif(c.company_id, ''), c.operation, c.action = 'trilha.service-grant.granted', c.at_us, c.user_name, c.reason
+FROM {{p}}outbox_service_change c
 WHERE c.id IN (SELECT max(id) FROM {{p}}outbox_service_change GROUP BY credential, destination, tenant_id, company_id, operation)
 ORDER BY 1, 2, 3, 4, 5;
 

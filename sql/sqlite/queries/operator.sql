@@ -303,7 +303,8 @@ ORDER BY m.aggregate_sequence LIMIT ?3;
 -- name: trail
 -- No locks. Index: the primary keys. The running minimum keeps each table in the order of its ids, even where their times disagree.
 SELECT x.* FROM (SELECT * FROM (SELECT 0 AS kind, o.id, o.at_us, o.action, o.user_name, o.reason, o.message_id,
-        (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = o.destination), o.reconciliation, NULL, NULL
+        (SELECT n.name FROM {{p}}outbox_destination_name n WHERE n.destination = o.destination AND n.until_us >= o.at_us ORDER BY n.until_us LIMIT 1),
+        o.reconciliation, NULL, NULL
     FROM {{p}}outbox_operation o WHERE o.id < ?1 ORDER BY o.id DESC LIMIT ?3)
     UNION ALL SELECT * FROM (SELECT 1, u.id, u.at_us, u.action, u.user_name, u.reason, NULL, NULL, NULL, u.subject, u.row_count
     FROM {{p}}outbox_upkeep u WHERE u.id < ?2 ORDER BY u.id DESC LIMIT ?3)) x
@@ -312,5 +313,6 @@ ORDER BY min(x.at_us) OVER (PARTITION BY x.kind ORDER BY x.id DESC) DESC, x.kind
 -- name: trail_of_message
 -- No locks. Index: outbox_operation_message.
 SELECT 0 AS kind, o.id, o.at_us, o.action, o.user_name, o.reason, o.message_id,
-        (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = o.destination), o.reconciliation, NULL, NULL
+        (SELECT n.name FROM {{p}}outbox_destination_name n WHERE n.destination = o.destination AND n.until_us >= o.at_us ORDER BY n.until_us LIMIT 1),
+        o.reconciliation, NULL, NULL
     FROM {{p}}outbox_operation o WHERE o.id < ?1 AND o.message_id = ?4 ORDER BY o.id DESC LIMIT ?3;

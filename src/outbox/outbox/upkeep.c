@@ -1,14 +1,12 @@
-/* outbox/upkeep: the street door of what concerns an outbox as a whole: its workers, its inbox, purging. Arguments
+/* outbox/upkeep: the street door of what concerns an outbox as a whole: its workers and its inbox. Arguments
  * are checked here. */
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/error.h"
 #include "outbox/delayed.h"
 #include "outbox/outbox.h"
 
-enum { INBOX_ROWS_DEFAULT = 100, PURGE_BATCH_DEFAULT = 1000 };
-static const int64_t PURGE_MS_MAX = INT64_C(36500) * 86400000; /* a century */
+enum { INBOX_ROWS_DEFAULT = 100 };
 
 /* --- the inbox --------------------------------------------------------------------------------------------------- */
 
@@ -120,111 +118,4 @@ trilha_status trilha_outbox_gauges(trilha_outbox *outbox, trilha_outbox_gauge_vi
   status = outbox->store->op->quotas(outbox->store, tell_quota, &listener, &none);
   if (status == TRILHA_OK || strcmp(none.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK; /* installed before */
   return none.status == TRILHA_OK ? status : trilha_error_copy(error, &none);
-}
-
-/* --- purging ----------------------------------------------------------------------------------------------------- */
-
-static trilha_status refuse_range(trilha_error *error, const char *what, int64_t value, int64_t least, int64_t most) {
-  return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS", "%s must be from %lld to %lld, not %lld", what,
-                          (long long)least, (long long)most, (long long)value);
-}
-
-static trilha_status check_ranges(const trilha_purge_options *o, trilha_error *error) {
-  const struct {
-    const char *name;
-    int64_t value, least;
-  } times[] = {{"messages_ms", o->messages_ms, -1},
-               {"inbox_ms", o->inbox_ms, -1},
-               {"retry_ms", o->retry_ms, 0},
-               {"restore_ms", o->restore_ms, 0}};
-  for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
-    if (times[i].value < times[i].least || times[i].value > PURGE_MS_MAX)
-      return refuse_range(error, times[i].name, times[i].value, times[i].least, PURGE_MS_MAX);
-  if (o->batch < 0 || o->batch > TRILHA_PURGE_BATCH_MAX)
-    return refuse_range(error, "batch", o->batch, 0, TRILHA_PURGE_BATCH_MAX);
-  if (o->messages_ms < 0 && o->inbox_ms < 0)
-    return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS",
-                            "give a retention period for messages, for inbox rows, or for both");
-  return TRILHA_OK;
-}
-
-/* The algebra of the windows (requirements O17, O20): whatever may still come again, by a repeat, by an operator or out
- * of a backup, must still be known; and what a restored consumer lost must still be there to be sent. */
-static trilha_status check_windows(const trilha_purge_options *o, trilha_error *error) {
-  int64_t needed = o->retry_ms + o->restore_ms;
-  if (o->inbox_ms >= 0 && o->inbox_ms < needed)
-    return trilha_error_set(
-        error, TRILHA_USAGE, "WINDOW_INVALID",
-        "the inbox retention (%lld ms) must be at least the retry window (%lld ms) plus the restore "
-        "window (%lld ms), that is %lld ms; otherwise a late duplicate would pass as new",
-        (long long)o->inbox_ms, (long long)o->retry_ms, (long long)o->restore_ms, (long long)needed);
-  if (o->messages_ms >= 0 && o->messages_ms < o->restore_ms)
-    return trilha_error_set(
-        error, TRILHA_USAGE, "WINDOW_INVALID",
-        "the retention of settled messages (%lld ms) must be at least the restore window (%lld ms): "
-        "a restored consumer may need them again",
-        (long long)o->messages_ms, (long long)o->restore_ms);
-  return TRILHA_OK;
-}
-
-trilha_status trilha_purge_check(const trilha_purge_options *options, trilha_error *error) {
-  if (options == NULL) return trilha_outbox_missing(error, "the options");
-  trilha_status status = check_ranges(options, error);
-  return status == TRILHA_OK ? check_windows(options, error) : status;
-}
-
-/* The earlier and the later of what was told and what is new. */
-static void widen(trilha_purge_part *part, int64_t *oldest_us, int64_t *newest_us, const trilha_purge_batch *batch) {
-  if (batch->purged == 0) return;
-  if (part->rows == 0 || batch->oldest_us < *oldest_us) *oldest_us = batch->oldest_us;
-  if (part->rows == 0 || batch->newest_us > *newest_us) *newest_us = batch->newest_us;
-  part->rows += batch->purged;
-  trilha_timestamp_format(*oldest_us, part->oldest);
-  trilha_timestamp_format(*newest_us, part->newest);
-}
-
-typedef trilha_status (*purge_step)(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *error);
-
-typedef struct purge {
-  const trilha_purge_options *options;
-  trilha_purge_progress progress;
-  void *user;
-  trilha_purged done;
-  bool ended; /* by progress */
-} purge;
-
-static trilha_status purge_part(trilha_outbox *outbox, purge *p, purge_step step, int64_t older_ms,
-                                trilha_purge_part *part, trilha_error *error) {
-  const trilha_purge_options *o = p->options;
-  trilha_purge_batch batch = {.older_ms = older_ms,
-                              .rows_max = o->batch == 0 ? PURGE_BATCH_DEFAULT : o->batch,
-                              .dry_run = o->dry_run,
-                              .user = o->user,
-                              .reason = o->reason};
-  int64_t oldest_us = 0, newest_us = 0;
-  trilha_status status = TRILHA_OK;
-  while (status == TRILHA_OK && !batch.ended && !p->ended) {
-    status = step(outbox->store, &batch, error);
-    if (status != TRILHA_OK) break;
-    widen(part, &oldest_us, &newest_us, &batch);
-    p->ended = p->progress != NULL && !p->progress(p->user, &p->done);
-  }
-  return status;
-}
-
-trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_options *options,
-                                  trilha_purge_progress progress, void *user, trilha_purged *ret_purged,
-                                  trilha_error *error) {
-  if (outbox == NULL || options == NULL || ret_purged == NULL)
-    return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
-  purge p = {.options = options, .progress = progress, .user = user};
-  *ret_purged = p.done;
-  trilha_status status = trilha_purge_check(options, error);
-  if (status == TRILHA_OK && !options->dry_run) status = trilha_outbox_check_who(options->user, options->reason, error);
-  if (status == TRILHA_OK && options->messages_ms >= 0)
-    status = purge_part(outbox, &p, outbox->store->op->purge_messages, options->messages_ms, &p.done.messages, error);
-  if (status == TRILHA_OK && options->inbox_ms >= 0 && !p.ended)
-    status = purge_part(outbox, &p, outbox->store->op->purge_inbox, options->inbox_ms, &p.done.inbox, error);
-  *ret_purged = p.done;
-  return status;
 }

@@ -144,6 +144,7 @@ typedef struct trilha_config_source {
   int64_t timeout_ms, margin_ms, lease_ms, attempts, backoff_ms, quota, weight, batch, run;
   int64_t scan_ms; /* 0: as the store needs */
   int64_t messages_days, inbox_days, retry_days, restore_days;
+  int64_t receipts_days, aggregates_days, inbox_marks_days; /* 0: kept for ever */
 } trilha_config_source;
 /* In the order of the file; names are unique. */
 const trilha_config_source *trilha_config_outboxes(const trilha_config *config, size_t *ret_count);

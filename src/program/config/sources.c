@@ -50,6 +50,9 @@ static const struct {
     {"batch", offsetof(trilha_config_source, batch)},
     {"run", offsetof(trilha_config_source, run)},
     {"scan_ms", offsetof(trilha_config_source, scan_ms)},
+    {"receipts_days", offsetof(trilha_config_source, receipts_days)},
+    {"aggregates_days", offsetof(trilha_config_source, aggregates_days)},
+    {"inbox_marks_days", offsetof(trilha_config_source, inbox_marks_days)},
 };
 enum { NUMBER_COUNT = sizeof numbers / sizeof numbers[0] };
 

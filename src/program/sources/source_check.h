@@ -4,11 +4,12 @@
 #define TRILHA_SOURCES_SOURCE_CHECK_H
 
 #include "config/config.h"
+#include "trilha/purge.h"
 #include "trilha/relay.h"
 
 /* The source's windows as the relay and the purge take them; where it is stays untouched. */
 void trilha_source_relay(const trilha_config_source *source, trilha_relay_options *options);
-void trilha_source_purge(const trilha_config_source *source, trilha_purge_options *options);
+void trilha_source_purge(const trilha_config_source *source, trilha_retention *retention);
 /* USAGE (WINDOW_INVALID) with the numbers, unless those of the relay fit together. */
 trilha_status trilha_source_check_delivery(const trilha_config_source *source, trilha_error *error) TRILHA_MUST_USE;
 /* USAGE (WINDOW_INVALID) with the numbers, unless those of the purge fit together. */

@@ -132,6 +132,9 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227200000_outbox_answers.sql',
     '../../../sql/postgres/outbox/20261227210100_outbox_search.sql',
     '../../../sql/postgres/outbox/20261227220000_outbox_find_ids.sql',
+    '../../../sql/postgres/outbox/20261227232000_outbox_first_sequence.sql',
+    '../../../sql/postgres/outbox/20261227232100_outbox_retention.sql',
+    '../../../sql/postgres/outbox/20261227232200_outbox_destination_slots.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -161,6 +164,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
     '../../../sql/postgres/queries/registry_applied.sql',
     '../../../sql/postgres/queries/repair.sql',
     '../../../sql/postgres/queries/instances.sql',
+    '../../../sql/postgres/queries/purge.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -107,6 +107,8 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227120000_outbox_subjects.sql',
     '../../../sql/sqlite/outbox/20261227180000_outbox_delayed.sql',
     '../../../sql/sqlite/outbox/20261227200000_outbox_answers.sql',
+    '../../../sql/sqlite/outbox/20261227232100_outbox_retention.sql',
+    '../../../sql/sqlite/outbox/20261227232200_outbox_destination_slots.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -140,6 +142,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
     '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/repair.sql',
     '../../../sql/sqlite/queries/instances.sql',
+    '../../../sql/sqlite/queries/purge.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -129,6 +129,14 @@ static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_s
   return status;
 }
 
+/* A trigger of an outbox may refuse a write with a code of its own. */
+static trilha_status run_explained(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
+                                   trilha_error *err) {
+  trilha_error own = {0};
+  const trilha_status status = trilha_sqlite_run_script(c, sql, SCRIPTS[call->statement].columns, call, &own);
+  return status == TRILHA_OK || own.status == TRILHA_OK ? status : trilha_sqlite_outbox_explain(c, &own, err);
+}
+
 static trilha_status run(trilha_sqlite_store *s, const char *sql, const trilha_statement_call *call,
                          trilha_error *err) {
   const script *q = &SCRIPTS[call->statement];
@@ -144,7 +152,7 @@ static trilha_status run(trilha_sqlite_store *s, const char *sql, const trilha_s
   if (status != TRILHA_OK) return status;
   /* Defensive mode forbids writing the schema table, which is SQLite's documented way to remove a constraint. */
   if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
-  status = q->of_subjects ? run_on_subjects(c, call, err) : trilha_sqlite_run_script(c, sql, q->columns, call, err);
+  status = q->of_subjects ? run_on_subjects(c, call, err) : run_explained(c, sql, call, err);
   if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
   if (q->access == 0) {
     trilha_sqlite_read_end(s, c);

@@ -29,6 +29,23 @@ def test_one_file_and_one_process_make_an_installation_on_a_store_that_does_not_
         assert service.stop() == 0 and not service.log("serve.part_failed")
 
 
+def test_of_several_instances_one_purges_in_each_interval():
+    def purged_at_start(days):
+        site.configure("{name: crm, types: ['*'], exec: {command: [sh, -c, 'cat >> crm']}}",
+                       source=f", purge_interval_s: 3600, messages_days: 0, restore_days: 0, aggregates_days: {days}")
+        instance = site.start()
+        instance.until(lambda: instance.states()["purge/billing"] == "waiting")
+        return instance, instance.log("serve.purged")
+
+    with Site() as site:
+        first, _ = purged_at_start(1)
+        first.until(site.routes)
+        site.send(1, 1)
+        first.until(lambda: site.ask("SELECT count(*) FROM {p}outbox_delivery") == [("1",)])
+        assert purged_at_start(1)[1] == [] and site.messages() == 1
+        assert purged_at_start(2)[1] and site.messages() == 0, "a changed period applies at once"
+
+
 def test_the_service_names_each_variable_of_the_worker_that_it_ignores():
     with Site() as site:
         site.configure("{name: erp, types: ['*'], webhook: {url: 'http://127.0.0.1:1/', allow_networks: [127.0.0.0/8]}}")

@@ -35,6 +35,7 @@ ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/log/archive/test_faults.py
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/log/archive/test_place.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
+ELSEWHERE |= {"trilha.outbox-receipt.purged", "trilha.outbox-aggregate.purged", "trilha.inbox-mark.purged"}  # tests/api/lifecycle/test_retention.py
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py

@@ -43,6 +43,13 @@
    {"delete messages settled longer ago than this, such as 30d, 12h, 90m or 45s", "remover mensagens concluídas há mais tempo que isto, como 30d, 12h, 90m ou 45s"}}, \
   {"inbox", 0, TRILHA_CLI_TEXT, false, 0, "AGE",                                                                   \
    {"delete inbox rows older than this", "remover linhas do inbox mais antigas que isto"}},                  \
+  {"receipts", 0, TRILHA_CLI_TEXT, false, 0, "AGE",                                                                \
+   {"delete receipts of purged messages that are older than this", "remover recibos de mensagens removidas mais antigos que isto"}}, \
+  {"aggregates", 0, TRILHA_CLI_TEXT, false, 0, "AGE",                                                              \
+   {"delete aggregates idle for this long; new ones then start above sequence 1", "remover agregados inativos há este tempo; os novos passam a começar acima da sequência 1"}}, \
+  {"inbox-marks", 0, TRILHA_CLI_TEXT, false, 0, "AGE",                                                             \
+   {"make an ordered inbox forget aggregates idle for this long; their producers must purge them sooner", \
+    "fazer um inbox ordenado esquecer agregados inativos há este tempo; seus produtores devem removê-los antes"}}, \
   {"retry", 0, TRILHA_CLI_TEXT, false, 0, "AGE",                                                                   \
    {"how long after its first send a message may be sent again, an operator's retry included (required with --inbox)", \
     "até quando, após o primeiro envio, uma mensagem pode ser reenviada, também por um operador (obrigatória com --inbox)"}}, \

@@ -1,4 +1,5 @@
-/* cli/outbox/purge: taking settled messages and old rows of the inbox away. */
+/* cli/outbox/purge: deletes settled messages, old inbox rows and what they leave behind. */
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
 #include "cli/core/messages.h"
@@ -8,17 +9,28 @@
 #include "cli/outbox/sources.h"
 #include "sources/source_check.h"
 
+/* clang-format off */
+#define SAY_RECOGNISED "the inbox recognises a repeated message id only if it accepted the message after %s", \
+                       "o inbox reconhece um id de mensagem repetido apenas se aceitou a mensagem após %s"
+#define SAY_MARKS      "an ordered inbox also recognises a repeated sequence, if the aggregate had a message after %s. It holds the next message of " \
+                       "other aggregates, unless their producer has purged them with --aggregates", \
+                       "um inbox ordenado também reconhece uma sequência repetida, se o agregado teve mensagem após %s. Ele retém a próxima " \
+                       "mensagem dos outros agregados, a menos que seu produtor os tenha removido com --aggregates"
+/* clang-format on */
+
 /* The windows of the source (NULL: none), under what the command line says. */
 static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_source *source,
-                        trilha_purge_options *o) {
+                        trilha_retention *r) {
+  trilha_purge_options *o = &r->purge;
   *o = (trilha_purge_options){.messages_ms = -1, .inbox_ms = -1, .batch = trilha_cli_number(args, "batch", 0)};
   const struct {
     const char *name;
     int64_t *ms;
-  } ages[] = {
-      {"messages", &o->messages_ms}, {"inbox", &o->inbox_ms}, {"retry", &o->retry_ms}, {"restore", &o->restore_ms}};
+    int64_t least_ms; /* where the library reads 0 as "keep" */
+  } ages[] = {{"messages", &o->messages_ms, 0}, {"inbox", &o->inbox_ms, 0}, {"retry", &o->retry_ms, 0}, {"restore", &o->restore_ms, 0},
+              {"receipts", &r->receipts_ms, 1}, {"aggregates", &r->aggregates_ms, 1}, {"inbox-marks", &r->inbox_marks_ms, 1}};
   if (source != NULL) {
-    trilha_source_purge(source, o);
+    trilha_source_purge(source, r);
   } else if (!trilha_cli_has(args, "messages") && !trilha_cli_has(args, "inbox")) {
     return trilha_cli_usage(cli, SAY_PURGE_NOTHING);
   } else if (!trilha_cli_has(args, "restore")) {
@@ -30,6 +42,7 @@ static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const tril
     if (!trilha_cli_has(args, ages[i].name)) continue;
     if (!trilha_duration_parse(trilha_cli_text(args, ages[i].name), ages[i].ms))
       return trilha_cli_usage(cli, SAY_AGE_INVALID, ages[i].name);
+    if (*ages[i].ms == 0) *ages[i].ms = ages[i].least_ms;
   }
   return TRILHA_EXIT_OK;
 }
@@ -43,6 +56,7 @@ typedef struct purging {
   bool named; /* the rows say which source they are of */
   bool dry_run;
   int64_t gone_before; /* of earlier sources, for the line of progress */
+  int64_t inbox_ms, inbox_marks_ms; /* the shortest of the sources that were purged; INT64_MAX: none */
 } purging;
 
 static void put_part(purging *p, const trilha_config_source *source, const char *what, const trilha_purge_part *part) {
@@ -68,9 +82,35 @@ static void put_part(purging *p, const trilha_config_source *source, const char 
   trilha_cli_puts(out, "}\n");
 }
 
-static bool show_progress(void *user, const trilha_purged *so_far) {
+static int64_t rows_of(const trilha_retention_result *r) {
+  return r->purged.messages.rows + r->purged.inbox.rows + r->receipts.rows + r->aggregates.rows + r->inbox_marks.rows;
+}
+
+static void put_result(purging *p, const trilha_config_source *source, const trilha_retention *r,
+                       const trilha_retention_result *result) {
+  if (r->purge.messages_ms >= 0) put_part(p, source, "messages", &result->purged.messages);
+  if (r->purge.inbox_ms >= 0) put_part(p, source, "inbox", &result->purged.inbox);
+  if (r->receipts_ms > 0) put_part(p, source, "receipts", &result->receipts);
+  if (r->aggregates_ms > 0) put_part(p, source, "aggregates", &result->aggregates);
+  if (r->inbox_marks_ms > 0) put_part(p, source, "inbox-marks", &result->inbox_marks);
+  if (r->purge.inbox_ms >= 0 && r->purge.inbox_ms < p->inbox_ms) p->inbox_ms = r->purge.inbox_ms;
+  if (r->inbox_marks_ms > 0 && r->inbox_marks_ms < p->inbox_marks_ms) p->inbox_marks_ms = r->inbox_marks_ms;
+}
+
+static void report_recognised(const purging *p) {
+  char since[TRILHA_TIMESTAMP_SIZE];
+  if (p->inbox_ms == INT64_MAX || p->cli->json) return;
+  trilha_cli_flush(&p->cli->out);
+  trilha_timestamp_format(trilha_clock_wall_us() - p->inbox_ms * 1000, since);
+  trilha_cli_hint(p->cli, SAY_RECOGNISED, since);
+  if (p->inbox_marks_ms == INT64_MAX) return;
+  trilha_timestamp_format(trilha_clock_wall_us() - p->inbox_marks_ms * 1000, since);
+  trilha_cli_hint(p->cli, SAY_MARKS, since);
+}
+
+static bool show_progress(void *user, const trilha_retention_result *so_far) {
   purging *p = user;
-  trilha_cli_progress_show(p->cli, p->gone_before + so_far->messages.rows + so_far->inbox.rows,
+  trilha_cli_progress_show(p->cli, p->gone_before + rows_of(so_far),
                            (trilha_cli_words){SAY_PURGE_ROWS});
   return !*trilha_cli_interrupted();
 }
@@ -81,26 +121,24 @@ static bool show_progress(void *user, const trilha_purged *so_far) {
 /* After a failure too what was purged by then is gone, and is told. */
 static int purge_one(purging *p, const trilha_config_source *source) {
   char name[256];
-  trilha_purge_options o;
+  trilha_retention r = {.size = sizeof r};
   trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
   trilha_outbox *outbox = NULL;
-  trilha_purged purged = {0};
+  trilha_retention_result result = {.size = sizeof result};
   trilha_error error = {0};
-  int taken = take_windows(p->cli, p->args, source, &o);
+  int taken = take_windows(p->cli, p->args, source, &r);
   if (taken != TRILHA_EXIT_OK) return taken;
-  o.dry_run = p->dry_run;
-  o.user = trilha_cli_user(name, sizeof name);
-  o.reason = trilha_cli_text(p->args, "reason");
+  r.purge.dry_run = p->dry_run;
+  r.purge.user = trilha_cli_user(name, sizeof name);
+  r.purge.reason = trilha_cli_text(p->args, "reason");
   if (source != NULL) where.url = source->store.data;
   if (source != NULL) where.schema = source->schema.data;
   trilha_status status = trilha_outbox_open(&where, &outbox, &error);
-  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &o, show_progress, p, &purged, &error);
+  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &r, show_progress, p, &result, &error);
   trilha_cli_progress_hide(p->cli);
   trilha_outbox_close(outbox);
-  int64_t gone = purged.messages.rows + purged.inbox.rows;
-  p->gone_before += gone;
-  if ((status == TRILHA_OK || gone > 0) && o.messages_ms >= 0) put_part(p, source, "messages", &purged.messages);
-  if ((status == TRILHA_OK || gone > 0) && o.inbox_ms >= 0) put_part(p, source, "inbox", &purged.inbox);
+  p->gone_before += rows_of(&result);
+  if (status == TRILHA_OK || rows_of(&result) > 0) put_result(p, source, &r, &result);
   if (status == TRILHA_OK) return TRILHA_EXIT_OK;
   if (source != NULL) trilha_error_while(&error, "purging the source %s", source->name.data);
   return trilha_cli_fail(p->cli, &error);
@@ -121,7 +159,7 @@ static int purge(trilha_cli *cli, const trilha_cli_args *args, bool dry_run) {
     trilha_cli_sources_done(&sources);
     return status;
   }
-  purging p = {.cli = cli, .args = args, .named = sources.count > 0, .dry_run = dry_run};
+  purging p = {.cli = cli, .args = args, .named = sources.count > 0, .dry_run = dry_run, .inbox_ms = INT64_MAX, .inbox_marks_ms = INT64_MAX};
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
   trilha_cli_rows_begin(&p.rows, cli, p.named ? headings : headings + 1, p.named ? 5 : 4);
@@ -130,6 +168,7 @@ static int purge(trilha_cli *cli, const trilha_cli_args *args, bool dry_run) {
   for (size_t i = 0; status == TRILHA_EXIT_OK && i < sources.count && !*trilha_cli_interrupted(); i++)
     status = purge_one(&p, sources.list[i]);
   trilha_cli_rows_end(&p.rows, p.rows.count > 0 ? TRILHA_OK : TRILHA_INVALID, (trilha_cli_words){SAY_PURGE_ROWS});
+  report_recognised(&p);
   trilha_cli_sources_done(&sources);
   return status == TRILHA_EXIT_OK && *trilha_cli_interrupted() ? tell_stopped(cli) : status;
 }
@@ -150,8 +189,8 @@ const trilha_cli_verb trilha_cli_verb_purge_plan =
   {.noun = "purge",
    .name = "plan",
    .summary = {"count what a purge would delete", "contar o que uma limpeza removeria"},
-   .explains = {"Counts the messages and inbox rows that 'trilha purge run' would delete, and changes nothing. --inbox must be at least --retry plus --restore, and --messages at least --restore.",
-                "Conta as mensagens e as linhas do inbox que 'trilha purge run' removeria, sem alterar nada. "
+   .explains = {"Counts what 'trilha purge run' would delete, and changes nothing. --inbox must be at least --retry plus --restore, and --messages at least --restore.",
+                "Conta o que 'trilha purge run' removeria, sem alterar nada. "
                 "--inbox deve ser no mínimo --retry mais --restore, e --messages no mínimo --restore."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
@@ -165,13 +204,13 @@ const trilha_cli_verb trilha_cli_verb_purge_run =
   {.noun = "purge",
    .name = "run",
    .summary = {"delete old settled messages and inbox rows", "remover mensagens concluídas e linhas antigas do inbox"},
-   .explains = {"Deletes messages that were delivered or discarded longer ago than --messages, and inbox rows older than --inbox. Its short transactions block neither producers nor workers. A message is deleted only with all earlier ones of its aggregate. The audit trail, receipts and sequence numbers stay. Retention periods that would let a duplicate pass as new are refused. An interrupted purge can be run again.",
+   .explains = {"Deletes messages that were delivered or discarded longer ago than --messages, and inbox rows older than --inbox. Its short transactions block neither producers nor workers. A message is deleted only with all earlier ones of its aggregate. Receipts, aggregates and inbox marks stay unless they get an age too. The audit trail stays. Retention periods that would let a duplicate pass as new are refused. An interrupted purge can be run again.",
                 "Remove as mensagens entregues ou descartadas há mais tempo que --messages e as linhas do "
                 "inbox mais antigas que --inbox. Suas transações curtas não bloqueiam produtores nem "
-                "workers. Uma mensagem só é removida com todas as anteriores do seu agregado. A trilha de "
-                "auditoria, os recibos e os números de sequência ficam. Prazos que deixariam uma duplicata "
+                "workers. Uma mensagem só é removida com todas as anteriores do seu agregado. Recibos, agregados "
+                "e marcas do inbox ficam, a menos que também recebam um prazo. A trilha de auditoria fica. Prazos que deixariam uma duplicata "
                 "passar por nova são recusados. Uma limpeza interrompida pode ser executada de novo."},
-   .manual = "With --source or --all-sources, the four ages come from the configuration. An interrupted purge exits "
+   .manual = "With --source or --all-sources, the ages come from the configuration. An interrupted purge exits "
              "with 1.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,

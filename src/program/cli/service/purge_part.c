@@ -1,4 +1,4 @@
-/* cli/service/purge_part: purges a source at its interval. */
+/* cli/service/purge_part: purges a source at its interval, unless another instance has. */
 #include "base/diagnostics.h"
 #include "cli/service/part.h"
 #include "sources/source_check.h"
@@ -20,23 +20,28 @@ static trilha_status check_retention(trilha_part *part, trilha_error *error) {
   return trilha_source_check_retention(part->spec.source, error);
 }
 
-static bool goes_on(void *user, const trilha_purged *so_far) {
+static bool goes_on(void *user, const trilha_retention_result *so_far) {
   return !trilha_part_stopping(user);
 }
 
 static trilha_status run_purge(trilha_part *part, trilha_error *error) {
   const trilha_outbox_options where = trilha_part_outbox(part);
-  trilha_purge_options options = {.user = trilha_text_of(part->user), .reason = TRILHA_TEXT("scheduled purge")};
+  trilha_retention retention = {.size = sizeof retention,
+                                .purge = {.user = trilha_text_of(part->user), .reason = TRILHA_TEXT("scheduled purge")},
+                                .interval_ms = part->spec.interval_ms};
   trilha_outbox *outbox = NULL;
-  trilha_purged purged = {0};
-  trilha_source_purge(part->spec.source, &options);
+  trilha_retention_result r = {.size = sizeof r};
+  trilha_source_purge(part->spec.source, &retention);
   trilha_status status = trilha_outbox_open(&where, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_purge(outbox, &options, goes_on, part, &purged, error);
+  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &retention, goes_on, part, &r, error);
   trilha_outbox_close(outbox);
   trilha_fields fields = {0};
-  trilha_fields_i64(&fields, "messages", purged.messages.rows);
-  trilha_fields_i64(&fields, "inbox_rows", purged.inbox.rows);
-  if (purged.messages.rows + purged.inbox.rows > 0)
+  trilha_fields_i64(&fields, "messages", r.purged.messages.rows);
+  trilha_fields_i64(&fields, "inbox_rows", r.purged.inbox.rows);
+  trilha_fields_i64(&fields, "receipts", r.receipts.rows);
+  trilha_fields_i64(&fields, "aggregates", r.aggregates.rows);
+  trilha_fields_i64(&fields, "inbox_marks", r.inbox_marks.rows);
+  if (r.purged.messages.rows + r.purged.inbox.rows + r.receipts.rows + r.aggregates.rows + r.inbox_marks.rows > 0)
     trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.purged", "a scheduled purge deleted rows", &fields);
   return status;
 }

@@ -201,7 +201,6 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .paths = trilha_pg_outbox_paths,
                                                     .import_begin = trilha_pg_outbox_import_begin,
                                                     .import_batch = trilha_pg_outbox_import_batch,
-                                                    .purge_messages = trilha_pg_outbox_purge_messages,
                                                     .purge_inbox = trilha_pg_outbox_purge_inbox};
 
 trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, const char *schema,

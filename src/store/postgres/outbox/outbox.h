@@ -137,7 +137,6 @@ trilha_status trilha_pg_outbox_workers(trilha_outbox_store *store, trilha_outbox
                                        trilha_error *err);
 trilha_status trilha_pg_outbox_worker_drain(trilha_outbox_store *store, trilha_text worker, trilha_text user,
                                             trilha_text reason, trilha_error *err);
-trilha_status trilha_pg_outbox_purge_messages(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err);
 trilha_status trilha_pg_outbox_purge_inbox(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err);
 
 #endif

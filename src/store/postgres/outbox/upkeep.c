@@ -245,28 +245,6 @@ static void read_purged(const PGresult *r, trilha_purge_batch *batch) {
   batch->newest_us = trilha_pg_get_time(r, 0, 2);
 }
 
-trilha_status trilha_pg_outbox_purge_messages(trilha_outbox_store *store, trilha_purge_batch *batch,
-                                              trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_i64(&p, batch->older_ms);
-  trilha_pg_add_i64(&p, batch->aggregate_id);
-  trilha_pg_add_i64(&p, batch->sequence);
-  trilha_pg_add_i64(&p, batch->rows_max);
-  trilha_pg_add_bool(&p, batch->dry_run);
-  trilha_pg_add_text(&p, batch->user);
-  trilha_pg_add_text(&p, batch->reason);
-  trilha_status status = call(store, trilha_sql_postgres_outbox_purge_messages, &p, &r, err);
-  if (status != TRILHA_OK) return status;
-  read_purged(r, batch);
-  batch->ended = trilha_pg_get_bool(r, 0, 5);
-  if (PQgetisnull(r, 0, 3)) return TRILHA_OK; /* nothing was behind */
-  batch->aggregate_id = trilha_pg_get_i64(r, 0, 3);
-  batch->sequence = trilha_pg_get_i64(r, 0, 4);
-  return TRILHA_OK;
-}
-
 trilha_status trilha_pg_outbox_purge_inbox(trilha_outbox_store *store, trilha_purge_batch *batch, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;

@@ -82,7 +82,7 @@ static void add_conditions(trilha_buffer *out, const trilha_outbox_mapping *mapp
 
 static void bind_own(sqlite3_stmt *statement, const trilha_outbox_mapping *mapping) {
   for (int i = 0; i < TRILHA_MAPPED_FIELDS; i++)
-    if (mapping->fields[i].column.data == NULL)
+    if (mapping->fields[i].column.data == NULL && FIRST_OWN_PARAMETER + i <= sqlite3_bind_parameter_count(statement))
       trilha_sqlite_bind(statement, FIRST_OWN_PARAMETER + i, mapping->fields[i].value);
   for (size_t i = 0; i < mapping->condition_count; i++)
     trilha_sqlite_bind(statement, FIRST_OWN_PARAMETER + TRILHA_MAPPED_FIELDS + (int)i, mapping->conditions[i].value);

@@ -21,8 +21,7 @@ static trilha_status refuse(trilha_error *err, const char *why) {
   return trilha_error_set(err, TRILHA_INVALID, "MESSAGE_REFUSED", "%s", why);
 }
 
-/* What the triggers raise is "CODE: text". */
-static trilha_status explain(trilha_sqlite_connection *c, trilha_error *own, trilha_error *err) {
+trilha_status trilha_sqlite_outbox_explain(trilha_sqlite_connection *c, trilha_error *own, trilha_error *err) {
   static const struct {
     const char *code;
     trilha_status status;
@@ -51,7 +50,7 @@ trilha_status trilha_sqlite_outbox_run_enqueue(trilha_sqlite_connection *c, sqli
     return TRILHA_OK;
   }
   trilha_sqlite_fail(c, rc, &own, "using the outbox");
-  return explain(c, &own, err);
+  return trilha_sqlite_outbox_explain(c, &own, err);
 }
 
 /* Lower case; absent: the given id stays. */

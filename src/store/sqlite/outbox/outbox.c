@@ -84,7 +84,8 @@ static trilha_status add_destination(trilha_sqlite_connection *c, const char *pr
   trilha_sqlite_bind(add, 1, name);
   status = trilha_sqlite_outbox_run(c, add, &changes, err);
   if (status == TRILHA_OK && changes == 0)
-    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX", "an outbox has at most %d destinations",
+    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX", "an outbox has at most %d destinations. To free a slot, remove a destination's routes and "
+"service grants, stop its workers and purge its messages",
                             TRILHA_OUTBOX_DESTINATIONS_MAX);
   return status == TRILHA_OK ? trilha_sqlite_outbox_destination(c, prefix, name, ret_destination, err) : status;
 }
@@ -174,7 +175,6 @@ static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .paths = trilha_sqlite_outbox_paths,
                                                     .import_begin = trilha_sqlite_outbox_import_begin,
                                                     .import_batch = trilha_sqlite_outbox_import_batch,
-                                                    .purge_messages = trilha_sqlite_outbox_purge_messages,
                                                     .purge_inbox = trilha_sqlite_outbox_purge_inbox};
 
 trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, const char *schema,

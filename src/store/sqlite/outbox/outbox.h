@@ -198,9 +198,10 @@ trilha_status trilha_sqlite_outbox_workers(trilha_outbox_store *store, trilha_ou
                                            trilha_error *err);
 trilha_status trilha_sqlite_outbox_worker_drain(trilha_outbox_store *store, trilha_text worker, trilha_text user,
                                                 trilha_text reason, trilha_error *err);
-trilha_status trilha_sqlite_outbox_purge_messages(trilha_outbox_store *store, trilha_purge_batch *batch,
-                                                  trilha_error *err);
 trilha_status trilha_sqlite_outbox_purge_inbox(trilha_outbox_store *store, trilha_purge_batch *batch,
                                                trilha_error *err);
+
+/* Copies `own`, the error of the statement that just failed, unless a trigger raised "CODE: text". */
+trilha_status trilha_sqlite_outbox_explain(trilha_sqlite_connection *c, trilha_error *own, trilha_error *err);
 
 #endif

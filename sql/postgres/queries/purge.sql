@@ -1,0 +1,62 @@
+-- The statements of src/store/operator.h that purge an outbox. Every batch statement takes the same eight parameters, and must name them all.
+-- A purge that a failover undoes is repeated, so none waits for a standby.
+
+-- name: purge_claim
+-- Locks the row of outbox_purge_schedule.
+/* acknowledges nothing */
+SELECT {{p}}outbox_purge_claim($1::int8, $2::text)::int::int8;
+
+-- name: purge_is_due
+-- The function's migration names its locks and index.
+SELECT {{p}}outbox_purge_is_due($1::int8, $2::int8 <> 0)::int::int8;
+
+-- name: purge_messages
+-- The function's migration names its locks and index.
+/* acknowledges nothing */
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}outbox_purge_due_messages($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f, (SELECT $7::int8, $8::int8) unused;
+
+-- name: plan_messages
+-- The function's migration names its locks and index.
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM (SELECT p.purged, (extract(epoch FROM p.oldest) * 1000000)::int8 AS oldest_us, (extract(epoch FROM p.newest) * 1000000)::int8 AS newest_us,
+        p.next_aggregate AS next_major, p.next_sequence AS next_minor, p.ended
+    FROM {{p}}outbox_purge_messages($1::int8, $2::int8, $3::int8, $4::int8, true, NULL, NULL) p) f, (SELECT $5::text, $6::text, $7::int8, $8::int8) unused;
+
+-- name: purge_receipts
+-- The function's migration names its locks and index.
+/* acknowledges nothing */
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, NULL, $5::text, $6::text) f, (SELECT $3::int8, $7::int8, $8::int8) unused;
+
+-- name: plan_receipts
+-- The function's migration names its locks and index.
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}outbox_purge_receipts($1::int8, $2::int8, $4::int8, $7::int8, NULL, NULL) f, (SELECT $3::int8, $5::text, $6::text, $8::int8) unused;
+
+-- name: purge_date_marks
+-- The function's migration names its locks and index.
+/* acknowledges nothing */
+SELECT {{p}}outbox_purge_date_marks($1::int8)::int::int8;
+
+-- name: purge_aggregates
+-- The function's migration names its locks and index.
+/* acknowledges nothing */
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}outbox_purge_aggregates($1::int8, $2::int8, $3::int8, $4::int8, $5::text, $6::text) f, (SELECT $7::int8, $8::int8) unused;
+
+-- name: plan_aggregates
+-- The function's migration names its locks and index.
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}outbox_plan_aggregates($1::int8, $2::int8, $4::int8) f, (SELECT $3::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
+
+-- name: purge_inbox_marks
+-- The function's migration names its locks and index.
+/* acknowledges nothing */
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}inbox_purge_marks($1::int8, $2::int8, $4::int8, $5::text, $6::text) f, (SELECT $3::int8, $7::int8, $8::int8) unused;
+
+-- name: plan_inbox_marks
+-- The function's migration names its locks and index.
+SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
+FROM {{p}}inbox_plan_marks($1::int8) f, (SELECT $2::int8, $3::int8, $4::int8, $5::text, $6::text, $7::int8, $8::int8) unused;

@@ -1,0 +1,309 @@
+/* outbox/purge: checks retention periods, and deletes what is older in batches. */
+#include "trilha/purge.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "outbox/outbox.h"
+#include "store/operator.h"
+
+enum { PURGE_BATCH_DEFAULT = 1000, SETTINGS_SIZE = 128, CLAIM_RENEW = 0, CLAIM_RELEASE = -1 };
+static const int64_t PURGE_MS_MAX = INT64_C(36500) * 86400000; /* a century */
+
+/* --- checks ------------------------------------------------------------------------------------------------------ */
+
+static trilha_status refuse_range(trilha_error *error, const char *what, int64_t value, int64_t least, int64_t most) {
+  return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS", "%s must be from %lld to %lld, not %lld", what,
+                          (long long)least, (long long)most, (long long)value);
+}
+
+static trilha_status check_ranges(const trilha_purge_options *o, trilha_error *error) {
+  const struct {
+    const char *name;
+    int64_t value, least;
+  } times[] = {{"messages_ms", o->messages_ms, -1},
+               {"inbox_ms", o->inbox_ms, -1},
+               {"retry_ms", o->retry_ms, 0},
+               {"restore_ms", o->restore_ms, 0}};
+  for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
+    if (times[i].value < times[i].least || times[i].value > PURGE_MS_MAX)
+      return refuse_range(error, times[i].name, times[i].value, times[i].least, PURGE_MS_MAX);
+  if (o->batch < 0 || o->batch > TRILHA_PURGE_BATCH_MAX)
+    return refuse_range(error, "batch", o->batch, 0, TRILHA_PURGE_BATCH_MAX);
+  if (o->messages_ms < 0 && o->inbox_ms < 0)
+    return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS",
+                            "give a retention period for messages, for inbox rows, or for both");
+  return TRILHA_OK;
+}
+
+/* Whatever may still come again, by a repeat, by an operator or out of a backup, must still be known; and what a
+ * restored consumer lost must still be there to be sent. */
+static trilha_status check_windows(const trilha_purge_options *o, trilha_error *error) {
+  int64_t needed = o->retry_ms + o->restore_ms;
+  if (o->inbox_ms >= 0 && o->inbox_ms < needed)
+    return trilha_error_set(
+        error, TRILHA_USAGE, "WINDOW_INVALID",
+        "the inbox retention (%lld ms) must be at least the retry window (%lld ms) plus the restore "
+        "window (%lld ms), that is %lld ms; otherwise a late duplicate would pass as new",
+        (long long)o->inbox_ms, (long long)o->retry_ms, (long long)o->restore_ms, (long long)needed);
+  if (o->messages_ms >= 0 && o->messages_ms < o->restore_ms)
+    return trilha_error_set(
+        error, TRILHA_USAGE, "WINDOW_INVALID",
+        "the retention of settled messages (%lld ms) must be at least the restore window (%lld ms): "
+        "a restored consumer may need them again",
+        (long long)o->messages_ms, (long long)o->restore_ms);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_purge_check(const trilha_purge_options *options, trilha_error *error) {
+  if (options == NULL) return trilha_outbox_missing(error, "the options");
+  trilha_status status = check_ranges(options, error);
+  return status == TRILHA_OK ? check_windows(options, error) : status;
+}
+
+/* An optional period applies to what the purge of `base` leaves behind. */
+static trilha_status check_period(const char *what, int64_t ms, const char *base, int64_t base_ms,
+                                  trilha_error *error) {
+  if (ms < 0 || ms > PURGE_MS_MAX) return refuse_range(error, what, ms, 0, PURGE_MS_MAX);
+  if (ms == 0) return TRILHA_OK;
+  if (base_ms < 0)
+    return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS",
+                            "%s go only after their %s: give a retention period for those too", what, base);
+  if (ms >= base_ms) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
+                          "the retention of %s (%lld ms) must be at least that of their %s (%lld ms)", what,
+                          (long long)ms, base, (long long)base_ms);
+}
+
+trilha_status trilha_retention_check(const trilha_retention *r, trilha_error *error) {
+  if (r == NULL || r->size < sizeof *r) return trilha_outbox_missing(error, "the retention periods and their size");
+  const trilha_purge_options *o = &r->purge;
+  trilha_status status = trilha_purge_check(o, error);
+  if (status == TRILHA_OK) status = check_period("receipts", r->receipts_ms, "messages", o->messages_ms, error);
+  if (status == TRILHA_OK) status = check_period("aggregates", r->aggregates_ms, "messages", o->messages_ms, error);
+  if (status == TRILHA_OK) status = check_period("inbox marks", r->inbox_marks_ms, "inbox rows", o->inbox_ms, error);
+  if (status != TRILHA_OK) return status;
+  if (r->interval_ms < 0 || r->interval_ms > PURGE_MS_MAX)
+    return refuse_range(error, "interval_ms", r->interval_ms, 0, PURGE_MS_MAX);
+  const int64_t needed = r->aggregates_ms + o->retry_ms + o->restore_ms;
+  if (r->inbox_marks_ms == 0 || r->inbox_marks_ms >= needed) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
+                          "the retention of inbox marks (%lld ms) must be at least that of aggregates plus the retry "
+                          "and restore windows, that is %lld ms; otherwise the inbox would hold the next message of "
+                          "an aggregate that it has forgotten and its producer has not",
+                          (long long)r->inbox_marks_ms, (long long)needed);
+}
+
+/* --- batches ----------------------------------------------------------------------------------------------------- */
+
+typedef struct purge {
+  trilha_outbox *outbox;
+  const trilha_retention *retention;
+  trilha_retention_progress progress;
+  void *user;
+  trilha_retention_result done;
+  bool stopped; /* by progress */
+} purge;
+
+typedef struct stage {
+  trilha_purge_batch batch;
+  int64_t cursor[2];
+  int64_t started_us, oldest_us, newest_us;
+  trilha_purge_part *part;
+} stage;
+
+static int64_t batch_rows(const purge *p) {
+  return p->retention->purge.batch == 0 ? PURGE_BATCH_DEFAULT : p->retention->purge.batch;
+}
+
+static trilha_status ask(const purge *p, trilha_statement statement, const trilha_value *values, size_t count,
+                         bool *ret_yes, trilha_error *error) {
+  int64_t answer = 0;
+  const trilha_statement_call call = {statement, values, count, trilha_cells_first_number, &answer};
+  trilha_status status = trilha_statement_on_outbox(p->outbox->store, &call, error);
+  *ret_yes = answer != 0;
+  return status;
+}
+
+static bool is_scheduled(const purge *p) {
+  return p->retention->interval_ms > 0 && !p->retention->purge.dry_run;
+}
+
+/* The claim names the periods, so that a change of them takes effect at once. */
+static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claimed, trilha_error *error) {
+  const trilha_retention *r = p->retention;
+  char settings[SETTINGS_SIZE];
+  snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld", (long long)r->purge.messages_ms,
+           (long long)r->purge.inbox_ms, (long long)r->receipts_ms, (long long)r->aggregates_ms,
+           (long long)r->inbox_marks_ms);
+  return ask(p, TRILHA_STATEMENT_purge_claim,
+             TRILHA_VALUES(trilha_value_number(interval_ms), trilha_value_text(trilha_text_of(settings))), 2,
+             ret_claimed, error);
+}
+
+static stage stage_of(const purge *p, int64_t older_ms, trilha_purge_part *part) {
+  const trilha_purge_options *o = &p->retention->purge;
+  return (stage){
+      .batch = {.older_ms = older_ms, .rows_max = batch_rows(p), .dry_run = o->dry_run, .user = o->user, .reason = o->reason},
+      .started_us = trilha_clock_wall_us(),
+      .part = part};
+}
+
+/* Counts a committed batch, and keeps other processes away while there is work. */
+static trilha_status finish_batch(purge *p, stage *s, trilha_error *error) {
+  const trilha_purge_batch *batch = &s->batch;
+  bool renewed = false;
+  if (batch->purged > 0) {
+    if (s->part->rows == 0 || batch->oldest_us < s->oldest_us) s->oldest_us = batch->oldest_us;
+    if (s->part->rows == 0 || batch->newest_us > s->newest_us) s->newest_us = batch->newest_us;
+    s->part->rows += batch->purged;
+    trilha_timestamp_format(s->oldest_us, s->part->oldest);
+    trilha_timestamp_format(s->newest_us, s->part->newest);
+  }
+  p->stopped = p->progress != NULL && !p->progress(p->user, &p->done);
+  return is_scheduled(p) && !batch->ended ? claim(p, CLAIM_RENEW, &renewed, error) : TRILHA_OK;
+}
+
+static trilha_status read_batch(void *user, const trilha_cell *row, trilha_error *err) {
+  stage *s = user;
+  s->batch.purged = row[0].number;
+  s->batch.oldest_us = row[1].number;
+  s->batch.newest_us = row[2].number;
+  s->cursor[0] = row[3].number;
+  s->cursor[1] = row[4].number;
+  s->batch.ended = row[5].number != 0;
+  return TRILHA_OK;
+}
+
+static trilha_status run_stage(purge *p, trilha_statement run, trilha_statement plan, stage s, trilha_error *error) {
+  const trilha_purge_options *o = &p->retention->purge;
+  trilha_status status = TRILHA_OK;
+  while (status == TRILHA_OK && !s.batch.ended && !p->stopped) {
+    const trilha_value values[] = {trilha_value_number(s.batch.older_ms), trilha_value_number(s.cursor[0]),
+                                   trilha_value_number(s.cursor[1]),      trilha_value_number(s.batch.rows_max),
+                                   trilha_value_text(o->user),            trilha_value_text(o->reason),
+                                   trilha_value_number(o->messages_ms),   trilha_value_number(s.started_us)};
+    const trilha_statement_call call = {o->dry_run ? plan : run, values, sizeof values / sizeof *values, read_batch, &s};
+    status = trilha_statement_on_outbox(p->outbox->store, &call, error);
+    if (status == TRILHA_OK) status = finish_batch(p, &s, error);
+  }
+  return status;
+}
+
+/* A plan reads whole tables, so it first asks whether anything is old enough. */
+static trilha_status has_work(const purge *p, int64_t older_ms, bool aggregates, bool *ret_has, trilha_error *error) {
+  *ret_has = true;
+  if (!p->retention->purge.dry_run) return TRILHA_OK;
+  return ask(p, TRILHA_STATEMENT_purge_is_due,
+             TRILHA_VALUES(trilha_value_number(older_ms), trilha_value_number(aggregates)), 2, ret_has, error);
+}
+
+static trilha_status purge_messages(purge *p, trilha_error *error) {
+  const int64_t ms = p->retention->purge.messages_ms;
+  bool due = false;
+  trilha_status status = ms < 0 ? TRILHA_OK : has_work(p, ms, false, &due, error);
+  if (status != TRILHA_OK || !due) return status;
+  return run_stage(p, TRILHA_STATEMENT_purge_messages, TRILHA_STATEMENT_plan_messages,
+                   stage_of(p, ms, &p->done.purged.messages), error);
+}
+
+static trilha_status purge_receipts(purge *p, trilha_error *error) {
+  if (p->retention->receipts_ms == 0) return TRILHA_OK;
+  return run_stage(p, TRILHA_STATEMENT_purge_receipts, TRILHA_STATEMENT_plan_receipts,
+                   stage_of(p, p->retention->receipts_ms, &p->done.receipts), error);
+}
+
+static trilha_status purge_aggregates(purge *p, trilha_error *error) {
+  const int64_t ms = p->retention->aggregates_ms;
+  bool due = false, undated = !p->retention->purge.dry_run;
+  trilha_status status = ms == 0 ? TRILHA_OK : has_work(p, ms, true, &due, error);
+  while (status == TRILHA_OK && due && undated && !p->stopped) {
+    status = ask(p, TRILHA_STATEMENT_purge_date_marks, TRILHA_VALUES(trilha_value_number(batch_rows(p))), 1, &undated,
+                 error);
+    if (status == TRILHA_OK && undated) status = finish_batch(p, &(stage){0}, error);
+  }
+  if (status != TRILHA_OK || !due) return status;
+  return run_stage(p, TRILHA_STATEMENT_purge_aggregates, TRILHA_STATEMENT_plan_aggregates,
+                   stage_of(p, ms, &p->done.aggregates), error);
+}
+
+static trilha_status purge_inbox(purge *p, trilha_error *error) {
+  stage s = stage_of(p, p->retention->purge.inbox_ms, &p->done.purged.inbox);
+  trilha_status status = TRILHA_OK;
+  while (status == TRILHA_OK && s.batch.older_ms >= 0 && !s.batch.ended && !p->stopped) {
+    status = p->outbox->store->op->purge_inbox(p->outbox->store, &s.batch, error);
+    if (status == TRILHA_OK) status = finish_batch(p, &s, error);
+  }
+  return status;
+}
+
+static trilha_status purge_inbox_marks(purge *p, trilha_error *error) {
+  if (p->retention->inbox_marks_ms == 0) return TRILHA_OK;
+  return run_stage(p, TRILHA_STATEMENT_purge_inbox_marks, TRILHA_STATEMENT_plan_inbox_marks,
+                   stage_of(p, p->retention->inbox_marks_ms, &p->done.inbox_marks), error);
+}
+
+/* In this order: each stage deletes what an earlier one left behind. */
+static trilha_status run_stages(purge *p, trilha_error *error) {
+  trilha_status (*const stages[])(purge *, trilha_error *) = {purge_messages, purge_receipts, purge_aggregates,
+                                                              purge_inbox, purge_inbox_marks};
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && !p->stopped && i < sizeof stages / sizeof stages[0]; i++)
+    status = stages[i](p, error);
+  return status;
+}
+
+static trilha_status run_scheduled(purge *p, trilha_error *error) {
+  const int64_t interval_ms = p->retention->interval_ms;
+  bool claimed = false;
+  /* A tenth less, since the caller's timer and the database's clock differ. */
+  trilha_status status = claim(p, interval_ms - interval_ms / 10, &claimed, error);
+  if (status != TRILHA_OK) return status;
+  p->done.skipped = !claimed;
+  if (!claimed) return TRILHA_OK;
+  status = run_stages(p, error);
+  if (status == TRILHA_OK && !p->stopped) return TRILHA_OK;
+  trilha_error ignored = {0}; /* a claim that stays expires by itself */
+  const trilha_status released = claim(p, CLAIM_RELEASE, &claimed, status == TRILHA_OK ? error : &ignored);
+  return status == TRILHA_OK ? released : status;
+}
+
+trilha_status trilha_retention_apply(trilha_outbox *outbox, const trilha_retention *retention,
+                                     trilha_retention_progress progress, void *user,
+                                     trilha_retention_result *ret_result, trilha_error *error) {
+  if (outbox == NULL || ret_result == NULL || ret_result->size < sizeof *ret_result)
+    return trilha_outbox_missing(error, "the outbox, and the result with its size");
+  purge p = {outbox, retention, progress, user, {.size = ret_result->size}};
+  trilha_status status = trilha_retention_check(retention, error);
+  if (status == TRILHA_OK && !retention->purge.dry_run)
+    status = trilha_outbox_check_who(retention->purge.user, retention->purge.reason, error);
+  if (status == TRILHA_OK) status = is_scheduled(&p) ? run_scheduled(&p, error) : run_stages(&p, error);
+  *ret_result = p.done;
+  return status;
+}
+
+/* --- messages and inbox rows only -------------------------------------------------------------------------------- */
+
+typedef struct listener {
+  trilha_purge_progress progress;
+  void *user;
+} listener;
+
+static bool report_purged(void *user, const trilha_retention_result *so_far) {
+  const listener *l = user;
+  return l->progress == NULL || l->progress(l->user, &so_far->purged);
+}
+
+trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_options *options,
+                                  trilha_purge_progress progress, void *user, trilha_purged *ret_purged,
+                                  trilha_error *error) {
+  if (outbox == NULL || options == NULL || ret_purged == NULL)
+    return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
+  const trilha_retention retention = {.size = sizeof retention, .purge = *options};
+  trilha_retention_result result = {.size = sizeof result};
+  listener l = {progress, user};
+  trilha_status status = trilha_retention_apply(outbox, &retention, report_purged, &l, &result, error);
+  *ret_purged = result.purged;
+  return status;
+}
