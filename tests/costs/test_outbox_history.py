@@ -13,6 +13,7 @@ from scene import postgres, wait_until  # noqa: E402
 from test_restore import BILLING, Scene, tap  # noqa: E402
 
 FEW = int(os.environ.get("TRILHA_HISTORY", "2000"))
+DUE = 50
 POLL_ROWS = 100  # a slow worker polls and writes its heartbeat more often
 PERIODS = ("--messages", "30d", "--inbox", "60d", "--retry", "30d", "--restore", "14d", "--receipts", "90d", "--aggregates", "90d", "--inbox-marks", "180d")
 COMMANDS = {"purge run": ("purge", "run", *BILLING, *PERIODS, "--reason", "test"), "purge plan": ("purge", "plan", *BILLING, *PERIODS),
@@ -20,18 +21,19 @@ COMMANDS = {"purge run": ("purge", "run", *BILLING, *PERIODS, "--reason", "test"
             "worker": ("worker", "run", *BILLING, "--destination", "erp", "--once", "--stdout")}
 
 
-def add_history(database, first, last):
+def add_history(database, first, last, days=0):
     """For each number: a delivered message with its aggregate and a receipt, an aggregate whose messages were purged, and the same in the inbox."""
     lite = database.is_sqlite
     numbers = f"WITH RECURSIVE n (i) AS (SELECT {first} UNION ALL SELECT i + 1 FROM n WHERE i < {last}) "
-    at, now = ("_us", "(unixepoch() - 60) * 1000000") if lite else ("_at", "now() - interval '1 minute'")
+    at, now = ("_us", f"(unixepoch() - {days * 86400 + 60}) * 1000000") if lite else ("_at", f"now() - interval '{days} days 1 minute'")
     uuid = "printf('01000000-0000-7000-8000-%012d', i)" if lite else "('01000000-0000-7000-8000-' || lpad(i::text, 12, '0'))::uuid"
     key = "printf('01000000-0000-7000-8000-%012d', i)" if lite else uuid + "::text"
     counter = ("outbox_aggregate SELECT", "") if lite else ("outbox_aggregate OVERRIDING SYSTEM VALUE SELECT", ", 0, 0")
     inserts = [f"{counter[0]} 2 * i, 'acme', 'order', {key}, 1, {now}{counter[1]} FROM n",
                f"{counter[0]} 2 * i + 1, 'acme', 'older', {key}, 1, {now}{counter[1]} FROM n",
                f"outbox_purged SELECT 2 * i + 1, 0, 1, {now} FROM n",
-               f"outbox_message SELECT 2 * i, 1, 1, {now}, {uuid}, 'acme', NULL, 'order', {key}, 'a.b', '1.0.0', 'o', {uuid}, NULL, NULL, {now}, '{{}}', NULL FROM n",
+               f"outbox_message SELECT 2 * i, 1, 1, {now}, {uuid}, 'acme', NULL, 'order', {key}, 'a.b', '1.0.0', 'o',"
+               f" {uuid}, NULL, NULL, {now}, '{{}}', NULL FROM n",
                f"outbox_delivery SELECT 2 * i, 0, 1, 1, {now} FROM n",
                f"outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated{at}, recorded{at}, source, user_name)"
                f" SELECT {uuid}, 2 * i, 1, 0, 1, 'Applied', {now}, {now}, 'callback', 'erp' FROM n",
@@ -40,6 +42,8 @@ def add_history(database, first, last):
                f"inbox_purged SELECT 'acme', 'erp', 'order', {key}, 1, 0, {now} FROM n",
                f"outbox_upkeep ({'at_us' if lite else 'at'}, action, subject, {'older_than_us' if lite else 'older_than'}, row_count, user_name, reason)"
                f" SELECT {now}, 'trilha.inbox-message.purged', 'inbox_message', {now}, 1, 'u', 'r' FROM n"]
+    if days:  # receipts and audit rows are written in the order of time
+        inserts = [each for each in inserts if not each.startswith(("outbox_receipt", "outbox_upkeep"))]
     database.sql(*(numbers + "INSERT INTO {p}" + each for each in inserts))
     if not lite:
         database.sql(f"SELECT setval('{{p}}outbox_aggregate_aggregate_id_seq', {2 * last + 1})", "ANALYZE")
@@ -73,11 +77,15 @@ def test_routine_commands_do_not_read_the_history():
         app.run("init")
         app.install()
         costs = []
-        for first, last in ((1, FEW), (FEW + 1, 10 * FEW)):
+        for first, last in ((1, FEW), (FEW + DUE + 1, 10 * FEW + DUE)):
             add_history(app, first, last)
             costs.append({name: cost(app, words) for name, words in COMMANDS.items()})
-        print("#", {name: (costs[0][name], costs[1][name]) for name in COMMANDS})
-        for name in COMMANDS:
+            add_history(app, last + 1, last + DUE, days=200)
+            kept = app.number("SELECT count(*) FROM {p}outbox_aggregate")
+            costs[-1]["purge of what is due"] = cost(app, COMMANDS["purge run"])
+            assert app.number("SELECT count(*) FROM {p}outbox_aggregate") == kept - 2 * DUE
+        print("#", {name: (costs[0][name], costs[1][name]) for name in costs[0]})
+        for name in costs[0]:
             assert 0 < costs[1][name] <= 1.5 * costs[0][name] + POLL_ROWS, (name, costs)
 
 

@@ -101,7 +101,8 @@ FROM {{p}}outbox_message m;
 -- Of each aggregate, the last message that may go together with all earlier ones; p_limit messages in all. STABLE, so that lanes and messages are read in one
 -- snapshot. Reads every lane, since no index of theirs starts with the aggregate.
 CREATE FUNCTION {{p}}outbox_purge_prefixes(p_aggregates bigint[], p_older timestamptz, p_limit bigint) RETURNS TABLE (aggregate bigint, last bigint)
-    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off
+    SET enable_hashjoin = on AS $$
 DECLARE
     head bigint;
     m record;
@@ -124,10 +125,12 @@ BEGIN
 END
 $$;
 
+-- Deletes a batch of messages that were settled longer ago than p_older_ms.
 -- Cursor: a time and an aggregate. The lock excludes other purges and resends. Indexes: outbox_delivery_due and the primary keys.
 CREATE FUNCTION {{p}}outbox_purge_due_messages(p_older_ms bigint, p_major bigint, p_minor bigint, p_batch bigint, p_user text, p_reason text)
     RETURNS {{p}}outbox_purge_batch
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
     after timestamptz := timestamptz 'epoch' + p_major * interval '1 microsecond';
@@ -145,8 +148,7 @@ BEGIN
     IF ids IS NULL THEN RETURN r; END IF;
     WITH prefix AS MATERIALIZED (SELECT * FROM {{p}}outbox_purge_prefixes(ids, older, p_batch)),
     gone AS (
-        DELETE FROM {{p}}outbox_message m WHERE m.ctid = ANY (ARRAY(SELECT o.ctid FROM prefix f CROSS JOIN LATERAL (SELECT k.ctid FROM {{p}}outbox_message k
-            WHERE k.aggregate_id = f.aggregate AND k.aggregate_sequence <= f.last FOR UPDATE) o))
+        DELETE FROM {{p}}outbox_message m USING prefix f WHERE m.aggregate_id = f.aggregate AND m.aggregate_sequence <= f.last
         RETURNING m.aggregate_id, m.aggregate_sequence, m.destinations, m.message_id, m.created_at),
     marked AS (
         INSERT INTO {{p}}outbox_purged (aggregate_id, destination, last_sequence)
@@ -184,7 +186,8 @@ $$;
 
 -- Dates the marks that have no time of delivery, because an earlier release wrote them or their run was purged in part. Returns whether there may be more.
 CREATE FUNCTION {{p}}outbox_purge_date_marks(p_batch bigint) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 BEGIN
     LOCK TABLE {{p}}outbox_purged IN SHARE ROW EXCLUSIVE MODE;
     UPDATE {{p}}outbox_purged p SET delivered_at = coalesce((SELECT v.delivered_at FROM {{p}}outbox_purged_last v
@@ -198,7 +201,8 @@ $$;
 -- Locks only aggregates without messages, and skips those that a producer holds. Cursor: a time and an aggregate. Indexes: outbox_purged_due and the primary keys.
 CREATE FUNCTION {{p}}outbox_purge_aggregates(p_older_ms bigint, p_major bigint, p_minor bigint, p_batch bigint, p_user text, p_reason text)
     RETURNS {{p}}outbox_purge_batch
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
     after timestamptz := timestamptz 'epoch' + p_major * interval '1 microsecond';
@@ -258,7 +262,8 @@ $$;
 
 -- Counts, without locks, the aggregates that a purge would delete after their messages. Cursor: an aggregate. Reads every aggregate.
 CREATE FUNCTION {{p}}outbox_plan_aggregates(p_older_ms bigint, p_major bigint, p_batch bigint) RETURNS {{p}}outbox_purge_batch
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
     r {{p}}outbox_purge_batch := ROW(0, 0, 0, 0, 0, true);
@@ -281,11 +286,13 @@ CREATE TRIGGER outbox_receipt_insert_only BEFORE DELETE OR UPDATE OF id, message
     WHEN (pg_catalog.current_setting('trilha.purges_receipts', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION {{p}}outbox_refuse_change();
 ALTER TABLE {{p}}outbox_receipt ENABLE ALWAYS TRIGGER outbox_receipt_insert_only;
 
+-- Deletes a batch of old receipts whose messages are purged.
 -- Ids rise with time, so it ends at the first receipt that is too young. It passes over those dated in the future, and those whose message is kept.
 -- With p_messages_ms it only counts, also the receipts of messages that a purge with that retention would delete. Cursor: a receipt.
 CREATE FUNCTION {{p}}outbox_purge_receipts(p_older_ms bigint, p_major bigint, p_batch bigint, p_messages_ms bigint, p_user text, p_reason text)
     RETURNS {{p}}outbox_purge_batch
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
     ids bigint[] := '{}';
@@ -324,7 +331,8 @@ $$;
 -- message was accepted or is being accepted, or this schema's own outbox still has the aggregate and would name a previous message.
 -- Cursor: the cutoff, which the first batch fixes. Index: inbox_purged_due.
 CREATE FUNCTION {{p}}inbox_purge_marks(p_older_ms bigint, p_major bigint, p_batch bigint, p_user text, p_reason text) RETURNS {{p}}outbox_purge_batch
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off
+    SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
     older timestamptz := coalesce(timestamptz 'epoch' + nullif(p_major, 0) * interval '1 microsecond', clock_timestamp() - p_older_ms * interval '1 ms');
     seen bigint := 0;

@@ -144,10 +144,13 @@ static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claime
 
 static stage stage_of(const purge *p, int64_t older_ms, trilha_purge_part *part) {
   const trilha_purge_options *o = &p->retention->purge;
-  return (stage){
-      .batch = {.older_ms = older_ms, .rows_max = batch_rows(p), .dry_run = o->dry_run, .user = o->user, .reason = o->reason},
-      .started_us = trilha_clock_wall_us(),
-      .part = part};
+  return (stage){.batch = {.older_ms = older_ms,
+                           .rows_max = batch_rows(p),
+                           .dry_run = o->dry_run,
+                           .user = o->user,
+                           .reason = o->reason},
+                 .started_us = trilha_clock_wall_us(),
+                 .part = part};
 }
 
 /* Counts a committed batch, and keeps other processes away while there is work. */
@@ -180,11 +183,12 @@ static trilha_status run_stage(purge *p, trilha_statement run, trilha_statement 
   const trilha_purge_options *o = &p->retention->purge;
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && !s.batch.ended && !p->stopped) {
-    const trilha_value values[] = {trilha_value_number(s.batch.older_ms), trilha_value_number(s.cursor[0]),
-                                   trilha_value_number(s.cursor[1]),      trilha_value_number(s.batch.rows_max),
-                                   trilha_value_text(o->user),            trilha_value_text(o->reason),
-                                   trilha_value_number(o->messages_ms),   trilha_value_number(s.started_us)};
-    const trilha_statement_call call = {o->dry_run ? plan : run, values, sizeof values / sizeof *values, read_batch, &s};
+    const trilha_value values[] = {
+        trilha_value_number(s.batch.older_ms), trilha_value_number(s.cursor[0]), trilha_value_number(s.cursor[1]),
+        trilha_value_number(s.batch.rows_max), trilha_value_text(o->user),       trilha_value_text(o->reason),
+        trilha_value_number(o->messages_ms),   trilha_value_number(s.started_us)};
+    const trilha_statement_call call = {o->dry_run ? plan : run, values, sizeof values / sizeof *values, read_batch,
+                                        &s};
     status = trilha_statement_on_outbox(p->outbox->store, &call, error);
     if (status == TRILHA_OK) status = finish_batch(p, &s, error);
   }

@@ -218,7 +218,8 @@ def test_what_an_earlier_release_left_can_leave():
         app.sql("INSERT INTO {p}outbox_destination VALUES (0, 'erp')", "INSERT INTO {p}outbox_route VALUES ('*', 0)")
         app.enqueue("a1", "a2")
         assert app.accept(new_id(), 1, 0) == "new"
-        app.sql("DELETE FROM {p}outbox_lane", "DELETE FROM {p}outbox_message", "INSERT INTO {p}outbox_purged SELECT aggregate_id, 0, 2 FROM {p}outbox_aggregate",
+        app.sql("DELETE FROM {p}outbox_lane", "DELETE FROM {p}outbox_message",
+                "INSERT INTO {p}outbox_purged SELECT aggregate_id, 0, 2 FROM {p}outbox_aggregate",
                 *([] if app.is_sqlite else ["UPDATE {p}outbox_aggregate SET awake = 0"]))
         app.run("outbox", "install", *BILLING)
         assert purge(app, "--messages", "0s", "--aggregates", "1h", "--inbox", "0s", "--inbox-marks", "1h")["aggregates"] == 0

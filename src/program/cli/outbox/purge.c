@@ -27,8 +27,10 @@ static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const tril
     const char *name;
     int64_t *ms;
     int64_t least_ms; /* where the library reads 0 as "keep" */
-  } ages[] = {{"messages", &o->messages_ms, 0}, {"inbox", &o->inbox_ms, 0}, {"retry", &o->retry_ms, 0}, {"restore", &o->restore_ms, 0},
-              {"receipts", &r->receipts_ms, 1}, {"aggregates", &r->aggregates_ms, 1}, {"inbox-marks", &r->inbox_marks_ms, 1}};
+  } ages[] = {
+      {"messages", &o->messages_ms, 0},      {"inbox", &o->inbox_ms, 0},       {"retry", &o->retry_ms, 0},
+      {"restore", &o->restore_ms, 0},        {"receipts", &r->receipts_ms, 1}, {"aggregates", &r->aggregates_ms, 1},
+      {"inbox-marks", &r->inbox_marks_ms, 1}};
   if (source != NULL) {
     trilha_source_purge(source, r);
   } else if (!trilha_cli_has(args, "messages") && !trilha_cli_has(args, "inbox")) {
@@ -55,7 +57,7 @@ typedef struct purging {
   trilha_cli_rows rows;
   bool named; /* the rows say which source they are of */
   bool dry_run;
-  int64_t gone_before; /* of earlier sources, for the line of progress */
+  int64_t gone_before;              /* of earlier sources, for the line of progress */
   int64_t inbox_ms, inbox_marks_ms; /* the shortest of the sources that were purged; INT64_MAX: none */
 } purging;
 
@@ -110,8 +112,7 @@ static void report_recognised(const purging *p) {
 
 static bool show_progress(void *user, const trilha_retention_result *so_far) {
   purging *p = user;
-  trilha_cli_progress_show(p->cli, p->gone_before + rows_of(so_far),
-                           (trilha_cli_words){SAY_PURGE_ROWS});
+  trilha_cli_progress_show(p->cli, p->gone_before + rows_of(so_far), (trilha_cli_words){SAY_PURGE_ROWS});
   return !*trilha_cli_interrupted();
 }
 
@@ -159,7 +160,12 @@ static int purge(trilha_cli *cli, const trilha_cli_args *args, bool dry_run) {
     trilha_cli_sources_done(&sources);
     return status;
   }
-  purging p = {.cli = cli, .args = args, .named = sources.count > 0, .dry_run = dry_run, .inbox_ms = INT64_MAX, .inbox_marks_ms = INT64_MAX};
+  purging p = {.cli = cli,
+               .args = args,
+               .named = sources.count > 0,
+               .dry_run = dry_run,
+               .inbox_ms = INT64_MAX,
+               .inbox_marks_ms = INT64_MAX};
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
   trilha_cli_rows_begin(&p.rows, cli, p.named ? headings : headings + 1, p.named ? 5 : 4);

@@ -84,8 +84,9 @@ static trilha_status add_destination(trilha_sqlite_connection *c, const char *pr
   trilha_sqlite_bind(add, 1, name);
   status = trilha_sqlite_outbox_run(c, add, &changes, err);
   if (status == TRILHA_OK && changes == 0)
-    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX", "an outbox has at most %d destinations. To free a slot, remove a destination's routes and "
-"service grants, stop its workers and purge its messages",
+    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX",
+                            "an outbox has at most %d destinations. To free a slot, remove a destination's routes and "
+                            "service grants, stop its workers and purge its messages",
                             TRILHA_OUTBOX_DESTINATIONS_MAX);
   return status == TRILHA_OK ? trilha_sqlite_outbox_destination(c, prefix, name, ret_destination, err) : status;
 }
