@@ -342,6 +342,8 @@ CREATE FUNCTION billing.inbox_purge_marks(p_older_ms bigint, p_major bigint, p_b
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 DECLARE
     older timestamptz := coalesce(timestamptz 'epoch' + nullif(p_major, 0) * interval '1 microsecond', clock_timestamp() - p_older_ms * interval '1 ms');
@@ -2261,6 +2263,8 @@ CREATE FUNCTION billing.outbox_plan_aggregates(p_older_ms bigint, p_major bigint
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
@@ -2320,6 +2324,8 @@ CREATE FUNCTION billing.outbox_purge_aggregates(p_older_ms bigint, p_major bigin
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
@@ -2397,6 +2403,8 @@ CREATE FUNCTION billing.outbox_purge_date_marks(p_batch bigint) RETURNS boolean
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 BEGIN
     LOCK TABLE "billing".outbox_purged IN SHARE ROW EXCLUSIVE MODE;
@@ -2412,6 +2420,8 @@ CREATE FUNCTION billing.outbox_purge_due_messages(p_older_ms bigint, p_major big
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
@@ -2430,8 +2440,7 @@ BEGIN
     IF ids IS NULL THEN RETURN r; END IF;
     WITH prefix AS MATERIALIZED (SELECT * FROM "billing".outbox_purge_prefixes(ids, older, p_batch)),
     gone AS (
-        DELETE FROM "billing".outbox_message m WHERE m.ctid = ANY (ARRAY(SELECT o.ctid FROM prefix f CROSS JOIN LATERAL (SELECT k.ctid FROM "billing".outbox_message k
-            WHERE k.aggregate_id = f.aggregate AND k.aggregate_sequence <= f.last FOR UPDATE) o))
+        DELETE FROM "billing".outbox_message m USING prefix f WHERE m.aggregate_id = f.aggregate AND m.aggregate_sequence <= f.last
         RETURNING m.aggregate_id, m.aggregate_sequence, m.destinations, m.message_id, m.created_at),
     marked AS (
         INSERT INTO "billing".outbox_purged (aggregate_id, destination, last_sequence)
@@ -2534,6 +2543,7 @@ CREATE FUNCTION billing.outbox_purge_prefixes(p_aggregates bigint[], p_older tim
     SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off'
+    SET enable_hashjoin TO 'on'
     AS $$
 DECLARE
     head bigint;
@@ -2572,6 +2582,8 @@ CREATE FUNCTION billing.outbox_purge_receipts(p_older_ms bigint, p_major bigint,
     SET jit TO 'off'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
     AS $$
 DECLARE
     older timestamptz := clock_timestamp() - p_older_ms * interval '1 ms';
