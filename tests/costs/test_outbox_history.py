@@ -71,22 +71,24 @@ def cost(database, words):
     return counter(database) - before
 
 
-def test_routine_commands_do_not_read_the_history():
+def costs_with(history):
     with Scene() as scene:
         app = scene.app
         app.run("init")
         app.install()
-        costs = []
-        for first, last in ((1, FEW), (FEW + DUE + 1, 10 * FEW + DUE)):
-            add_history(app, first, last)
-            costs.append({name: cost(app, words) for name, words in COMMANDS.items()})
-            add_history(app, last + 1, last + DUE, days=200)
-            kept = app.number("SELECT count(*) FROM {p}outbox_aggregate")
-            costs[-1]["purge of what is due"] = cost(app, COMMANDS["purge run"])
-            assert app.number("SELECT count(*) FROM {p}outbox_aggregate") == kept - 2 * DUE
-        print("#", {name: (costs[0][name], costs[1][name]) for name in costs[0]})
-        for name in costs[0]:
-            assert 0 < costs[1][name] <= 1.5 * costs[0][name] + POLL_ROWS, (name, costs)
+        add_history(app, 1, history)
+        costs = {name: cost(app, words) for name, words in COMMANDS.items()}
+        add_history(app, history + 1, history + DUE, days=200)
+        costs["purge of what is due"] = cost(app, COMMANDS["purge run"])
+        assert app.number("SELECT count(*) FROM {p}outbox_aggregate") == 2 * history
+        return costs
+
+
+def test_routine_commands_do_not_read_the_history():
+    few, many = costs_with(FEW), costs_with(10 * FEW)
+    print("#", {name: (few[name], many[name]) for name in few})
+    for name, base in few.items():
+        assert 0 < many[name] <= 1.5 * base + POLL_ROWS, (name, few, many)
 
 
 if __name__ == "__main__":
