@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/error.h"
 #include "pool.h"
@@ -240,27 +239,22 @@ static void *run(void *user) {
   return NULL;
 }
 
-/* Without a descriptor or a thread the scan interval holds. */
+/* Without the thread the scan interval holds. */
 void trilha_pg_listener_wake(trilha_pg_pool *pool) {
   trilha_pg_listener *listener = &pool->listener;
-  if (listener->wake_fd >= 0) {
+  if (listener->runs)
     (void)eventfd_write(listener->wake_fd, 1);
-    return;
-  }
-  listener->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (listener->wake_fd < 0 || pthread_create(&listener->thread, NULL, run, pool) == 0) return;
-  close(listener->wake_fd);
-  listener->wake_fd = -1;
+  else
+    listener->runs = pthread_create(&listener->thread, NULL, run, pool) == 0;
 }
 
 void trilha_pg_listener_stop(trilha_pg_pool *pool) {
   trilha_pg_listener *listener = &pool->listener;
   pthread_mutex_lock(&pool->members_lock);
   listener->stopping = true;
-  const int wake_fd = listener->wake_fd;
+  const bool runs = listener->runs;
   pthread_mutex_unlock(&pool->members_lock);
-  if (wake_fd < 0) return;
-  (void)eventfd_write(wake_fd, 1);
+  if (!runs) return;
+  (void)eventfd_write(listener->wake_fd, 1);
   pthread_join(listener->thread, NULL);
-  close(wake_fd);
 }

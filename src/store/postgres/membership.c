@@ -3,9 +3,11 @@
  * Locks and ownership: see pool.h. The list of pools belongs to the process, because the server limits connections
  * whichever handle holds them. Its lock is never held together with another. A child of fork() starts with an empty
  * list, and never touches an inherited pool: the sockets are its parent's. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -56,6 +58,7 @@ static void free_pool(trilha_pg_pool *take_pool) {
   trilha_pg_pool *pool = take_pool;
   for (size_t i = 0; i < TRILHA_PG_POOL_SIZE; i++) trilha_pg_disconnect(&pool->slots[i].connection);
   trilha_pg_target_done(&pool->target);
+  if (pool->listener.wake_fd >= 0) close(pool->listener.wake_fd);
   pthread_mutex_destroy(&pool->lock);
   pthread_mutex_destroy(&pool->members_lock);
   free(pool->display_url);
@@ -79,7 +82,7 @@ static trilha_status set_target(trilha_pg_pool *pool, const trilha_store_options
   return trilha_pg_monitor_new(target, pool->display_url, &pool->diagnostics, err);
 }
 
-static trilha_status new_pool(const trilha_store_options *options, trilha_pg_pool **ret_pool, trilha_error *err) {
+static trilha_status new_pool(const trilha_store_options *options, bool shared, trilha_pg_pool **ret_pool, trilha_error *err) {
   trilha_pg_pool *pool = calloc(1, sizeof *pool);
   if (pool == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&pool->lock, NULL);
@@ -87,9 +90,12 @@ static trilha_status new_pool(const trilha_store_options *options, trilha_pg_poo
   pool->diagnostics = (trilha_diagnostics){emit_to_members, pool};
   pool->pid = getpid();
   pool->durable = !options->unsafe_no_fsync;
-  pool->listener.wake_fd = -1;
   pool->references = 1;
-  const trilha_status status = set_target(pool, options, err);
+  pool->target.detects_session_pooling = shared;
+  pool->listener.wake_fd = shared ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+  const trilha_status status = shared && pool->listener.wake_fd < 0
+                                   ? trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", errno, "cannot create an eventfd")
+                                   : set_target(pool, options, err);
   if (status == TRILHA_OK)
     *ret_pool = pool;
   else
@@ -107,7 +113,6 @@ static bool are_interchangeable(const trilha_pg_pool *a, const trilha_pg_pool *b
 }
 
 static trilha_pg_pool *find_or_add(trilha_pg_pool *take_fresh) {
-  take_fresh->target.detects_session_pooling = true;
   pthread_once(&pools.fork_handlers_once, install_fork_handlers);
   lock_list();
   trilha_pg_pool **link = &pools.first;
@@ -145,7 +150,7 @@ static unsigned variant_of(trilha_pg_pool *pool, const char *schema) {
 trilha_status trilha_pg_pool_join(trilha_pg_store *s, const trilha_store_options *options, bool shared,
                                   trilha_error *err) {
   trilha_pg_pool *pool = NULL;
-  const trilha_status status = new_pool(options, &pool, err);
+  const trilha_status status = new_pool(options, shared, &pool, err);
   if (pool == NULL) return status;
   if (shared) pool = find_or_add(pool);
   s->pool = pool;
@@ -167,7 +172,7 @@ void trilha_pg_pool_leave(trilha_pg_store *s) {
   while (*link != s) link = &(*link)->next_member;
   *link = s->next_member;
   const bool has_others = pool->members != NULL;
-  if (pool->listener.wake_fd >= 0 && (s->signals.channel != 0 || s->signals.announces)) trilha_pg_listener_wake(pool);
+  if (pool->listener.runs && (s->signals.channel != 0 || s->signals.announces)) trilha_pg_listener_wake(pool);
   pthread_mutex_unlock(&pool->members_lock);
   if (has_others && s->signals.announces) trilha_pg_listener_flush(s);
   trilha_pg_pool_remove_demand(s);

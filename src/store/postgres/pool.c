@@ -81,7 +81,7 @@ static bool group_may_take(const trilha_pg_pool *pool, const waiter *w, trilha_p
 
 /* The session settings that a use can work with, besides the defaults (0). */
 static int64_t profile_for(const trilha_pg_store *s, trilha_pg_use use) {
-  return reads(use) || use == TRILHA_PG_MIGRATE ? 0 : s->profile;
+  return reads(use) || use == TRILHA_PG_MIGRATE || use == TRILHA_PG_INSPECT ? 0 : s->profile;
 }
 
 static unsigned count_open(const trilha_pg_pool *pool) {
@@ -106,10 +106,17 @@ static trilha_pg_slot *choose_slot(trilha_pg_pool *pool, int64_t profile, int64_
   return closed == NULL || (other != NULL && open >= pool->demand) ? other : closed;
 }
 
+static trilha_pg_slot *closed_slot(trilha_pg_pool *pool) {
+  for (trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++)
+    if (slot->holder == NULL && !slot->connected) return slot;
+  return NULL;
+}
+
 static bool admit(trilha_pg_pool *pool, waiter *w, int64_t now_ns) {
   trilha_pg_use use = w->use;
   if (!store_may_take(pool, w->store, &use) || !group_may_take(pool, w, use, now_ns)) return false;
-  w->slot = choose_slot(pool, profile_for(w->store, use), now_ns);
+  if (use == TRILHA_PG_INSPECT) w->slot = closed_slot(pool);
+  if (w->slot == NULL) w->slot = choose_slot(pool, profile_for(w->store, use), now_ns);
   if (w->slot == NULL) return false;
   w->slot->holder = w->store;
   w->slot->use = use;
@@ -193,9 +200,9 @@ static bool release_unconnected(trilha_pg_pool *pool, trilha_pg_slot *slot, cons
   const bool full = strcmp(cause->code, "STORE_CONNECTIONS") == 0;
   pthread_mutex_lock(&pool->lock);
   release(slot);
-  const bool waits = full && count_open(pool) > 0;
+  const bool waits = full && count_open(pool) > 0 && slot->use != TRILHA_PG_INSPECT;
   if (full) pool->full_until = trilha_deadline_in_ms(FULL_MS);
-  if (!waits && cause->status == TRILHA_UNAVAILABLE && !any_connected(pool) && !trilha_deadline_passed(deadline))
+  if (!full && cause->status == TRILHA_UNAVAILABLE && !any_connected(pool) && !trilha_deadline_passed(deadline))
     for (; pool->queue != NULL; pool->queue = pool->queue->next) {
       pool->queue->status = trilha_error_copy(pool->queue->err, cause);
       pthread_cond_signal(&pool->queue->decided);
@@ -254,7 +261,7 @@ trilha_status trilha_pg_take(trilha_pg_store *s, trilha_pg_use use, trilha_deadl
     bool outdated = false;
     slot = acquire(s, use, deadline, &outdated, &cause);
     if (slot == NULL) return trilha_error_copy(err, &cause);
-    if (outdated) trilha_pg_disconnect(&slot->connection);
+    if (outdated || use == TRILHA_PG_INSPECT) trilha_pg_disconnect(&slot->connection);
     if (connect_slot(s->pool, slot, deadline, &cause) == TRILHA_OK) break;
     if (!release_unconnected(s->pool, slot, &cause, deadline)) return trilha_error_copy(err, &cause);
   }

@@ -21,9 +21,9 @@ typedef struct trilha_pg_slot {
 } trilha_pg_slot;
 
 typedef struct trilha_pg_listener {
-  int wake_fd; /* an eventfd; -1: no thread */
+  int wake_fd; /* an eventfd; -1: the pool is not shared, and has no listener */
   pthread_t thread;
-  bool stopping;
+  bool runs, stopping;
   unsigned channels; /* that it listens on now */
   int64_t to_send;   /* largest sequence to announce; 0: none */
 } trilha_pg_listener;

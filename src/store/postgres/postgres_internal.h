@@ -280,13 +280,14 @@ trilha_status trilha_pg_open_for_outbox(const trilha_store_options *options, con
 void trilha_pg_close(trilha_pg_store *take_store);
 
 /* What a connection is taken for. Uses that one lock can block are limited together. A store has one connection at a
- * time for WRITE, APPEND and MIGRATE: its writer. */
+ * time for WRITE, APPEND, MIGRATE and INSPECT: its writer. */
 typedef enum trilha_pg_use {
   TRILHA_PG_READ,
   TRILHA_PG_READ_MORE, /* what the pool makes of a READ while the store has one */
   TRILHA_PG_WRITE,
   TRILHA_PG_APPEND,
   TRILHA_PG_MIGRATE,
+  TRILHA_PG_INSPECT, /* always a new session: only that shows the present defaults, and whether the server accepts one */
   TRILHA_PG_RENEW /* served first, and has a connection in reserve */
 } trilha_pg_use;
 
