@@ -42,13 +42,16 @@ static trilha_text unknown_kid(const trilha_keyring *keyring, const char *payloa
   return (trilha_text){0};
 }
 
+/* Reads no archived event: the archive has its own check, which also gives the handle its credentials. */
 static trilha_status check_tokens(trilha_doctor *d, const trilha_keyring *keyring, trilha_error *error) {
   trilha_events_filter filter = {.limite = NEWEST_EVENTS, .without_total = true};
   trilha_events_page *page = NULL;
-  int64_t last = 0;
-  trilha_status status = trilha_last_sequence(d->log, &last, error);
-  filter.sequence_inicio = last > NEWEST_EVENTS ? last - NEWEST_EVENTS + 1 : 1;
-  if (status == TRILHA_OK) status = trilha_events_query(d->log, &filter, &page, error);
+  trilha_log_status log = {.size = sizeof log};
+  trilha_status status = trilha_log_get_status(d->log, &log, error);
+  if (status != TRILHA_OK || log.first_sequence == 0) return status;
+  const int64_t newest = log.last_sequence - NEWEST_EVENTS + 1;
+  filter.sequence_inicio = newest > log.first_sequence ? newest : log.first_sequence;
+  status = trilha_events_query(d->log, &filter, &page, error);
   for (size_t i = 0; status == TRILHA_OK && i < page->count && d->reported == 0; i++) {
     const trilha_text kid = unknown_kid(keyring, page->linhas[i].payload);
     if (kid.data == NULL) continue;

@@ -121,6 +121,9 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     d->reported++;
     return;
   }
+  const trilha_doctor_declared *declared = &d->options->declared;
+  /* Events with lost keys may be archived. The check of the archive reports settings that cannot be used. */
+  if (declared->use_archive != NULL) (void)!declared->use_archive(declared->user, log, &(trilha_error){0});
   if (trilha_sealing_configure(log, &sealing, &error) != TRILHA_OK ||
       trilha_subject_keys_check(log, &s, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);

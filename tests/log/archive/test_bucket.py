@@ -119,6 +119,17 @@ def test_a_restored_backup_takes_back_the_events_of_a_bucket():
         assert backup.replay().splitlines() == before[:-1] and "ARCHIVE_NOT_OWNER" in s.log.archive(to=None, status=1).err
 
 
+def test_doctor_and_reconcile_use_the_credentials_of_the_bucket():
+    with Scene((3,)) as s:
+        configure(s, minio(), f"s3://events/{secrets.token_hex(4)}")
+        s.log.archive(to=None)
+        s.log.run("keyring", "add", "keys", "--kid", "k1")
+        s.log.run("doctor", TRILHA_KEYRING="file:keys")
+        s.log.run("outbox", "install", "--schema", "billing")
+        s.log.run("outbox", "route", "*", "log", "--schema", "billing")
+        s.log.run("restore", "reconcile", "--schema", "billing", "--destination", "log", "--log", s.log.url, "--origin", "loja", "--since", "2020-01-01")
+
+
 def plain(value):
     """A cell as Trilha's JSON has it."""
     return value.strftime("%Y-%m-%dT%H:%M:%S.%f").rstrip("0").rstrip(".") + "Z" if hasattr(value, "strftime") else str(value)

@@ -1,5 +1,6 @@
 /* cli/restore/receiver: asks an inbox, an event log, an exported list or a program what a destination has. */
 #include "cli/restore/receiver.h"
+#include "cli/core/archive_settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -145,6 +146,7 @@ static trilha_status open_log(trilha_cli_receiver *r, trilha_error *error) {
   const trilha_events_filter any = {.origem = trilha_cli_text(r->args, "origin"), .limite = 1, .without_total = true};
   trilha_events_page *page = NULL;
   trilha_status status = trilha_open(&options, &r->log, error);
+  if (status == TRILHA_OK) trilha_cli_archive_offer(r->cli, r->log);
   if (status == TRILHA_OK) status = read_history(r, error);
   if (status != TRILHA_OK || any.origem.data == NULL) return status;
   status = trilha_events_query(r->log, &any, &page, error);
