@@ -138,13 +138,27 @@ static trilha_status after_step(trilha_cli *cli, const trilha_cli_part *part, tr
   return status;
 }
 
+static trilha_status erase_payloads(trilha_cli *cli, const trilha_cli_part *part, bool warn_without_log,
+                                    trilha_error *error) {
+  const trilha_subject_source outbox = {part->schema == NULL ? "default" : part->schema,
+                                        cli->store_url == NULL ? "sqlite:trilha.db" : cli->store_url, part->schema};
+  return trilha_cli_subject_sweep_restored(cli, part->log != NULL ? NULL : &outbox, warn_without_log, error);
+}
+
+/* Operators can read an outbox's payloads long before `finish`. A failure is printed, and ends only `finish`. */
+static trilha_status erase_payloads_early(trilha_cli *cli, const trilha_cli_part *part, trilha_status step) {
+  if (step == TRILHA_OK && part->outbox != NULL) (void)!erase_payloads(cli, part, false, &(trilha_error){0});
+  return step;
+}
+
 static trilha_status begin(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
-  return after_step(cli, part, trilha_restore_begin(part->restore, &((request *)user)->options, error), error);
+  const trilha_status status = trilha_restore_begin(part->restore, &((request *)user)->options, error);
+  return after_step(cli, part, erase_payloads_early(cli, part, status), error);
 }
 
 static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   trilha_status status = trilha_restore_acknowledge(part->restore, &((request *)user)->options, error);
-  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+  return erase_payloads_early(cli, part, status) == TRILHA_OK ? show(cli, part, NULL, error) : status;
 }
 
 typedef struct warning {
@@ -181,10 +195,7 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
     status = trilha_cli_review_sealed_grants(cli, part->log, r->options.reason,
                                              r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
   /* Dispatch is still held, so no payload of an erased person is sent. */
-  const trilha_subject_source outbox = {part->schema == NULL ? "default" : part->schema,
-                                        cli->store_url == NULL ? "sqlite:trilha.db" : cli->store_url, part->schema};
-  if (status == TRILHA_OK && !refused)
-    status = trilha_cli_subject_sweep_restored(cli, part->log != NULL ? NULL : &outbox, error);
+  if (status == TRILHA_OK && !refused) status = erase_payloads(cli, part, true, error);
   if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
   return after_step(cli, part, status, error);
 }

@@ -110,7 +110,7 @@ static trilha *find_log(trilha_cli *cli) {
 }
 
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
-                                                trilha_error *error) {
+                                                bool warn_without_log, trilha_error *error) {
   sweep s = {.cli = cli, .restored = outbox == NULL ? NULL : outbox->name};
   const trilha_subject_scope scope = {
       .size = sizeof scope, .sources = outbox, .source_count = outbox != NULL, .visit = on_swept, .user = &s};
@@ -121,6 +121,6 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, &own);
   trilha_close(log);
   if (s.blocked) return trilha_error_copy(error, &own);
-  if (status != TRILHA_OK) trilha_cli_hint(cli, SAY_NO_LOG);
+  if (status != TRILHA_OK && warn_without_log) trilha_cli_hint(cli, SAY_NO_LOG);
   return TRILHA_OK;
 }

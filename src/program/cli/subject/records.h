@@ -25,6 +25,6 @@ trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_erro
 /* The same for a restored outbox, or with NULL for a restored log. It fails only if that outbox has an erasure that
  * could not be applied. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
-                                                trilha_error *error);
+                                                bool warn_without_log, trilha_error *error);
 
 #endif
