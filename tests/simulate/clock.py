@@ -40,3 +40,8 @@ def pass_days(world, days):
     """Brings delayed messages closer to their due time."""
     change(world, f"UPDATE {{outbox}}outbox_delayed SET due_us = due_us - {days * 86400 * 10**6}",
            f"SELECT FROM {{outbox}}outbox_delayed_advance({days * 86400 * 1000})", OUTBOXES)
+
+
+def pass_month(world):
+    """Makes the open partition that of last month."""
+    world.store.sql("UPDATE core.event_log_partition SET month = month - interval '1 month'")

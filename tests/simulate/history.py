@@ -1,5 +1,6 @@
 """Draws, runs, prints and reads histories."""
 import ast
+import contextlib
 import dataclasses
 import hashlib
 import math
@@ -9,10 +10,11 @@ import health
 import properties
 from model import Violation
 from registry import HOOKS, OPERATIONS
-from world import Setup, World
+from world import Refused, Setup, World
 
 STEPS = 30
 SWARM_SHARE = 0.15
+OPTION_SHARE, SHARE_WITH_OPTION = 0.15, 0.5  # few histories pay for a broker, and those use it well
 
 
 @dataclasses.dataclass
@@ -64,7 +66,11 @@ def pick(choices, *words):
 def draw_swarm(seed, store, excluded, included):
     """A small subset of the operations, with those that they need."""
     usable = {name: each for name, each in OPERATIONS.items() if store in each.stores and not excluded & {name, *each.options}}
-    waiting = [name for name, each in usable.items() if each.always or name in included or chance(seed, "swarm", name) < SWARM_SHARE]
+    options = {option for name, each in usable.items() for option in each.options
+               if included & {name, option} or chance(seed, "option", option) < OPTION_SHARE}
+    usable = {name: each for name, each in usable.items() if options.issuperset(each.options)}
+    waiting = [name for name, each in usable.items()
+               if each.always or name in included or chance(seed, "swarm", name) < (SHARE_WITH_OPTION if each.options else SWARM_SHARE)]
     swarm = set()
     while waiting:
         name = waiting.pop()
@@ -91,7 +97,8 @@ def perform(world, step):
     operation = OPERATIONS[step.name]
     world.commands = step.commands
     before = properties.reads(world) if operation.maintenance else None
-    operation.run(world, **step.arguments)
+    with contextlib.suppress(Refused):
+        operation.run(world, **step.arguments)
     world.performed.append(step.name)
     for each in HOOKS["step"]:
         each(world)

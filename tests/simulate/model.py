@@ -64,6 +64,8 @@ class Item:
     sequence: int | None = None  # in the log, once it was acknowledged or read
     erased: bool = False
     corrected: bool = False
+    abandoned: bool = False  # its key in the log was lost with the keyring
+    undone: bool = False  # an accident undid its commit or its discard, so a receiver may have it out of order
     delay_key: str | None = None
     due_days: int = 0
     excused: set = dataclasses.field(default_factory=set)  # destinations and colonies for which an operator gave it up
@@ -103,6 +105,8 @@ class Model:
         self.calls = []
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
         self.paused = set()  # colonies, and (outbox, destination)
+        self.held = False  # by a restore that has begun
+        self.stored = {}  # facts of other operations that go back with the database
         self.doubts = set()  # checks of `trilha doctor` whose result depends on the moment at which a process died
 
     def new(self, type, tenant, key="a", person="ana", outbox=None):
@@ -115,6 +119,13 @@ class Model:
     def commit(self, item):
         self.commits += 1
         item.state, item.position = COMMITTED, self.commits
+
+    def recover(self, item):
+        """The archive has given the event back. A message whose transaction is gone counts as published from now on."""
+        if item.state != COMMITTED and not item.delay_key or item.state in (LOST, ABSENT):
+            item.outbox, item.destinations, item.excused = None, (LOG,), set()
+            self.commit(item)
+        self.done[LOG].add(item)
 
     def having(self, *states):
         return sorted((item for item in self.items if item.state in states), key=lambda item: item.position)

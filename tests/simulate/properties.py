@@ -1,10 +1,12 @@
 """Properties 1 to 5: the model against what public interfaces show. health.py has 6 and 7."""
 import collections
+import contextlib
 import difflib
 import json
 
 from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEALED, TENANTS, Violation, canaries_in, require
 from registry import HOOKS
+from world import Refused
 
 
 def replay(world):
@@ -22,7 +24,7 @@ def replay(world):
         if item.type == SEALED:
             readable = canaries_in(json.dumps(row))
             require(not (item.erased and readable), 4, "a replay shows an erased value", item)
-            require(item.erased or readable == {item.number}, 4, "a replay lacks a value that was not erased", row)
+            require(item.erased or item.abandoned or readable == {item.number}, 4, "a replay lacks a value that was not erased", row)
         item.sequence = sequence
         logged.append(item)
     missing = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item not in logged]
@@ -34,7 +36,7 @@ def replay(world):
 
 def require_lane_order(items, where):
     last = {}
-    for item in (each for each in items if each.state != LOST):
+    for item in (each for each in items if each.state != LOST and not each.undone):
         previous = last.get(item.lane)
         require(not previous or previous.position < item.position, 2, f"{where} has an aggregate's messages out of order", (previous, item))
         last[item.lane] = item
@@ -107,13 +109,14 @@ def check_application(world, logged):
 
 def check_quiet(world):
     """Call it after a drain."""
-    logged = replay(world)
-    check_order(world, logged)
-    check_named(world)
-    check_erasure(world)
-    check_application(world, logged)
-    for each in HOOKS["check"]:
-        each(world)
+    with contextlib.suppress(Refused):
+        logged = replay(world)
+        check_order(world, logged)
+        check_named(world)
+        check_application(world, logged)
+    for each in (check_erasure, *HOOKS["check"]):
+        with contextlib.suppress(Refused):
+            each(world)
 
 
 def reads(world):

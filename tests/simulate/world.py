@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import dataclasses
+import itertools
 import json
 import shlex
 import shutil
@@ -9,7 +10,7 @@ import time
 from collections.abc import Callable
 
 import clock
-from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, require
+from model import ABSENT, COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, require
 from outside import Outside
 from registry import HOOKS
 
@@ -29,13 +30,19 @@ class Cause:
     """Something outside Trilha that is broken. `trilha doctor` must have a problem of the check `shows`, and may have one of `may_show`.
 
     Unless `commands_work`, workers and consumers may fail, and with `shows` all delivery may stop.
-    `blocks(item)` says which messages the webhook cannot get."""
+    `blocks(item)` says which messages the webhook cannot get. Any command may end with a code of `refusals`, and maintenance with one of `obstacles`."""
     remove: Callable
     shows: str | None = None
     may_show: tuple = ()
     level: str = "problem"  # that of `shows`
     commands_work: bool = False
     blocks: Callable = lambda item: False
+    refusals: tuple = ()
+    obstacles: tuple = ()
+
+
+class Refused(Exception):
+    """A command ended with an error that an outside cause explains. The rest of its step or check is skipped."""
 
 
 class World(contextlib.ExitStack):
@@ -127,8 +134,15 @@ class World(contextlib.ExitStack):
         try:
             return self.program.run(self.folder, words, self.environment() | (variables or {}), input, may_fail,
                                     started=lambda process: setattr(self, "process", process))
+        except Violation as failure:
+            if self.explains(failure.detail):
+                raise Refused from failure
+            raise
         finally:
             self.raise_outside_errors()
+
+    def explains(self, text):
+        return any(code in text for cause in self.causes.values() for code in cause.refusals)
 
     def raise_outside_errors(self):
         if self.outside.errors:
@@ -153,8 +167,14 @@ class World(contextlib.ExitStack):
         for item in items:
             self.model.commit(item)  # first: a running consumer may get it before the answer arrives
         lines = "".join(json.dumps(self.request(item)) + "\n" for item in items)
-        for item, answer in zip(items, self.run("publish", "--ndjson", "--json", input=lines, **more).rows, strict=True):
-            self.acknowledge(item, int(answer["sequence_number"]))
+        more.setdefault("may_fail", self.commands_may_fail())
+        result = self.run("publish", "--ndjson", "--json", input=lines, **more)
+        for item, answer in itertools.zip_longest(items, result.rows, fillvalue={}):
+            if answer.get("sequence_number"):
+                self.acknowledge(item, int(answer["sequence_number"]))
+            else:
+                require(self.explains(result.text), 0, f"`trilha publish` failed with {result.code}", result.text[-2000:])
+                item.state = ABSENT
 
     def enqueue_statement(self, item, function="outbox_enqueue", **more):
         return self.store.call(f"{{{item.outbox}}}{function}", tenant_id=item.tenant, aggregate_type="order", aggregate_key=item.key,
@@ -182,8 +202,8 @@ class World(contextlib.ExitStack):
         return ["--each", "--timeout", timeout_s, "--exec", *self.outside.command(colony)]
 
     def consume(self, colony, timeout_s=TIMEOUT_S, flags=(), **more):
-        """One run of a consumer, to the end of the log. A paused one would wait."""
-        if colony in self.model.paused:
+        """One run of a consumer, to the end of the log. A paused or held one would wait."""
+        if colony in self.model.paused or self.model.held:
             return None
         types = [word for name in self.model.colonies[colony] if name != SEALED or self.has("0.2.0") for word in ("--type", name)]
         flags = [*flags, *(word for name, value in self.consumer_flags[colony].items() for word in (f"--{name.replace('_', '-')}", value))]

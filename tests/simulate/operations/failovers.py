@@ -1,0 +1,93 @@
+"""A real PostgreSQL standby falls behind and is promoted."""
+import contextlib
+import pathlib
+import secrets
+import subprocess
+import time
+
+import clock
+import stores
+from operations import owner
+from operations.restores import Moment, count_erasures, go_on_unattended, stop_everything, works
+from program import TIMEOUT_S
+from registry import hook, operation
+
+TOOL = pathlib.Path(__file__).resolve().parents[3] / "tools/private-replica"
+STANDBY = {"stores": ("postgresql",), "options": ("standby",), "since": "0.2.0"}
+
+
+class Pair:
+    """Two servers for a run. Each history finds them replicating synchronously."""
+
+    def __init__(self, installation):
+        self.folder = installation.folder.with_name(f"trilha-simulate-{secrets.token_hex(6)}")  # the server's user cannot enter the run's folder
+        self.primary, self.standby, self.is_cut = "a", "b", False
+        installation.callback(self.tool, "stop")
+        self.server = installation.enter_context(contextlib.closing(stores.Server(self.tool("start").strip() + "?target_session_attrs=read-write")))
+
+    def tool(self, command, *node):
+        return subprocess.run([TOOL, command, self.folder, *node], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def sql(self, node, *statements):
+        return [stores.postgres.query((self.folder / node / "url").read_text().strip(), each) for each in statements][-1]
+
+    def cut(self):
+        """The standby has everything until now, and gets nothing more."""
+        self.is_cut = True
+        self.sql(self.primary, "SELECT pg_logical_emit_message(true, 'simulator', '')", "ALTER SYSTEM SET synchronous_standby_names = ''",
+                 "SELECT pg_reload_conf()")
+        self.sql(self.standby, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
+        end = time.monotonic() + TIMEOUT_S
+        while self.sql(self.standby, "SELECT FROM pg_stat_wal_receiver"):
+            if time.monotonic() > end:
+                raise TimeoutError("the standby keeps streaming")
+            time.sleep(0.02)
+
+    def rejoin(self):
+        if self.is_cut:
+            self.tool("rejoin", self.standby)
+        self.is_cut = False
+
+    def promote(self):
+        self.tool("promote", self.standby)
+        self.primary, self.standby, self.is_cut = self.standby, self.primary, True
+        self.rejoin()
+
+
+def pair(world):
+    return world.installation.once("pair", lambda: Pair(world.installation))
+
+
+@hook("server")
+def use_the_pair(world):
+    if "standby" in world.setup.options and world.setup.store == "postgresql":
+        world.callback(pair(world).rejoin)
+        return pair(world).server
+    return None
+
+
+@operation(when=lambda world: works(world) and "standby" not in world.state, needs=("fail_over",), **STANDBY)
+def cut_standby(world):
+    """Replication becomes asynchronous and stops."""
+    world.state["standby"] = Moment(world)
+    pair(world).cut()
+
+
+@operation(when=works, weight=0.6, **STANDBY)
+def fail_over(world):
+    """Kills the primary and promotes the standby. Services keep running, unless it lacks an erasure: the manual says that they could read the person."""
+    now = Moment(world)
+    moment = world.state.pop("standby", now)
+    if moment is not now:
+        world.state.pop("backup", None)  # it may be a database that only the primary has
+    owner.end_snapshot(world)
+    if count_erasures(world) != moment.erasures:
+        stop_everything(world)
+    pair(world).tool("kill", pair(world).primary)
+    with world.outside.lock:
+        moment.go_back(world)
+    pair(world).promote()
+    if moment is not now:
+        clock.end_leases(world)
+    owner.note_obstacles(world)
+    go_on_unattended(world, moment, noticed=True)

@@ -1,0 +1,59 @@
+"""The erasure ledger and the keyring are lost."""
+import properties
+from model import SEALED, require
+from operations.deploys import REFUSED_RELOAD
+from registry import operation
+from world import Cause
+
+LOST_LEDGER, LOST_KEYRING = "the erasure ledger is missing", "the keyring is lost"
+
+
+@operation(when=lambda world: LOST_LEDGER not in world.causes and not world.commands_may_fail(), since="0.2.0", needs=("erase",))
+def lose_ledger(world):
+    """Everything moves to a machine that has only the keyring. The ledger turns up later, and is joined with a new one."""
+    ledger = world.folder / "keys.erasures"
+    content = ledger.read_bytes() if ledger.exists() else b""
+    ledger.unlink(missing_ok=True)
+
+    def put_back():
+        if content:
+            ledger.touch(0o600)
+            ledger.write_bytes(content + ledger.read_bytes())
+    world.causes[LOST_LEDGER] = Cause(put_back, may_show=("subject keys",), commands_work=True)
+
+
+def run_with_ledger(world, *words):
+    """Runs a step of a restore. The operator looks for a missing ledger only if the step asks for it."""
+    if LOST_LEDGER in world.causes:
+        result = world.run(*words, may_fail=True)
+        if not result.returncode and "ledger" not in result.stderr:
+            return
+        require("ledger" in result.stderr.lower(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
+        world.causes.pop(LOST_LEDGER).remove()
+    world.run(*words)
+
+
+@operation(when=lambda world: not world.commands_may_fail() and "standby" not in world.state, since="0.3.0", weight=0.4)
+def lose_keyring(world):
+    """The keyring is lost for good, and replaced by a new one. Later the operator abandons the keys, and the backups that need them."""
+    sealed = [item for item in properties.replay(world) if item.type == SEALED]
+    world.stop_services()
+    world.causes.pop(REFUSED_RELOAD, None)
+    world.state.pop("backup", None)
+    world.state["items before the keyring was lost"] = len(world.model.items)
+    (world.folder / "keys").unlink()
+    world.run("keyring", "add", "keys", "--kid", f"new{len(world.performed)}")
+    is_needed = any(not item.erased and not item.abandoned for item in sealed)
+    for item in sealed:
+        item.abandoned = True
+
+    def abandon():
+        world.run("subject", "rotate", "--abandon-lost", "--yes", "--reason", "incident 31")
+    world.causes[LOST_KEYRING] = Cause(abandon, shows="subject keys" if is_needed else None, may_show=("subject keys", "service"),
+                                       refusals=("ROOT_KEY_MISSING",))
+
+
+@operation(when=lambda world: LOST_KEYRING in world.causes, since="0.3.0", needs=("lose_keyring",))
+def abandon_keys(world):
+    """Gives up the subject keys of the lost keyring."""
+    world.causes.pop(LOST_KEYRING).remove()

@@ -1,0 +1,278 @@
+"""The application's database is backed up, goes back in time, and is copied for staging."""
+import contextlib
+import copy
+import json
+import shlex
+import sqlite3
+import subprocess
+
+import clock
+import health
+import installation
+import properties
+import service
+import stores
+from model import ABSENT, COLONIES, DESTINATIONS, LOG, LOST, OUTBOXES, PLACED, SEALED, WEBHOOK, Item, Violation, require
+from operations import archive, keys, owner
+from operations.deploys import KILLED, REFUSED_RELOAD
+from registry import hook, operation
+from world import Cause
+
+WENT_BACK = "the database went back in time"
+REASON = ("--reason", "disk failure")
+ITEM_FIELDS = ("state", "position", "sequence", "excused", "due_days", "destinations")
+MODEL_FIELDS = ("routes", "versions", "paused", "stored")
+
+
+class Moment:
+    """What the model knows of the database now."""
+
+    def __init__(self, world):
+        properties.replay(world)
+        model = world.model
+        with world.outside.lock:
+            self.items = {item: {name: copy.copy(getattr(item, name)) for name in ITEM_FIELDS} for item in model.items}
+            self.fields = {name: copy.deepcopy(getattr(model, name)) for name in MODEL_FIELDS}
+            self.done = {sink: set(items) for sink, items in model.done.items()}
+            self.calls, self.doubts, self.erasures = list(model.calls), set(model.doubts), count_erasures(world)
+
+    def go_back(self, world):
+        """Erasures stay, and so do effects at the receiver. What was delivered since is owed again, unless its commit is undone."""
+        model = world.model
+        world.state.setdefault("numbers given out", {}).update({item.sequence: item for item in model.items if item.sequence})
+        for item in model.items:
+            earlier = self.items.get(item) or {"state": ABSENT if item.state == ABSENT else LOST, "sequence": None}
+            item.undone |= any(earlier.get(name) != getattr(item, name) for name in ("state", "excused"))
+            vars(item).update(copy.deepcopy(earlier))
+        vars(model).update(copy.deepcopy(self.fields))
+        model.done.clear()
+        model.done.update({sink: set(items) for sink, items in self.done.items()})
+        model.calls[:] = self.calls
+        model.doubts |= self.doubts | {"service"}  # the copy may list instances that are gone
+        model.held = False
+        for name in (KILLED, WENT_BACK):
+            world.causes.pop(name, None)
+
+
+def count_erasures(world):
+    return sum(name.startswith("erase") for name in world.performed)
+
+
+def stop_everything(world):
+    owner.end_snapshot(world)
+    world.stop_services()
+    world.causes.pop(REFUSED_RELOAD, None)
+
+
+@contextlib.contextmanager
+def services_stopped(world):
+    count = len(world.services)
+    stop_everything(world)
+    yield
+    for _ in range(count):
+        service.Service(world)
+
+
+def save(world, store, method, path):
+    """`tool` is `trilha backup` or pg_dump. `snapshot` is a copy that Trilha cannot recognise on SQLite, and a TEMPLATE on PostgreSQL."""
+    if store.kind == "postgresql" and method == "snapshot":
+        with services_stopped(world):
+            saved = store.copy()
+        world.callback(saved.drop)
+        return saved
+    if store.kind == "postgresql":
+        subprocess.run(["pg_dump", "--no-sync", "--file", path, store.admin_url], check=True)
+    elif method == "tool":
+        world.run("backup", "--store", store.url, path.name)
+    else:
+        with contextlib.closing(sqlite3.connect(store.path, timeout=120)) as source, contextlib.closing(sqlite3.connect(path)) as target:
+            source.backup(target)
+    return path
+
+
+def put_in_place(saved, store):
+    """Under the name of `store`, which nothing may be using."""
+    if store.kind == "sqlite":
+        for each in store.path.parent.glob(f"{store.path.name}*"):
+            each.unlink()
+        stores.Sqlite(saved).copy(store.path)
+        return
+    store.drop()
+    is_dump = not isinstance(saved, stores.Postgresql)
+    store.server.admin(f"CREATE DATABASE {store.name} OWNER {store.server.owner} TEMPLATE {'template0' if is_dump else saved.name}")
+    if is_dump:
+        subprocess.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", "--file", saved, store.admin_url], check=True, capture_output=True)
+
+
+def works(world):
+    return not world.commands_may_fail()
+
+
+@operation(when=works, since="0.2.0", method=("snapshot", "tool"))
+def back_up(world, method):
+    """Backs up the application's database."""
+    world.state["backup"] = save(world, world.store, method, world.folder / f"backup-{len(world.performed)}"), method, Moment(world)
+
+
+@operation(when=lambda world: works(world) and "backup" in world.state, since="0.2.0", needs=("back_up",), procedure=("complete", "begun", "none"))
+def restore(world, procedure):
+    """Stops everything and puts the backup in place. The operator follows the manual to the end, to `restore begin`, or not at all."""
+    saved, method, moment = world.state["backup"]
+    properties.replay(world)
+    stop_everything(world)
+    put_in_place(saved, world.store)
+    moment.go_back(world)
+    clock.end_leases(world)
+    owner.note_obstacles(world)
+    if procedure == "none":
+        go_on_unattended(world, moment, noticed=method == "tool" or world.store.kind == "postgresql")
+        return
+    keys.run_with_ledger(world, "restore", "begin", *REASON)
+    world.model.held = True
+    world.causes[WENT_BACK] = Cause(lambda: follow_advice(world), shows="restore", may_show=AFTERMATH, obstacles=OBSTACLES)
+    if procedure == "complete":
+        del world.causes[WENT_BACK]
+        complete(world)
+
+
+AFTERMATH = ("restore", "archive", "service", "lanes", "workers")
+OBSTACLES = ("ARCHIVE_NOT_OWNER", "ARCHIVE_NOT_PROVEN", "RESTORE_IN_PROGRESS")
+
+
+def go_on_unattended(world, moment, noticed):
+    """Only the erasures are applied at once, as the manual demands after every failover."""
+    def repair_late():
+        keys.run_with_ledger(world, "restore", "begin", *REASON)
+        complete(world, "--since", "1d")
+    if count_erasures(world) != moment.erasures:
+        keys.run_with_ledger(world, "subject", "reapply")
+    if not noticed:
+        world.state["numbers given out"].clear()
+    world.causes[WENT_BACK] = Cause((lambda: follow_advice(world)) if noticed else repair_late, shows="restore" if noticed else None,
+                                    may_show=AFTERMATH, commands_work=True, obstacles=OBSTACLES, blocks=lambda _: not noticed)
+
+
+def complete(world, *since):
+    """The steps of the manual after `restore begin`."""
+    take_the_archive_back(world)
+    for outbox in OUTBOXES:
+        for destination in DESTINATIONS:
+            reconcile(world, outbox, destination, *since)
+    keys.run_with_ledger(world, "restore", "finish", "--grants", "confirm", *REASON)
+    world.model.held = False
+
+
+def follow_advice(world):
+    """The same steps, as `trilha doctor` prints them."""
+    followed = set()
+    for _ in range(health.ROUNDS):
+        todo = [row for row in health.findings(world) if row["check"] == "restore" and row["level"] == "problem"]
+        if not todo:
+            world.model.held = False
+            take_the_archive_back(world)
+            return
+        if all(row["fix"] in followed for row in todo):  # a destination cannot be reconciled, and its error says to skip it
+            keys.run_with_ledger(world, "restore", "finish", *REASON)
+        for row in todo:
+            if row["fix"] not in followed:
+                followed.add(row["fix"])
+                health.follow(world, row)
+    raise Violation(7, "the advice of the check 'restore' does not end its problem", health.describe(todo))
+
+
+@hook("advice")
+def fill_in_a_step(world, finding):
+    words = shlex.split(finding["fix"] or "")
+    if words[1:3] == ["restore", "reconcile"] and (outbox := finding["subject"].removeprefix("outbox ")) in OUTBOXES:
+        reconcile(world, outbox, words[words.index("--destination") + 1])
+    elif words[1:3] in (["restore", "begin"], ["restore", "finish"]):
+        keys.run_with_ledger(world, *words[1:])
+        world.model.held = words[2] == "begin"
+    else:
+        return False
+    return True
+
+
+@operation(when=lambda world: WENT_BACK in world.causes and archive.UNREACHABLE not in world.causes and keys.LOST_KEYRING not in world.causes,
+           since="0.2.0", needs=("restore",), weight=0.7)
+def finish_restore(world):
+    """The operator does what remains after a restore or a failover."""
+    world.causes.pop(WENT_BACK).remove()
+
+
+def reconcile(world, outbox, destination, *since):
+    """Returns the output, which must list each effect whose business transaction is gone. Returns None for an empty inbox, which is skipped."""
+    sources = {LOG: ("--log", world.store.url), WEBHOOK: ("--inbox", world.outside.inbox.url, "--inbox-schema", "erp", "--consumer", outbox)}
+    source = sources.get(destination, ("--received", f"{destination}.received"))
+    is_empty = destination == WEBHOOK and not any(item.outbox == outbox for item in world.outside.effects())
+    result = world.run("restore", "reconcile", "--source", outbox, "--destination", destination, *source, *since, may_fail=is_empty)
+    if result.returncode:
+        return None
+    listed = result.stdout
+    if destination == WEBHOOK and world.model.held and "purge_inbox" not in world.performed:
+        silent = [item for item in world.outside.effects() if item.outbox == outbox and item.state == LOST and f"{item.id} Missing" not in listed]
+        require(not silent, 1, "`trilha restore reconcile` does not list an effect whose transaction is gone", (silent, listed))
+    return listed
+
+
+def take_the_archive_back(world):
+    """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
+    if not archive.location(world) or not world.has("0.3.0"):
+        return
+    model = world.model
+    with services_stopped(world):
+        before = {row["event_id"] for row in world.read("events", "replay")}
+        archive.run_or_meet_obstacle(world, "archive", "recover", "--yes") or (owner.detach_objects(world), world.run("archive", "recover", "--yes"))
+        world.run("archive", "adopt", "--take-over", "--yes")
+        recovered = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["event_id"] not in before and row["origem"] != "trilha"]
+        for name, version in sorted({(item.type, item.version) for item in recovered if item.version != "1.0.0"}):
+            installation.register(world.run, world.folder, name, version)
+        for item in recovered:
+            model.recover(item)
+            item.abandoned |= item.number <= world.state.get("items before the keyring was lost", 0)
+        if any("keys are lost" in row["text"] for row in health.findings(world)):
+            for person, tenant in sorted({(item.person, item.tenant) for item in recovered if item.type == SEALED}):
+                world.run("subject", "erase", person, "--tenant", tenant, "--force", "--yes", "--reason", "the key was lost")
+                model.erase(person, tenant)
+
+
+@hook("check")
+def check_numbers(world):
+    """A reader may keep its cursor outside the database."""
+    given_out = world.state.get("numbers given out", {})
+    reused = [item for item in world.model.items if given_out.get(item.sequence, item) is not item]
+    require(not reused, 2, "a sequence number was given out again after a restore", reused)
+
+
+@contextlib.contextmanager
+def on_a_copy(world):
+    production, path = world.store, world.folder / f"staging-{len(world.performed)}.db"
+    world.store = production.copy() if production.kind == "postgresql" else stores.Sqlite(save(world, production, "tool", path))
+    try:
+        world.write_configuration()
+        clock.end_leases(world)
+        yield
+    finally:
+        world.store.drop()
+        world.store = production
+        world.write_configuration()
+
+
+@operation(when=works, since="0.2.0", weight=0.5, maintenance=True, detach=(True, False))
+def clone(world, detach):
+    """Staging gets a copy and production's configuration. It publishes and archives; if it is detached, it also delivers, consumes and erases."""
+    with services_stopped(world), on_a_copy(world):
+        if detach and world.has("0.3.0"):
+            name = world.run("restore", "detach").stdout.splitlines()[0].removeprefix("dry run on ")
+            world.run("restore", "detach", "--confirm", name, "--reason", "weekly refresh")
+            calls = len(world.model.calls)
+            for outbox in OUTBOXES:
+                world.deliver(outbox, WEBHOOK)
+            for colony in COLONIES:
+                world.consume(colony)
+            require(len(world.model.calls) == calls, 2, "a detached copy delivered what it inherited", world.model.calls[calls:])
+            world.run("subject", "erase", "ana", "--tenant", "acme", "--force", "--yes", *REASON, may_fail=True)
+        strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
+        world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
+        if archive.location(world):
+            world.run("archive", "run", "--before", "2100-01-01", "--yes", may_fail=True)
