@@ -84,8 +84,8 @@ static void report(trilha_doctor *d, const colony *one) {
         one->name, (long long)one->pending.count);
   }
   if (one->exhausted.count == 0) return;
-  describe(d, "dead_letters_exhausted", one, &one->exhausted, "dlq list --status failed_permanent");
-  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+  describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha retry`, "
                        "or give them up with `trilha dlq dismiss`",
                        "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha "
