@@ -1,5 +1,6 @@
 """What the application, its handlers and its receiver know. Nothing here reads Trilha or knows its tables."""
 import collections
+import contextlib
 import dataclasses
 import os
 import re
@@ -102,7 +103,7 @@ class Model:
         self.routes = {outbox: set(DESTINATIONS) for outbox in OUTBOXES}
         self.colonies = {colony: (PLACED, SEALED) for colony in COLONIES}
         self.versions = {name: "1.0.0" for name in TYPES}
-        self.calls = []
+        self.calls, self.being_erased = [], []
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
         self.paused = set()  # colonies, and (outbox, destination)
         self.held = False  # by a restore that has begun
@@ -130,9 +131,21 @@ class Model:
     def having(self, *states):
         return sorted((item for item in self.items if item.state in states), key=lambda item: item.position)
 
+    def sealed_for(self, tenant, *people):
+        return [item for item in self.items if item.type == SEALED and item.tenant == tenant and item.person in people]
+
     def erase(self, person, tenant):
-        for item in self.items:
-            item.erased |= item.type == SEALED and (item.person, item.tenant) == (person, tenant)
+        for item in self.sealed_for(tenant, person):
+            item.erased = True
+
+    @contextlib.contextmanager
+    def erasure(self, tenant, *people):
+        """While it lasts, a running service may deliver their items with or without the sealed values."""
+        self.being_erased = self.sealed_for(tenant, *people)
+        yield
+        for person in people:
+            self.erase(person, tenant)
+        self.being_erased = []
 
     def record(self, call):
         self.calls.append(call)

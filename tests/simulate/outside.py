@@ -65,12 +65,12 @@ class Outside:
         item = self.model.by_id.get(id)
         require(item and item.state != ABSENT, 1, "something was delivered that was never committed", f"{sink} got {item or id}")
         require(item.state != DELAYED, 2, "a delayed message was delivered early", item)
-        require(item.is_in(tenant, payload), 5, "a delivery has another tenant or payload", (item, tenant, payload))
+        require(item.is_in(tenant, payload) or item in self.model.being_erased, 5, "a delivery has another tenant or payload", (item, tenant, payload))
         readable = canaries_in(json.dumps(payload))
         require(not (readable and item.erased), 4, f"an erased value was delivered to {sink}", item)
         if sink in self.model.colonies and sink != GRANTED:
             require(not readable, 4, "a colony without a grant got a sealed value", item)
-        elif item.type == SEALED and not item.erased and not (item.abandoned and sink == GRANTED):
+        elif item.type == SEALED and item not in self.model.being_erased and not item.erased and not (item.abandoned and sink == GRANTED):
             require(readable == {item.number}, 4, f"a value that was not erased did not reach {sink}", (item, payload))
         return item
 

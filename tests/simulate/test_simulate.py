@@ -64,7 +64,7 @@ def violation_with(subcommand, replacement, *steps):
 
 PUBLISH = "publish(type='complaint.received', tenant='acme', key='a', person='ana')"
 ENQUEUE = "enqueue(outbox='billing', type='order.placed', tenant='acme', key='a', person='ana')"
-FAIL = "handler_fails(colony='ledger', which='all', status=1)"
+FAIL = "handler_fails(colony='ledger', which='odd', status=1)"
 
 
 @on_sqlite
@@ -83,7 +83,7 @@ def test_each_property_catches_a_program_that_breaks_it():
     assert violation_with("subject erase", "true", PUBLISH, "erase(person='ana', tenant='acme')").startswith("property 4")
     assert violation_with("events list", 'real "${@/beta/acme}"', PUBLISH).startswith("property 5")
     assert violation_with("doctor", 'real "$@" | grep -v problem', FAIL, PUBLISH).startswith("property 6")
-    assert violation_with("dlq reprocess", "true", FAIL, PUBLISH, "consume(colony='ledger')", "repair_handlers()", PUBLISH).startswith("property 7")
+    assert violation_with("dlq reprocess", "true", FAIL, PUBLISH, PUBLISH).startswith("property 7")
 
 
 @on_sqlite

@@ -117,7 +117,7 @@ class World(contextlib.ExitStack):
     def configuration(self):
         sources = [{"name": outbox, "store": self.store.url, "schema": outbox, "attempts": ATTEMPTS, "timeout_ms": TIMEOUT_S * 1000,
                     "lease_ms": TIMEOUT_S * 1000 + 10000, "scan_ms": 50} for outbox in OUTBOXES]
-        return {"store": self.store.url, "keyring": "file:keys", "sources": sources, **self.settings}
+        return {**({"store": self.store.url, "keyring": "file:keys"} if self.has("0.2.0") else {}), "sources": sources, **self.settings}
 
     def write_configuration(self):
         """Call it after a change to `store` or `settings`."""

@@ -148,6 +148,7 @@ def change_route(world, outbox, remove):
 def upgrade(world):
     """Upgrades the databases from an earlier release. Its services keep running."""
     had_sealed_fields, world.program = world.has("0.2.0"), world.installation.program
+    world.write_configuration()
     world.run("init")
     for outbox in OUTBOXES:
         world.run("outbox", "install", "--source", outbox)

@@ -101,8 +101,8 @@ def node_relay(world, outbox):
 @node_operation(when=works, since="0.3.0", person=PEOPLE, tenant=TENANTS)
 def node_erase(world, person, tenant):
     """Erases a person."""
-    run(world, "erase", person=person, tenant=tenant)
-    world.model.erase(person, tenant)
+    with world.model.erasure(tenant, person):
+        run(world, "erase", person=person, tenant=tenant)
 
 
 @node_operation(when=works)

@@ -151,16 +151,15 @@ def has_sealed(world):
 @operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
 def erase(world, person, tenant):
     """Erases a person."""
-    world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
-    world.model.erase(person, tenant)
+    with world.model.erasure(tenant, person):
+        world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
 
 
 @operation(when=works, since="0.3.0", weight=0.5, tenant=TENANTS)
 def erase_tenant(world, tenant):
     """Erases all people of a tenant."""
-    world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON)
-    for person in PEOPLE:
-        world.model.erase(person, tenant)
+    with world.model.erasure(tenant, *PEOPLE):
+        world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON)
 
 
 @operation(when=works, since="0.2.0", maintenance=True)
