@@ -36,7 +36,8 @@ def entry(schema, minor=0, tipo="t"):
 def wide(n, changed):
     sealed = {"type": ["string", "null"], "x-redacao": {"selar": {"titular": "/f0", "categoria": "person"}}}
     fields = {f"f{i}": sealed if i % 4 == 1 else KEEP for i in range(n)}
-    return {"required": list(fields), "properties": {**fields, **({"new": KEEP} if changed else {}), "size": {**KEEP, "enum": [f"v{i}" for i in range(n + changed)]}}}
+    size = {**KEEP, "enum": [f"v{i}" for i in range(n + changed)]}
+    return {"required": list(fields), "properties": {**fields, **({"new": KEEP} if changed else {}), "size": size}}
 
 
 def linked(n, changed):

@@ -400,6 +400,8 @@ static bool has_few_values(const match *m) {
   return true;
 }
 
+enum { EXAMPLE_BRANCHES_MAX = 16 };
+
 /* The newer cases that an older case may fit. */
 typedef struct candidates {
   const trilha_union *all;
@@ -451,8 +453,10 @@ static bool compare_type(match m, const trilha_union *newer, size_t *start) {
   if (proved || m.c->quiet > 0) return proved;
   m.c->uncertain++;
   const size_t before = m.c->result->result == TRILHA_BREAKING ? m.c->result->count : 0;
-  const bool one = among.selected && among.list != NULL && among.list->next == NULL;
+  const bool one = among.selected && among.list != newer->untagged && among.list->next == NULL;
   if (!one) differs(&m, "anyOf", none, smallest, false);
+  /* Where the tag is gone, the other branches of a small union may still yield an example. */
+  among.selected = among.selected && (among.list != newer->untagged || newer->count > EXAMPLE_BRANCHES_MAX);
   if (m.c->result->result != TRILHA_BREAKING || m.c->result->count == before) (void)compare_candidates(m, &among);
   m.c->uncertain--;
   return false;

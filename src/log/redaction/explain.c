@@ -142,7 +142,7 @@ static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer
       continue;
     }
     trilha_text named = trilha_rule_subject(o->kw[KW_ANNOTATION]);
-    uint8_t merged = r.own == TRILHA_RULE_NONE || trilha_text_equal(named, subject) ? trilha_rule_merge(r.own, rule)
+    uint8_t merged = r.own == TRILHA_RULE_NONE || trilha_text_compare(named, subject) == 0 ? trilha_rule_merge(r.own, rule)
                                                                                     : TRILHA_RULE_REMOVE;
     if (merged == TRILHA_RULE_REMOVE && r.own != TRILHA_RULE_NONE && r.own != rule) r.removal = "conflict";
     if (merged == TRILHA_RULE_REMOVE && rule != TRILHA_RULE_REMOVE) r.removal = "conflict";
