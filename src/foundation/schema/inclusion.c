@@ -240,6 +240,35 @@ static void opaque_differs(match *m, schema_keyword keyword) {
   keyword_differs(m, keyword, SIZE_MAX);
 }
 
+static bool compare_place(comparison *c, const place *at);
+
+/* Whether the older values that satisfy `older_then` also satisfy `newer_then`. */
+static bool consequence_holds(const match *m, const trilha_json_value *older_then,
+                              const trilha_json_value *newer_then) {
+  place same_value = {.parent = m->at, .older = m->at->older, .newer = {.count = 1, .items = {{.node = newer_then}}}};
+  if (older_then == NULL || newer_then == NULL || same_value.older.count == TRILHA_ANALYSIS_SEEDS_MAX)
+    return newer_then == NULL;
+  same_value.older.items[same_value.older.count++] = (trilha_seed){.node = older_then};
+  m->c->quiet++;
+  const bool holds = compare_place(m->c, &same_value);
+  m->c->quiet--;
+  return holds;
+}
+
+/* A tagged union written as conditions: one for a new tag never applies to older values, and one that is kept may
+ * have a compatible `then`. */
+static bool condition_holds(const match *m, const trilha_outline *newer) {
+  if (m->type != TRILHA_TYPES_OBJECT || newer->kw[KW_ELSE] != NULL) return false;
+  if (trilha_tag_excludes(&m->c->both.newer, newer->kw[KW_IF], m->older)) return true;
+  for (size_t i = 0; i < m->older->count; i++) {
+    const trilha_outline *older = m->older->parts[i].outline;
+    if (trilha_same_keyword(&m->c->both, older, newer, KW_IF) &&
+        consequence_holds(m, older->kw[KW_THEN], newer->kw[KW_THEN]))
+      return true;
+  }
+  return false;
+}
+
 static void compare_opaque(match *m, const trilha_outline *newer, const struct opaque *group) {
   schema_keyword keyword = group->keywords[0];
   const trilha_json_value *value = newer->kw[keyword];
@@ -251,12 +280,10 @@ static void compare_opaque(match *m, const trilha_outline *newer, const struct o
       same = trilha_same_keyword(&m->c->both, m->older->parts[i].outline, newer, group->keywords[k]);
     if (same) return;
   }
-  opaque_differs(m, keyword);
+  if (keyword != KW_IF || !condition_holds(m, newer)) opaque_differs(m, keyword);
 }
 
 /* --- members and items -------------------------------------------------------------------------------------------- */
-
-static bool compare_place(comparison *c, const place *at);
 
 static bool is_decided(const match *m) {
   return !m->proved && m->c->quiet > 0;
@@ -315,13 +342,45 @@ static void compare_child(match *m, place *child) {
   m->c->uncertain -= optional;
 }
 
+static void compare_conditional_member(match *m, const trilha_case *older, const place *member, int depth);
+
+static void compare_listing(match *m, const trilha_json_value *node, const place *member, int depth) {
+  if (node == NULL || node->type != TRILHA_JSON_OBJECT) return;
+  const trilha_seeds seeds = {.count = 1, .items = {{.node = node}}};
+  trilha_case *cases = NULL;
+  if (!trilha_analysis_expand(&m->c->both.older, &seeds, TRILHA_TYPES_OBJECT, TRILHA_EXPAND_UNIONS, &cases))
+    m->proved = false;
+  for (const trilha_case *c = cases; c != NULL; c = c->next) {
+    place child = *member;
+    trilha_case_member(c, member->name, &child.older);
+    if (child.older.listed) compare_child(m, &child);
+    compare_conditional_member(m, c, member, depth + 1);
+  }
+}
+
+/* A name that the older schema lists only under a condition was in use, with the values that it allows there. */
+static void compare_conditional_member(match *m, const trilha_case *older, const place *member, int depth) {
+  enum { CONDITIONS_DEPTH_MAX = 64 }; /* an `else` can hold the next condition, or refer back to its own */
+  if (depth == CONDITIONS_DEPTH_MAX) m->proved = false;
+  for (size_t i = 0; i < older->count && depth < CONDITIONS_DEPTH_MAX; i++) {
+    const trilha_json_value *const *kw = older->parts[i].outline->kw;
+    compare_listing(m, kw[KW_THEN], member, depth);
+    compare_listing(m, kw[KW_ELSE], member, depth);
+    TRILHA_EACH_KEY(key, kw[KW_DEPENDENT_SCHEMAS]) compare_listing(m, key + 1, member, depth);
+    TRILHA_EACH_KEY(key, kw[KW_DEPENDENCIES]) compare_listing(m, key + 1, member, depth);
+  }
+}
+
 static void compare_member(match *m, trilha_text name) {
   m->c->both.older.steps++;
   if (is_decided(m)) return;
   place child = {.name = name.data == NULL ? TRILHA_TEXT("unlisted") : name, .any = name.data == NULL};
   trilha_case_member(m->older, name, &child.older);
   trilha_case_member(m->newer, name, &child.newer);
-  if (child.older.listed || !child.newer.listed || !trilha_case_leaves_unused(m->older, name)) compare_child(m, &child);
+  if (child.older.listed || !child.newer.listed || !trilha_case_leaves_unused(m->older, name))
+    compare_child(m, &child);
+  else
+    compare_conditional_member(m, m->older, &child, 0);
 }
 
 static void compare_object(match *m) {

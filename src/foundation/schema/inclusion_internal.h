@@ -64,6 +64,8 @@ typedef struct trilha_union {
 const trilha_union *trilha_union_of(trilha_analysis *a, const trilha_case *cases, unsigned type);
 /* Lists the cases that admit the tag of `other`, a case of another schema. Returns false if tags rule out no case. */
 bool trilha_union_select(const trilha_union *u, const trilha_case *other, const trilha_case_list **ret_list);
+/* Whether a tag shows that no object of `other`, a case of another schema, satisfies a subschema. */
+bool trilha_tag_excludes(trilha_analysis *a, const trilha_json_value *node, const trilha_case *other);
 
 /* --- inclusion_one_of.c --- */
 

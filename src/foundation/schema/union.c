@@ -120,6 +120,17 @@ bool trilha_union_select(const trilha_union *u, const trilha_case *other, const 
   return list != NULL || wanted.count == 1;
 }
 
+bool trilha_tag_excludes(trilha_analysis *a, const trilha_json_value *node, const trilha_case *other) {
+  const trilha_seeds seeds = {.count = 1, .items = {{.node = node}}};
+  trilha_case *cases = NULL;
+  if (!trilha_analysis_expand(a, &seeds, TRILHA_TYPES_OBJECT, TRILHA_EXPAND_UNIONS, &cases)) return false;
+  for (const trilha_case *c = cases; c != NULL; c = c->next) {
+    const trilha_text tag = find_tag(c, other);
+    if (tag.data == NULL || (!trilha_case_requires(c, tag) && !trilha_case_requires(other, tag))) return false;
+  }
+  return true;
+}
+
 /* --- exclusive branches ------------------------------------------------------------------------------------------ */
 
 /* The cases of each branch. */

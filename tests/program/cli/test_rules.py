@@ -143,6 +143,25 @@ def test_a_reference_that_moves_to_a_readable_definition_is_reported():
         assert "/root_field/r2/r3/r1/cpf becomes readable: hashed -> kept" in done.out, done
 
 
+def test_a_union_written_as_conditions_takes_a_branch_and_an_optional_field():
+    def schema(versao, tags, branches, **more):
+        conditions = [{"if": {"properties": {"kind": {"const": tag}}}, "then": {"required": [tag], "properties": {tag: KEEP, **more}}} for tag in branches]
+        return version(versao, {"required": ["kind"], "allOf": conditions}, kind={**KEEP, "enum": list(tags)})
+    with Folder() as folder:
+        folder.run("init")
+        for old_tags, more, status in ("ab", {}, 0), ("ab", {"note": KEEP}, 0), ("abc", {}, 3), ("ab", {"id": {"maxLength": 1}}, 3):
+            done = registry(folder, f"[{schema('1.0.0', old_tags, 'ab')}, {schema('1.1.0', 'abc', 'abc', **more)}]", "check")
+            assert done.status == status and ("compatible" in done.out) == (status == 0), done
+
+
+def test_a_name_that_was_listed_under_a_condition_is_not_taken_for_unused():
+    root = {"if": {"required": ["id"]}, "then": {"properties": {"note": KEEP}}}
+    with Folder() as folder:
+        folder.run("init")
+        for note, expected in (KEEP, "compatible with"), ({**KEEP, "type": "integer"}, "breaking against"):
+            assert expected in (done := registry(folder, f"[{version(root=root)}, {version('1.1.0', root, note=note)}]", "check")).out, done
+
+
 def test_a_small_shared_definition_is_explained_at_each_use():
     with Folder() as folder:
         address = {"$ref": "#/$defs/a"}

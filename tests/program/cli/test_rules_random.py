@@ -189,9 +189,16 @@ def draw_branch(r, tag):
             **({"additionalProperties": False} if r.random() < 0.3 else {})}
 
 
+def draw_condition(r, tag):
+    return {"properties": {"kind": {"const": tag}}, "required": ["kind"][:r.randint(0, 1)]}
+
+
 def draw_unions(r):
     defs = {tag: draw_branch(r, tag) for tag in "xyz"}
     defs |= {name: {r.choice(["oneOf", "oneOf", "anyOf"]): [{"$ref": f"#/$defs/{tag}"} for tag in r.sample("xyz", r.randint(2, 3))]} for name in "uv"}
+    if r.random() < 0.3:
+        conditions = [{"if": draw_condition(r, tag), "then": {"$ref": f"#/$defs/{tag}"}} for tag in "xy"]
+        defs["u"] = {"allOf": conditions, "type": "object", "required": ["kind"][:r.randint(0, 1)], "properties": {"kind": {"enum": list("xyz")}}}
     return {"type": "object", "x-redacao": "manter", "properties": {"a": {"$ref": "#/$defs/u"}}, "$defs": defs}
 
 
@@ -201,6 +208,8 @@ def changed_unions(r, schema):
     change = r.choice(["field", "field", "branch", "branch", "member", "member", "required", "order", "removal"])
     if change == "field":
         branch["properties"].setdefault(r.choice(["new", "newer"]), draw_member(r))
+    elif change == "branch" and "if" in union[0]:
+        union.append({"if": draw_condition(r, r.choice("wz")), "then": {"required": ["b"]}})
     elif change == "branch":
         union.insert(r.randint(0, len(union)), draw_branch(r, r.choice("wwx")))
     elif change == "member":
