@@ -35,6 +35,12 @@ TRILHA_API trilha_status trilha_registry_check(trilha *handle, const trilha_type
 TRILHA_API trilha_status trilha_registry_check_new(trilha *handle, const trilha_type_version *versions, size_t count,
                                                    char **ret_json, trilha_error *error) TRILHA_MUST_USE;
 
+/** Finds whether any version of a type is registered, without reading its versions.
+ *
+ * Returns TRILHA_OK, USAGE or an error of the store. */
+TRILHA_API trilha_status trilha_registry_has_type(trilha *handle, trilha_text tipo, bool *ret_registered,
+                                                  trilha_error *error) TRILHA_MUST_USE;
+
 /** Returns a TypeScript module that declares the versions' payloads, as published and as stored, for the npm package.
  *
  * `handle` and `versions` are as for trilha_registry_explain(). Free *ret_text with trilha_free(). The same versions

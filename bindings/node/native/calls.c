@@ -3,6 +3,7 @@
 
 #include "addon.h"
 #include "trilha/kafka.h"
+#include "trilha/registry.h"
 #include "trilha/subject.h"
 #include "view/kafka.h"
 #include "view/log.h"
@@ -115,12 +116,11 @@ static trilha_status last_sequence(node_job *job, trilha_error *error) {
 /* Whether an event of this type can be published here. */
 static trilha_status is_known_type(node_job *job, trilha_error *error) {
   const trilha_text tipo = node_text(&job->arguments, "tipo");
-  trilha_registered_types *found = NULL;
-  trilha_status status = trilha_registry_list(job->handle, tipo, &found, error);
+  bool registered = false;
+  trilha_status status = trilha_registry_has_type(job->handle, tipo, &registered, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_format(&job->out, "%s",
-                           found->count > 0 || trilha_text_is(tipo, TRILHA_TOMBSTONE_TYPE) ? "true" : "false");
-  trilha_registered_types_free(found);
+                           registered || trilha_text_is(tipo, TRILHA_TOMBSTONE_TYPE) ? "true" : "false");
   return TRILHA_OK;
 }
 

@@ -1,4 +1,4 @@
--- The sets of versions that the registry is known to hold unchanged.
+-- What a process asks of the registry when it starts. The cost does not depend on the number of versions.
 
 -- name: registry_applied
 -- $1 digest. No locks.
@@ -10,3 +10,7 @@ SELECT r.revision, pg_catalog.strpos(r.applied, $1::text)::int8 FROM core.regist
 UPDATE core.registry_revision SET applied = pg_catalog.left($1::text || applied, $3::int8::int)
 WHERE only_row = (SELECT r.only_row FROM core.registry_revision r
                   WHERE r.revision = $2::int8 AND pg_catalog.strpos(r.applied, $1::text) = 0 FOR UPDATE SKIP LOCKED);
+
+-- name: registry_has_type
+-- $1 tipo. No locks. Index: event_type_version_pkey.
+SELECT 1::int8 FROM (SELECT FROM core.event_type_version t WHERE t.tipo = $1::text ORDER BY t.versao LIMIT 1) f;

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "doctor/check.h"
 #include "trilha/kafka.h"
+#include "trilha/registry.h"
 #include "trilha/subject.h"
 
 enum { LATE_S = 300, STUCK_S = 60 };
@@ -353,12 +354,10 @@ static void check_runs(trilha_doctor *d, const trilha_consumer_states *states, c
 static trilha_status check_types(trilha_doctor *d, const trilha_doctor_consumer *consumer, trilha_error *error) {
   for (size_t i = 0; i < consumer->type_count; i++) {
     const trilha_text colony = trilha_text_of(consumer->colony), type = trilha_text_of(consumer->types[i]);
-    trilha_registered_types *found = NULL;
+    bool known = false;
     if (trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) || trilha_kafka_feeds(d->log, colony, type)) continue;
-    const trilha_status status = trilha_registry_list(d->log, type, &found, error);
+    const trilha_status status = trilha_registry_has_type(d->log, type, &known, error);
     if (status != TRILHA_OK) return status;
-    const bool known = found->count > 0;
-    trilha_registered_types_free(found);
     if (known) continue;
     d->about = (trilha_finding_about){.kind = "type_unknown", .colonia = colony};
     trilha_doctor_fix(d, "registry list");

@@ -3,6 +3,7 @@
 #include "lib/handle.h"
 #include "registry/review.h"
 #include "registry/typescript.h"
+#include "store/operator.h"
 #include "trilha/registry.h"
 
 static trilha_status review(trilha *handle, const trilha_type_version *versions, size_t count, trilha_review_mode mode,
@@ -33,6 +34,23 @@ trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *v
 trilha_status trilha_registry_check_new(trilha *handle, const trilha_type_version *versions, size_t count,
                                         char **ret_json, trilha_error *error) {
   return review(handle, versions, count, TRILHA_REVIEW_CHECK_NEW, (trilha_text){NULL, 0}, ret_json, error);
+}
+
+trilha_status trilha_registry_has_type(trilha *handle, trilha_text tipo, bool *ret_registered, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (tipo.data == NULL || ret_registered == NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "tipo and ret_registered must not be NULL");
+  int64_t found = 0;
+  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_registry_has_type,
+                                      .values = TRILHA_VALUES(trilha_value_text(tipo)),
+                                      .value_count = 1,
+                                      .visit = trilha_cells_first_number,
+                                      .user = &found};
+  if (trilha_utf8_valid(tipo.data, tipo.size) && trilha_text_find(tipo, '\0') == NULL)
+    status = trilha_statement_run(handle->store, &call, error);
+  *ret_registered = found != 0;
+  return status;
 }
 
 trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_version *versions, size_t count,

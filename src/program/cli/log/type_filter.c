@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include "cli/core/input_messages.h"
+#include "trilha/registry.h"
 #include "trilha/subject.h"
 
 enum { SUGGESTIONS = 5 };
@@ -33,13 +34,10 @@ static void suggest(trilha_cli *cli, trilha *handle, const char *typed) {
 void trilha_cli_warn_of_unknown_types(trilha_cli *cli, trilha *handle, const trilha_cli_args *args) {
   for (size_t i = 0; i < args->given_count; i++) {
     const char *typed = args->given[i].value;
-    trilha_registered_types *versions = NULL;
+    bool registered = false;
     if (strcmp(args->given[i].option->name, "type") != 0 || strcmp(typed, TRILHA_TOMBSTONE_TYPE) == 0) continue;
-    if (trilha_registry_list(handle, trilha_text_of(typed), &versions, NULL) != TRILHA_OK) continue;
-    if (versions->count == 0) {
-      trilha_cli_say(cli, SAY_TYPE_FILTER_UNKNOWN, typed);
-      suggest(cli, handle, typed);
-    }
-    trilha_registered_types_free(versions);
+    if (trilha_registry_has_type(handle, trilha_text_of(typed), &registered, NULL) != TRILHA_OK || registered) continue;
+    trilha_cli_say(cli, SAY_TYPE_FILTER_UNKNOWN, typed);
+    suggest(cli, handle, typed);
   }
 }

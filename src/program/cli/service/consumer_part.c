@@ -10,6 +10,7 @@
 #include "cli/consumer/programs.h"
 #include "cli/service/part.h"
 #include "trilha/kafka.h"
+#include "trilha/registry.h"
 #include "trilha/subject.h"
 
 typedef struct consumer {
@@ -105,11 +106,10 @@ static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
 static void warn_of_unknown_types(const trilha_part *part, const trilha_consumer_job *job) {
   for (size_t i = 0; i < job->options.type_count; i++) {
     const trilha_text type = job->options.types[i];
-    trilha_registered_types *found = NULL;
-    if (trilha_registry_list(part->log, type, &found, NULL) != TRILHA_OK) return;
-    const bool unknown = found->count == 0 && !trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) &&
+    bool registered = false;
+    if (trilha_registry_has_type(part->log, type, &registered, NULL) != TRILHA_OK) return;
+    const bool unknown = !registered && !trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) &&
                          !trilha_kafka_feeds(part->log, job->options.colonia, type);
-    trilha_registered_types_free(found);
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "tipo", type);
     if (unknown && part->foreground != NULL)
