@@ -4,10 +4,12 @@ import json
 import properties
 from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK
 from operations.deploys import restart_services
-from registry import hook, operation
+from registry import hook, impossible, operation
 from world import Cause
 
 REASON = ("--reason", "ticket 7")
+NO_RETENTION = ("--messages", "0s", "--inbox", "0s", "--retry", "0s", "--restore", "0s", *REASON)
+BACKUPS = "back_up back_up_receiver cut_standby"
 STALE_KEYRING = "the services lack a root key"
 
 
@@ -133,15 +135,33 @@ def resume(world):
 @operation(when=works, maintenance=True, before_upgrade=True, outbox=OUTBOXES)
 def purge(world, outbox):
     """Deletes every settled message."""
-    world.run("purge", "run", "--source", outbox, "--messages", "0s", "--inbox", "0s", "--retry", "0s", "--restore", "0s", *REASON)
+    world.run("purge", "run", "--source", outbox, *NO_RETENTION)
+
+
+@operation(when=works, since="0.3.0", maintenance=True, outbox=OUTBOXES)
+def purge_aggregates(world, outbox):
+    """Deletes every settled message, with its receipts and its aggregate's counter."""
+    world.run("purge", "run", "--source", outbox, "--receipts", "0s", "--aggregates", "0s", *NO_RETENTION)
 
 
 @operation(when=works, maintenance=True)
 def purge_inbox(world):
     """Deletes the rows of the receiver's inbox, whose order must still stop repeats."""
     with world.outside.lock:
-        world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", "--messages", "0s", "--inbox", "0s", "--retry", "0s",
-                  "--restore", "0s", *REASON)
+        world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", *NO_RETENTION)
+
+
+@operation(when=lambda world: works(world) and not set(BACKUPS.split()) & set(world.performed), since="0.3.0")
+def purge_inbox_marks(world):
+    """If nothing is waiting, the producers and then the receiver forget all aggregates."""
+    world.drain()
+    if not any(world.lanes(outbox) for outbox in OUTBOXES):
+        for outbox in OUTBOXES:
+            purge_aggregates(world, outbox)
+        world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", "--inbox-marks", "0s", *NO_RETENTION)
+
+
+impossible(BACKUPS, "purge_inbox_marks", "an inbox must keep its marks for as long as a backup may be restored")
 
 
 def has_sealed(world):
