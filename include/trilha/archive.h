@@ -48,7 +48,8 @@ typedef struct trilha_archive_part {
   int64_t first_sequence, last_sequence, events, bytes;
   const char *month; /**< in which its events were stored, in UTC: "2026-06" */
   const char *state; /**< "planned", "verified" (its rows are being removed), "archived", "restoring" or "restored";
-                          from trilha_archive_recover() "newer", "recovered" or "renumbered" */
+                          from trilha_archive_recover() "newer", "recovered" or "renumbered"; from trilha_archive_run()
+                        also "expired" (its ids have) */
   const char *location, *file, *sha256;
   const char *min_timestamp, *max_timestamp, *verified_at;
   const trilha_error *problem; /**< from trilha_archive_verify(); NULL: none */
@@ -66,12 +67,15 @@ typedef struct trilha_archive_notice {
   size_t size;
   /** "obstacle": an attached object prevents the operation. "warning": it goes on, but affects an object or may be
    * stopped by it. "kept": an object keeps an emptied partition from being dropped. "blocked": an event's time of
-   * storage holds back later events. Only from trilha_archive_inspect(): "exposed" (row security does not cover
-   * archived events), "left_behind" (events below the boundary are still in the database) and "replication"
-   * (subscribers will miss partitions). */
+   * storage holds back later events. "awaited": a consumer keeps ids from expiring. Only from trilha_archive_inspect():
+   * "exposed" (row security does not cover archived events), "left_behind" (events below the boundary are still in the
+   * database) and "replication" (subscribers will miss partitions), "behind" (the text is a colony whose lag leaves out
+   * events whose ids have expired). */
   const char *kind;
   trilha_text text; /**< names the object or event, and the fix */
 } trilha_archive_notice;
+
+enum { TRILHA_ARCHIVE_IDS_MS_MIN = 7 * 86400000 };
 
 typedef struct trilha_archive_job {
   size_t size;        /**< set to sizeof(trilha_archive_job) */
@@ -90,6 +94,9 @@ typedef struct trilha_archive_job {
   bool alone;         /**< verify: read every file at the configured location, and nowhere else */
   bool take_over;     /**< adopt: although another copy of this database owns the archive */
   bool allow_missing; /**< adopt: a file that is not at the location keeps its recorded one */
+  int64_t ids_ms; /**< run: the ids of archived events expire this long after they were stored, so that only their files
+                       know them; at least TRILHA_ARCHIVE_IDS_MS_MIN; 0: none expires */
+  bool sample;    /**< verify: only the four oldest and the four newest files */
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.
@@ -160,6 +167,8 @@ typedef struct trilha_log_status {
   int64_t archive_parts, archive_events, archive_bytes;
   int64_t unfinished_parts; /**< planned, verified or restoring */
   char archived_at[32];     /**< when the newest part was verified */
+  int64_t ids_expired_to;   /**< the last sequence number whose id has expired; 0: none */
+  char ids_expired_at[32];  /**< when that event was stored; a repeated id of any later event is a duplicate */
 } trilha_log_status;
 
 /** Reads the catalogue and the database's own statistics; it counts no rows and reads no file. */

@@ -36,6 +36,14 @@ TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_vi
 TRILHA_API trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind,
                                                    trilha_error *error) TRILHA_MUST_USE;
 
+/** Receives a table's name without its schema, its estimated rows, and its bytes with indexes. -1: unknown. */
+typedef trilha_status (*trilha_table_visit)(void *user, const char *table, int64_t rows, int64_t bytes);
+
+/** Visits the tables that grow with use: those of `outbox`, or if it is NULL those of `log`. It reads the database's
+ * statistics or the ends of an index, and counts nothing. Not thread-safe on one outbox handle. */
+TRILHA_API trilha_status trilha_inspect_growth(trilha *log, trilha_outbox *outbox, trilha_table_visit visit, void *user,
+                                               trilha_error *error) TRILHA_MUST_USE;
+
 #ifdef __cplusplus
 }
 #endif

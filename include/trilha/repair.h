@@ -47,6 +47,22 @@ TRILHA_API trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilh
                                                      trilha_dismiss_counts *ret_counts,
                                                      trilha_error *error) TRILHA_MUST_USE;
 
+typedef struct trilha_dead_letter_purge_options {
+  size_t size;                     /**< set to sizeof(trilha_dead_letter_purge_options) */
+  int64_t resolved_ms;             /**< how long a resolved or dismissed dead letter is kept; at least a second */
+  bool dry_run;                    /**< only count */
+  bool (*should_stop)(void *user); /**< asked between transactions; true ends the call with TRILHA_OK. May be NULL. */
+  void *user;
+} trilha_dead_letter_purge_options;
+
+/** Deletes old resolved and dismissed dead letters, and finished reprocessing requests of the same age.
+ *
+ * One that its colony's cursor has not passed stays, because it keeps the event from being delivered again. Several
+ * processes may run it at once. After a failure *ret_count has what was done. Errors: USAGE (WINDOW_INVALID).
+ * Thread-safe. */
+TRILHA_API trilha_status trilha_dead_letters_purge(trilha *handle, const trilha_dead_letter_purge_options *options,
+                                                   int64_t *ret_count, trilha_error *error) TRILHA_MUST_USE;
+
 /** Texts are terminated, and live for the call only. */
 typedef struct trilha_dismissal {
   size_t size; /**< set by the library */

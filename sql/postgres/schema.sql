@@ -37,6 +37,20 @@ BEGIN
         AND NOT EXISTS (SELECT FROM core.event_position e WHERE e.event_id = p_event);
 END
 $$;
+CREATE FUNCTION core.archive_add_totals() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    previous core.archive_part;
+BEGIN
+    SELECT p.* INTO previous FROM core.archive_part p WHERE p.last_sequence < NEW.last_sequence ORDER BY p.last_sequence DESC LIMIT 1;
+    NEW.total_parts := coalesce(previous.total_parts, 0) + 1;
+    NEW.total_events := coalesce(previous.total_events, 0) + NEW.events;
+    NEW.total_bytes := coalesce(previous.total_bytes, 0) + NEW.bytes;
+    RETURN NEW;
+END
+$$;
 CREATE FUNCTION core.archive_after_remove(p_last bigint) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -109,6 +123,55 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.archive_end_expiry(p_last bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_custom_plan'
+    SET row_security TO 'off'
+    AS $$
+DECLARE
+    part core.archive_part;
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    SELECT p.* INTO part FROM core.archive_part p WHERE p.last_sequence = p_last AND p.keys_swept_to IS NOT NULL;
+    IF NOT FOUND THEN RETURN true; END IF;
+    IF p_last <> core.archive_horizon()
+        OR part.events <> (SELECT count(*) FROM core.archived_event a WHERE a.sequence_number BETWEEN part.first_sequence AND p_last) THEN RETURN false; END IF;
+    UPDATE core.cursor_anchor c SET event_id = (SELECT a.event_id FROM core.archived_event a WHERE a.sequence_number <= c.last_sequence
+        ORDER BY a.sequence_number DESC LIMIT 1) WHERE c.last_sequence BETWEEN part.first_sequence AND p_last;
+    UPDATE core.archive_part p SET keys_swept_to = NULL, types = NULL WHERE p.last_sequence = p_last;
+    RETURN true;
+END
+$$;
+CREATE FUNCTION core.archive_expiry_obstacles() RETURNS SETOF text
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off'
+    AS $_$
+    WITH keys (name) AS (VALUES ('core.archived_event'::regclass), ('core.event_key'::regclass))
+    SELECT format('foreign key %I of %s refers to %s: drop it', c.conname, c.conrelid::regclass, k.name)
+    FROM keys k JOIN pg_constraint c ON c.confrelid = k.name WHERE c.conrelid <> 'core.dead_letter_queue'::regclass AND c.conparentid = 0
+    UNION ALL SELECT format('trigger %I on %s would fire: drop it', t.tgname, k.name)
+    FROM keys k JOIN pg_trigger t ON t.tgrelid = k.name WHERE NOT t.tgisinternal AND t.tgtype & 8 <> 0 AND t.tgenabled <> 'D' AND t.tgfoid <> 'core.refuse_change'::regproc
+    UNION ALL SELECT format('rule %I on %s would rewrite the deletion: drop it', r.rulename, k.name)
+    FROM keys k JOIN pg_rewrite r ON r.ev_class = k.name WHERE r.ev_type = '4' AND r.ev_enabled <> 'D'
+    UNION ALL SELECT format('%s inherits from %s and would lose rows: run ALTER TABLE %1$s NO INHERIT %2$s', i.inhrelid::regclass, k.name)
+    FROM keys k JOIN pg_inherits i ON i.inhparent = k.name
+    UNION ALL SELECT format('publication %I would delete rows of %s from its subscribers: add core.archive_part to it', p.pubname, k.name)
+    FROM keys k CROSS JOIN LATERAL core.log_publications(k.name) s JOIN pg_publication p ON p.oid = s.publication
+    WHERE p.pubdelete AND NOT (p.pubupdate AND EXISTS (SELECT FROM core.log_publications('core.archive_part'::regclass) o WHERE o.publication = p.oid AND o.whole))
+$_$;
+CREATE FUNCTION core.archive_first_awaited() RETURNS TABLE(sequence_number bigint, colonia text)
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT k.sequence_number, c.colonia::text FROM core.cursor_anchor c
+    CROSS JOIN LATERAL (SELECT a.sequence_number FROM core.archived_event a WHERE a.tipo = ANY (ARRAY[c.tipo]) AND a.sequence_number > c.last_sequence
+        ORDER BY a.tipo, a.sequence_number LIMIT 1) k
+    WHERE NOT EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo))
+    ORDER BY 1, 2 LIMIT 1
+$$;
 CREATE FUNCTION core.archive_guard_boundary() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -118,6 +181,11 @@ BEGIN
     PERFORM core.refuse_obstacles('remove'), core.archive_require_whole(NEW);
     RETURN NEW;
 END
+$$;
+CREATE FUNCTION core.archive_horizon() RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT coalesce(pg_catalog.max(h.last_sequence), 0) FROM core.archive_part h WHERE h.keys_swept_to IS NOT NULL
 $$;
 CREATE FUNCTION core.archive_host() RETURNS jsonb
     LANGUAGE plpgsql
@@ -285,6 +353,12 @@ CREATE TABLE core.archive_part (
     verified_at_us bigint,
     removing_xid xid8,
     summary text,
+    keys_swept_to bigint,
+    types jsonb,
+    total_parts bigint,
+    total_events bigint,
+    total_bytes bigint,
+    CONSTRAINT archive_part_restore_needs_keys CHECK (((keys_swept_to IS NULL) OR (state = 'archived'::text))),
     CONSTRAINT archive_part_state_known CHECK ((state = ANY (ARRAY['planned'::text, 'verified'::text, 'archived'::text, 'restoring'::text])))
 );
 CREATE FUNCTION core.archive_require_whole(p_part core.archive_part) RETURNS void
@@ -336,6 +410,65 @@ BEGIN
         RETURNING sequence_number)
     DELETE FROM core.archived_event a WHERE a.sequence_number = ANY (ARRAY(SELECT b.sequence_number FROM back b));
     PERFORM set_config('trilha.archiving', '', true);
+END
+$$;
+CREATE FUNCTION core.archive_return_keys(p_rows json) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    given CONSTANT core.event_row[] := ARRAY(SELECT e FROM json_array_elements(p_rows) r
+        CROSS JOIN LATERAL jsonb_populate_record(NULL::core.event_row, r::jsonb - 'payload') e);
+    lowest CONSTANT bigint := (SELECT min(e.sequence_number) FROM unnest(given) e);
+    part_end bigint;
+BEGIN
+    UPDATE core.archive_part p SET keys_swept_to = least(p.keys_swept_to, lowest - 1)
+    WHERE p.last_sequence = (SELECT min(o.last_sequence) FROM core.archive_part o WHERE o.last_sequence >= lowest) AND p.keys_swept_to IS NOT NULL
+    RETURNING p.last_sequence INTO part_end;
+    WITH back AS (INSERT INTO core.archived_event
+        SELECT e.sequence_number, e.criado_em, core.archive_aggregate_hash(e.origem, e.tenant_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence),
+            e.event_id, e.correlacao_id, e.tipo
+        FROM unnest(given) e WHERE e.sequence_number <= part_end AND (SELECT 1 FROM core.event_position_of(e.event_id) LIMIT 1) IS NULL
+        ON CONFLICT DO NOTHING RETURNING event_id, sequence_number)
+    INSERT INTO core.event_key SELECT * FROM back WHERE (SELECT core.partition_layout()) <> 'plain' ON CONFLICT DO NOTHING;
+    RETURN (SELECT min(e.sequence_number) FROM unnest(given) e WHERE e.sequence_number <= part_end
+        AND (SELECT a.event_id FROM core.archived_event a WHERE a.sequence_number = e.sequence_number) IS DISTINCT FROM e.event_id);
+END
+$$;
+CREATE FUNCTION core.archive_sweep_keys(p_limit bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan'
+    SET row_security TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    part core.archive_part;
+    obstacle text;
+    upto bigint;
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    SELECT p.* INTO part FROM core.archive_part p WHERE p.keys_swept_to < p.last_sequence ORDER BY p.last_sequence LIMIT 1;
+    IF NOT FOUND THEN RETURN false; END IF;
+    upto := least(part.last_sequence, (SELECT w.sequence_number - 1 FROM core.archive_first_awaited() w),
+        (SELECT a.sequence_number FROM core.archived_event a WHERE a.sequence_number > part.keys_swept_to ORDER BY a.sequence_number OFFSET p_limit - 1 LIMIT 1));
+    IF upto <= part.keys_swept_to THEN RETURN false; END IF;
+    LOCK TABLE core.archived_event, core.event_key IN ROW EXCLUSIVE MODE;
+    obstacle := (SELECT min(o) FROM core.archive_expiry_obstacles() o);
+    IF obstacle IS NOT NULL THEN RAISE EXCEPTION 'ids cannot expire: %', obstacle USING ERRCODE = 'TL064'; END IF;
+    UPDATE core.archive_part p SET removing_xid = pg_current_xact_id() WHERE p.last_sequence = part.last_sequence;
+    WITH swept AS (DELETE FROM core.archived_event a
+        WHERE a.sequence_number > part.keys_swept_to AND a.sequence_number <= upto AND a.sequence_number <> part.last_sequence
+            AND NOT (part.total_parts = 1 AND a.sequence_number = part.first_sequence) AND a.tipo <> 'trilha.titular_apagado'
+            AND (SELECT 1 FROM core.dead_letter_queue d WHERE d.event_id = a.event_id LIMIT 1) IS NULL
+            AND a.sequence_number NOT IN (SELECT g.sequence_number FROM core.consumer_progress g)
+        RETURNING a.event_id)
+    DELETE FROM core.event_key k WHERE k.event_id = ANY (ARRAY(SELECT s.event_id FROM swept s));
+    UPDATE core.archive_part p SET removing_xid = NULL, keys_swept_to = upto WHERE p.last_sequence = part.last_sequence;
+    RETURN true;
 END
 $$;
 CREATE FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) RETURNS void
@@ -702,7 +835,7 @@ BEGIN
         tipo := c.tipo;
         last_sequence := coalesce(c.stored, c.anchored);
         updated_at := coalesce(c.updated_at, c.recorded_at, 'epoch');
-        anchor_fits := c.anchored <= log_end AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id FROM core.event_position e
+        anchor_fits := c.anchored <= log_end AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id OR c.anchored <= core.archive_horizon() FROM core.event_position e
             WHERE e.sequence_number <= c.anchored ORDER BY e.sequence_number DESC LIMIT 1), true);
         problem := CASE
             WHEN c.stored IS NULL THEN 'lost'
@@ -931,6 +1064,50 @@ BEGIN
     VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('dismissed', cardinality(ids)::text));
     RETURN cardinality(ids);
 END
+$$;
+CREATE FUNCTION core.dead_letters_purge(p_age_ms bigint, p_limit bigint, p_user text) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    before CONSTANT timestamptz := clock_timestamp() - p_age_ms * interval '1 millisecond';
+    chosen CONSTANT bigint[] := ARRAY(SELECT d.id FROM core.dead_letter_queue d
+        WHERE d.id = ANY (ARRAY(SELECT core.dead_letters_purgeable(before, p_limit))) AND d.status || '' = 'resolved'
+            AND coalesce(d.resolvido_em, d.ultima_tentativa) < before FOR UPDATE SKIP LOCKED);
+    numbers bigint[];
+BEGIN
+    DELETE FROM core.reprocess_request r WHERE r.id = ANY (ARRAY(SELECT o.id FROM core.reprocess_request o ORDER BY o.id LIMIT p_limit))
+        AND r.status IN ('done', 'withdrawn') AND coalesce(r.done_at, r.created_at) < before;
+    IF chosen = '{}' THEN RETURN 0; END IF;
+    DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (chosen);
+    DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = ANY (chosen);
+    WITH purged AS (DELETE FROM core.dead_letter_queue d WHERE d.id = ANY (chosen) RETURNING d.colonia, d.event_id, d.sequence_number),
+    failures AS (DELETE FROM core.kafka_failure f USING purged p WHERE (f.colonia, f.event_id) = (p.colonia, p.event_id))
+    SELECT array_agg(p.sequence_number) INTO numbers FROM purged p WHERE p.sequence_number <= (SELECT core.archive_horizon());
+    -- The next sweep deletes the keys that stayed for these dead letters.
+    IF numbers IS NOT NULL THEN
+        UPDATE core.archive_part p SET keys_swept_to = p.first_sequence - 1 WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence = ANY (ARRAY(
+            SELECT (SELECT min(o.last_sequence) FROM core.archive_part o WHERE o.last_sequence >= n) FROM unnest(numbers) n));
+    END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('dead-letter-queue', 'resolved', 'Deleted', 'trilha.dead-letter-queue.purged', p_user, jsonb_build_object('purged', cardinality(chosen), 'age_ms', p_age_ms));
+    RETURN cardinality(chosen);
+END
+$$;
+CREATE FUNCTION core.dead_letters_purgeable(p_before timestamp with time zone, p_limit bigint) RETURNS SETOF bigint
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+    SELECT d.id::bigint FROM core.dead_letter_queue d WHERE d.status = 'resolved' AND coalesce(d.resolvido_em, d.ultima_tentativa) < p_before
+        AND (SELECT 1 FROM core.cursor_anchor c WHERE c.colonia = d.colonia AND c.last_sequence < d.sequence_number
+            AND c.tipo = (SELECT e.tipo FROM core.event_position e WHERE e.sequence_number = d.sequence_number LIMIT 1) LIMIT 1) IS NULL
+        AND (SELECT 1 FROM core.kafka_failure f WHERE (f.colonia, f.event_id) = (d.colonia, d.event_id) AND f.running LIMIT 1) IS NULL
+    ORDER BY coalesce(d.resolvido_em, d.ultima_tentativa) LIMIT p_limit
 $$;
 CREATE FUNCTION core.dead_letters_recover() RETURNS bigint
     LANGUAGE sql SECURITY DEFINER
@@ -2392,7 +2569,7 @@ BEGIN
     VALUES (hashtextextended(p_key, hashtextextended(p_type, hashtextextended(p_tenant, p_outbox))), p_sequence, p_event)
     ON CONFLICT (aggregate_hash) DO UPDATE SET aggregate_sequence = p_sequence, event_id = p_event WHERE p.aggregate_sequence < p_sequence OR p.event_id = p_event;
     IF FOUND THEN RETURN false; END IF;
-    RETURN core.aggregate_sequence_taken(p_event, p_origin, p_tenant, p_type, p_key, p_sequence);
+    RETURN (core.archive_horizon() > 0 AND NOT EXISTS (SELECT FROM core.event_position_of(p_event))) OR core.aggregate_sequence_taken(p_event, p_origin, p_tenant, p_type, p_key, p_sequence);
 END
 $$;
 CREATE FUNCTION core.partition_adapt_routines() RETURNS boolean
@@ -3057,7 +3234,7 @@ CREATE FUNCTION core.refuse_change() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    IF TG_OP = 'DELETE' AND TG_TABLE_NAME = 'event_log' AND has_table_privilege('core.archive_part', 'UPDATE') THEN
+    IF TG_OP = 'DELETE' AND TG_TABLE_NAME IN ('event_log', 'event_key') AND has_table_privilege('core.archive_part', 'UPDATE') THEN
         IF EXISTS (SELECT FROM core.archive_part p WHERE p.removing_xid = pg_current_xact_id()) THEN RETURN NULL; END IF;
     END IF;
     RAISE EXCEPTION '%.% is append-only: % is refused', TG_TABLE_SCHEMA, TG_TABLE_NAME, TG_OP
@@ -3436,6 +3613,16 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'resealed_value', 'operator', 'DELETE', ''),
     ('table', 'kafka_forward_hold', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_forward_holds_store(jsonb)', 'writer', 'EXECUTE', ''),
+    ('table', 'archive_fingerprint', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'archive_horizon()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'archive_return_keys(json)', 'writer', 'EXECUTE', ''),
+    ('function', 'archive_first_awaited()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'archive_expiry_obstacles()', '', 'EXECUTE', ''),
+    ('function', 'archive_add_totals()', '', 'EXECUTE', ''),
+    ('function', 'archive_sweep_keys(bigint)', '', 'EXECUTE', ''),
+    ('function', 'archive_end_expiry(bigint)', '', 'EXECUTE', ''),
+    ('function', 'dead_letters_purgeable(timestamptz, bigint)', 'reader,operator', 'EXECUTE', ''),
+    ('function', 'dead_letters_purge(bigint, bigint, text)', 'operator', 'EXECUTE', ''),
     ('table', 'service_instance', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'instance_report(text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'instance_request(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
@@ -3792,6 +3979,11 @@ CREATE TABLE core.archive_claim (
     location text NOT NULL,
     last_sequence bigint NOT NULL,
     host jsonb NOT NULL
+);
+CREATE TABLE core.archive_fingerprint (
+    last_sequence bigint NOT NULL,
+    first_bucket bigint NOT NULL,
+    fingerprints text NOT NULL COLLATE pg_catalog."C"
 );
 CREATE TABLE core.audit_log (
     id bigint NOT NULL,
@@ -4185,6 +4377,8 @@ ALTER TABLE ONLY core.event_log ALTER COLUMN sequence_number SET DEFAULT nextval
 ALTER TABLE ONLY core.event_type_version ALTER COLUMN seq SET DEFAULT nextval('core.event_type_version_seq_seq'::regclass);
 ALTER TABLE ONLY core.archive_claim
     ADD CONSTRAINT archive_claim_pkey PRIMARY KEY (token);
+ALTER TABLE ONLY core.archive_fingerprint
+    ADD CONSTRAINT archive_fingerprint_pkey PRIMARY KEY (last_sequence, first_bucket);
 ALTER TABLE ONLY core.archive_part
     ADD CONSTRAINT archive_part_pkey PRIMARY KEY (last_sequence);
 ALTER TABLE ONLY core.archived_event
@@ -4281,6 +4475,10 @@ ALTER TABLE ONLY core.trilha_duty
     ADD CONSTRAINT trilha_duty_pkey PRIMARY KEY (role_name, duty);
 ALTER TABLE ONLY core.trilha_migration
     ADD CONSTRAINT trilha_migration_pkey PRIMARY KEY (name);
+CREATE INDEX archive_claim_confirmed_idx ON core.archive_claim USING btree (confirmed);
+CREATE INDEX archive_part_expired_idx ON core.archive_part USING btree (last_sequence) WHERE (keys_swept_to IS NOT NULL);
+CREATE INDEX archive_part_unfinished_idx ON core.archive_part USING btree (last_sequence) WHERE (state <> 'archived'::text);
+CREATE INDEX archive_part_unswept_idx ON core.archive_part USING btree (last_sequence) WHERE (keys_swept_to < last_sequence);
 CREATE INDEX archived_event_aggregate_hash_idx ON core.archived_event USING btree (aggregate_hash) WHERE (aggregate_hash IS NOT NULL);
 CREATE INDEX archived_event_correlacao_id_idx ON core.archived_event USING btree (correlacao_id) WHERE (correlacao_id IS NOT NULL);
 CREATE UNIQUE INDEX archived_event_event_id_key ON core.archived_event USING btree (event_id);
@@ -4291,6 +4489,7 @@ CREATE UNIQUE INDEX consumer_lease_token_key ON core.consumer_lease USING btree 
 CREATE INDEX dead_letter_queue_colonia_idx ON core.dead_letter_queue USING btree (colonia);
 CREATE INDEX dead_letter_queue_colonia_sequence_idx ON core.dead_letter_queue USING btree (colonia, sequence_number);
 CREATE UNIQUE INDEX dead_letter_queue_event_id_colonia_key ON core.dead_letter_queue USING btree (event_id, colonia);
+CREATE INDEX dead_letter_queue_resolved_idx ON core.dead_letter_queue USING btree (COALESCE(resolvido_em, ultima_tentativa)) WHERE ((status)::text = 'resolved'::text);
 CREATE INDEX dead_letter_queue_status_colonia_idx ON core.dead_letter_queue USING btree (status, colonia);
 CREATE INDEX dead_letter_queue_status_idx ON core.dead_letter_queue USING btree (status);
 CREATE INDEX event_log_aggregate_sequence_idx ON core.event_log USING btree (hashtextextended((tenant_id || aggregate_key), aggregate_sequence)) WHERE (aggregate_sequence IS NOT NULL);
@@ -4311,6 +4510,7 @@ CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING bt
 CREATE UNIQUE INDEX subject_key_live_idx ON core.subject_key USING btree (subject_id) WHERE (erased_at IS NULL);
 CREATE TRIGGER archive_part_follow AFTER INSERT OR UPDATE ON core.archive_part FOR EACH ROW EXECUTE FUNCTION core.follow_publisher();
 ALTER TABLE core.archive_part ENABLE REPLICA TRIGGER archive_part_follow;
+CREATE TRIGGER archive_part_totals BEFORE INSERT OR UPDATE OF events, bytes ON core.archive_part FOR EACH ROW EXECUTE FUNCTION core.archive_add_totals();
 CREATE TRIGGER archive_part_verified BEFORE UPDATE OF state ON core.archive_part FOR EACH ROW WHEN (((old.state = 'planned'::text) AND (new.state = 'verified'::text))) EXECUTE FUNCTION core.archive_guard_boundary();
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
@@ -4337,6 +4537,8 @@ CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_reques
 CREATE TRIGGER resolve_erased_letter BEFORE INSERT OR UPDATE ON core.dead_letter_queue FOR EACH ROW WHEN ((((new.status)::text = ANY ((ARRAY['pendente'::character varying, 'failed_permanent'::character varying])::text[])) AND (new.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'::text))) EXECUTE FUNCTION core.resolve_erased_letter();
 CREATE TRIGGER restore_step_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.restore_step FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.restore_step ENABLE ALWAYS TRIGGER restore_step_append_only;
+ALTER TABLE ONLY core.archive_fingerprint
+    ADD CONSTRAINT archive_fingerprint_part_fkey FOREIGN KEY (last_sequence) REFERENCES core.archive_part(last_sequence) ON DELETE CASCADE;
 ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
@@ -4350,13 +4552,24 @@ GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
 REVOKE ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.archive_add_totals() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_after_remove(p_last bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_before_restore(p_first bigint, p_last bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_begin_step(p_operation text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_confirm_claim(p_token text, p_from text, p_moved jsonb, p_action text, p_user text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_end_expiry(p_last bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_expiry_obstacles() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_first_awaited() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_first_awaited() TO trilha_operator;
+GRANT ALL ON FUNCTION core.archive_first_awaited() TO trilha_reader;
+GRANT ALL ON FUNCTION core.archive_first_awaited() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_guard_boundary() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_horizon() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_horizon() TO trilha_operator;
+GRANT ALL ON FUNCTION core.archive_horizon() TO trilha_reader;
+GRANT ALL ON FUNCTION core.archive_horizon() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_host() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_kinship() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.archive_kinship() TO trilha_operator;
@@ -4376,6 +4589,9 @@ GRANT SELECT ON TABLE core.archive_part TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_require_whole(p_part core.archive_part) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_begin(p_first bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_return_keys(p_rows json) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_return_keys(p_rows json) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.archive_sweep_keys(p_limit bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.consumer_end_retirement() FROM PUBLIC;
@@ -4439,6 +4655,11 @@ GRANT ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_fai
 REVOKE ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letters_purge(p_age_ms bigint, p_limit bigint, p_user text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_purge(p_age_ms bigint, p_limit bigint, p_user text) TO trilha_operator;
+REVOKE ALL ON FUNCTION core.dead_letters_purgeable(p_before timestamp with time zone, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_purgeable(p_before timestamp with time zone, p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.dead_letters_purgeable(p_before timestamp with time zone, p_limit bigint) TO trilha_reader;
 REVOKE ALL ON FUNCTION core.dead_letters_recover() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_writer;
@@ -4738,6 +4959,9 @@ GRANT ALL ON FUNCTION core.window_store(p_colonia text, p_grupo text, p_token bi
 GRANT SELECT ON TABLE core.archive_claim TO trilha_operator;
 GRANT SELECT ON TABLE core.archive_claim TO trilha_reader;
 GRANT SELECT ON TABLE core.archive_claim TO trilha_writer;
+GRANT SELECT ON TABLE core.archive_fingerprint TO trilha_operator;
+GRANT SELECT ON TABLE core.archive_fingerprint TO trilha_reader;
+GRANT SELECT ON TABLE core.archive_fingerprint TO trilha_writer;
 GRANT SELECT ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;

@@ -1,5 +1,9 @@
 -- What the migrations make, for review; a test compares it with a freshly migrated database.
 
+CREATE VIEW core_archive_awaited AS
+SELECT (SELECT min(a.sequence_number) FROM core_archived_event a WHERE a.tipo = c.tipo AND a.sequence_number > c.last_sequence) AS sequence_number, c.colonia
+FROM core_cursor_anchor c WHERE NOT EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo));
+
 CREATE TABLE core_archive_claim (
     token         TEXT PRIMARY KEY,
     confirmed     INTEGER,          -- the largest plus one; NULL: the marker may not have been written
@@ -10,9 +14,21 @@ CREATE TABLE core_archive_claim (
     restore_step  INTEGER NOT NULL  -- the last row of core_restore_step at that moment
 ) STRICT;
 
+CREATE INDEX core_archive_claim_confirmed_idx ON core_archive_claim (confirmed);
+
 CREATE TABLE core_archive_clearance (
     id INTEGER PRIMARY KEY CONSTRAINT core_archive_clearance_single CHECK (id = 1)
 ) STRICT;
+
+CREATE TABLE core_archive_fingerprint (
+    last_sequence INTEGER NOT NULL REFERENCES core_archive_part ON DELETE CASCADE,
+    first_bucket  INTEGER NOT NULL,
+    fingerprints  TEXT    NOT NULL,
+    PRIMARY KEY (last_sequence, first_bucket)
+) STRICT;
+
+CREATE VIEW core_archive_horizon AS
+SELECT coalesce((SELECT max(last_sequence) FROM core_archive_part INDEXED BY core_archive_part_expired_idx WHERE keys_swept_to IS NOT NULL), 0) AS last_sequence;
 
 CREATE TABLE core_archive_part (
     first_sequence   INTEGER NOT NULL,
@@ -30,7 +46,13 @@ CREATE TABLE core_archive_part (
     footer_bytes     INTEGER,
     footer_sha256    TEXT,             -- the footer has a SHA-256 of each row group, so a partial read can be verified
     verified_at_us   INTEGER
-, summary TEXT) STRICT;
+, summary TEXT, keys_swept_to INTEGER CONSTRAINT core_archive_part_restore_needs_keys CHECK (keys_swept_to IS NULL OR state = 'archived'), total_parts INTEGER, total_events INTEGER, total_bytes INTEGER, types TEXT) STRICT;
+
+CREATE INDEX core_archive_part_expired_idx ON core_archive_part (last_sequence) WHERE keys_swept_to IS NOT NULL;
+
+CREATE INDEX core_archive_part_unfinished_idx ON core_archive_part (last_sequence) WHERE state <> 'archived';
+
+CREATE INDEX core_archive_part_unswept_idx ON core_archive_part (last_sequence) WHERE keys_swept_to < last_sequence;
 
 CREATE TRIGGER core_archive_part_guard_boundary BEFORE UPDATE OF sha256 ON core_archive_part WHEN OLD.state = 'planned'
 BEGIN
@@ -42,6 +64,15 @@ CREATE TRIGGER core_archive_part_guard_plan BEFORE INSERT ON core_archive_part W
 BEGIN
     SELECT RAISE(ABORT, 'an object that is attached to the log prevents archiving; see the view core_log_attachment')
     FROM core_log_attachment WHERE operation = 'remove';
+END;
+
+CREATE TRIGGER core_archive_part_totals AFTER UPDATE OF events, bytes ON core_archive_part
+BEGIN
+    UPDATE core_archive_part SET (total_parts, total_events, total_bytes) = (
+        SELECT coalesce(p.total_parts, 0) + 1, coalesce(p.total_events, 0) + NEW.events, coalesce(p.total_bytes, 0) + NEW.bytes
+        FROM (SELECT max(last_sequence) AS number FROM core_archive_part WHERE last_sequence < NEW.last_sequence) previous
+        LEFT JOIN core_archive_part p ON p.last_sequence = previous.number)
+    WHERE last_sequence = NEW.last_sequence;
 END;
 
 CREATE TABLE core_archived_event (
@@ -238,6 +269,13 @@ CREATE TABLE core_dead_letter_lease (
     boot_us        INTEGER NOT NULL
 , last_attempt INTEGER NOT NULL DEFAULT 0) STRICT;
 
+CREATE VIEW core_dead_letter_purgeable AS
+SELECT d.id, d.colonia, d.event_id, d.sequence_number, coalesce(d.resolvido_em, d.ultima_tentativa) AS resolved_at
+FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_resolved_idx WHERE d.status = 'resolved'
+    AND NOT EXISTS (SELECT 1 FROM core_cursor_anchor c WHERE c.colonia = d.colonia AND c.last_sequence < d.sequence_number
+        AND c.tipo = (SELECT tipo FROM core_event_position WHERE sequence_number = d.sequence_number))
+    AND NOT EXISTS (SELECT 1 FROM core_kafka_failure f WHERE f.colonia = d.colonia AND f.event_id = d.event_id AND f.running);
+
 CREATE TABLE core_dead_letter_queue (
     id               INTEGER PRIMARY KEY AUTOINCREMENT,
     event_id         TEXT NOT NULL
@@ -268,6 +306,8 @@ CREATE INDEX core_dead_letter_queue_colonia_idx        ON core_dead_letter_queue
 CREATE INDEX core_dead_letter_queue_colonia_sequence_idx ON core_dead_letter_queue (colonia, sequence_number, status);
 
 CREATE UNIQUE INDEX core_dead_letter_queue_event_id_colonia_key ON core_dead_letter_queue (event_id, colonia);
+
+CREATE INDEX core_dead_letter_queue_resolved_idx ON core_dead_letter_queue (coalesce(resolvido_em, ultima_tentativa)) WHERE status = 'resolved';
 
 CREATE INDEX core_dead_letter_queue_status_colonia_idx ON core_dead_letter_queue (status, colonia);
 
@@ -416,6 +456,10 @@ CREATE TRIGGER core_event_type_version_updated AFTER UPDATE ON core_event_type_v
 BEGIN
     UPDATE core_registry_revision SET applied = '' WHERE applied <> '';
 END;
+
+CREATE TABLE core_expiry_clearance (
+    id INTEGER PRIMARY KEY CONSTRAINT core_expiry_clearance_single CHECK (id = 1)
+) STRICT;
 
 CREATE TABLE core_fencing (
     id    INTEGER PRIMARY KEY CONSTRAINT core_fencing_one_row CHECK (id = 1),

@@ -1,7 +1,7 @@
 /* store/archive: what the archive needs of a database.
  *
- * The rules are in src/log/archive and in each store's queries/archive.sql, whose statements have the same names,
- * parameters and results. An adapter reports the archive's boundary as each read's snapshot has it. */
+ * The rules are in src/log/archive and in each store's queries/archive.sql and expiry.sql, whose statements have the
+ * same names, parameters and results. An adapter reports the archive's boundary as each read's snapshot has it. */
 #ifndef TRILHA_STORE_ARCHIVE_H
 #define TRILHA_STORE_ARCHIVE_H
 
@@ -19,26 +19,33 @@
   X(place, false) X(find_claim, false) X(count_lacking, false) X(log_sizes, false) X(log_partitions, false) \
   X(partition_state, false) X(plan, true) X(confirm, true) X(restore_begin, true) X(restore_rows, true) \
   X(restore_end, true) X(claim, true) X(confirm_claim, true) X(recover_begin, true) X(recover_rows, true) \
-  X(summarise, TRILHA_WRITES_UNSYNCED) X(remove, TRILHA_WRITES_UNSYNCED) X(prepare, TRILHA_ALTERS)
+  X(summarise, TRILHA_WRITES_UNSYNCED) X(remove, TRILHA_WRITES_UNSYNCED) X(prepare, TRILHA_ALTERS) \
+  X(tail, false) X(ends, false) X(totals, false) X(expired_files, false) X(expiry_due, false) \
+  X(expiry_obstacles, false) X(expiry_types, false) X(expiry_unswept, false) X(expiry_behind, false) \
+  X(expiry_fingerprints, TRILHA_WRITES_UNSYNCED) X(expiry_mark, true) X(expiry_sweep, TRILHA_WRITES_UNSYNCED) \
+  X(expiry_return_keys, TRILHA_WRITES_UNSYNCED) X(expiry_end, true)
 #define TRILHA_POSTGRES_ARCHIVE_STATEMENTS(X) \
   X(exclude_older, TRILHA_ALTERS) X(partition_obstacles, false) X(partition_kept, false) \
-  X(partition_estimate, false) X(partition_convert, TRILHA_ALTERS) X(partition_maintain, TRILHA_ALTERS)
+  X(partition_estimate, false) X(partition_convert, TRILHA_ALTERS) X(partition_maintain, TRILHA_ALTERS) \
+  X(exclude_key_readers, TRILHA_ALTERS)
 /* clang-format on */
 
-/* The boundary is the last sequence number that is read from the archive; 0 without one. */
+/* The boundary is the last sequence number that is read from the archive; 0 without one. The horizon is the last one
+ * whose id has expired: up to there the database has only some events' keys. */
 typedef struct trilha_archive_watch {
-  pthread_mutex_t mutex; /* makes the two a pair */
-  _Atomic int64_t boundary;
+  pthread_mutex_t mutex; /* keeps the three consistent */
+  _Atomic int64_t boundary, horizon;
   _Atomic uint64_t changes;
 } trilha_archive_watch;
 
 /* An adapter calls this for every snapshot, before it hands out a row of it. `changes` rises first: a thread that finds
  * its boundary already stored must also find the change counted. */
-static inline void trilha_archive_observe(trilha_archive_watch *watch, int64_t boundary) {
-  if (atomic_load(&watch->boundary) == boundary) return;
+static inline void trilha_archive_observe(trilha_archive_watch *watch, int64_t boundary, int64_t horizon) {
+  if (atomic_load(&watch->boundary) == boundary && atomic_load(&watch->horizon) == horizon) return;
   pthread_mutex_lock(&watch->mutex);
   atomic_fetch_add(&watch->changes, 1);
   atomic_store(&watch->boundary, boundary);
+  atomic_store(&watch->horizon, horizon);
   pthread_mutex_unlock(&watch->mutex);
 }
 
@@ -49,6 +56,8 @@ typedef struct trilha_archive_operations {
   void (*watch)(trilha_store *store, trilha_archive_watch *watch);
   /* After TRILHA_OK no running program of release 0.1.0, which would skip archived events, can read the log. */
   trilha_status (*exclude_older)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
+  /* The same for release 0.2.0, which would skip events whose ids have expired. */
+  trilha_status (*exclude_key_readers)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
 } trilha_archive_operations;
 
 #endif

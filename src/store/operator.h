@@ -99,6 +99,8 @@ enum {
   X(retirements, false, "ttt") /* colony or NULL */ \
   X(consumers_retire, true, "n") /* colony, chosen, audit: how many were not retired before; -1: one is running */ \
   X(letters_of_retired, false, "n") /* colony, chosen, whether that is the whole colony */ \
+  X(letters_purgeable, false, "n") /* on the log; age in ms: how many */ \
+  X(letters_purge, true, "n") /* on the log; age in ms, limit, user: how many */ \
   X(answers_store, true, "") /* destination, answers as JSON */ \
   X(attempts_reveal, true, "tnwtttnn") /* message, user, reason: a row of NULLs if it exists, attempts, answers */ \
   X(last_answered, false, "tt") /* no parameters */ \
@@ -160,6 +162,9 @@ enum {
   X(plan_aggregates, false, "nnnnnn") \
   X(purge_inbox_marks, true, "nnnnnn") \
   X(plan_inbox_marks, false, "nnnnnn") \
+  /* Tables that grow, in queries/growth.sql: name, estimated rows, bytes; -1: unknown. */ \
+  X(log_growth, false, "tnn") \
+  X(outbox_growth, false, "tnn") \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
   X(log_written, false, "n") \

@@ -19,3 +19,14 @@ foreach store : ['sqlite', 'postgresql']
   test('costs-outbox-history-' + store, python, args : [files('test_outbox_history.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
+if get_option('b_sanitize') == 'none'
+  costs_vm_steps = shared_module('vm_steps', 'vm_steps.c', dependencies : [dep_sqlite, dep_dl])
+  foreach store : ['sqlite', 'postgresql']
+    test('costs-history-' + store, python, args : [files('test_history.py'), exe_trilha, costs_vm_steps], protocol : 'tap', suite : ['costs', 'plain'],
+      env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  endforeach
+endif
+foreach store : ['sqlite', 'partitioned']
+  test('costs-sizing-' + store, python, args : [files('test_sizing.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+endforeach

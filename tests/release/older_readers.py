@@ -1,9 +1,9 @@
-# release: real 0.1.0 processes that keep running while the log is upgraded and archived. test_rolling.py runs it, because it builds the release.
+# release: released processes that keep running while the log is upgraded and archived. test_rolling.py runs it, because it builds the release.
 import os
 import signal
 
 import scenario
-from deployment import TIMEOUT_S, Deployment, Server, records, until
+from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, until
 
 READS = ("/api/events", "/api/events?tipo=order.placed", "/api/events?origem=nobody", "/api/v1/dead-letters")
 ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
@@ -73,3 +73,26 @@ def on_postgresql(program, released):
         assert consumer.wait(TIMEOUT_S) > 0 and "STORE_NEWER" in site.read("consumer.err"), site.read("consumer.err")
         assert "newest" not in orders(site.read("handled"))
         assert_the_consumer_skipped_nothing(site)
+
+
+def when_ids_expire(store, program, released):
+    """A server of 0.2.0 would skip events whose ids have expired."""
+    with Deployment(store, program) as site:
+        site.run("init", program=released)
+        site.run("outbox", "install", *OUTBOX, program=released)
+        site.grant_log_roles()
+        for day in (1, 2, 3, 4):
+            site.execute("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em) "
+                         f"VALUES ('00000000-0000-0000-0000-00000000000{day}', 'order.placed', 'shop', '{{}}', '2024-01-0{day}T00:00:00.00Z')")
+        server = Server(site, released)
+        site.run("init")
+        site.run(*ARCHIVE)
+        reads = (READS[1], "/api/events/00000000-0000-0000-0000-000000000002")
+        assert [server.call("GET", path)[0] for path in reads] == [200, 200]
+        if store == "sqlite":
+            assert "may be Trilha 0.2.0" in site.run(*ARCHIVE, "--ids", "30d", status=1).stderr
+            server.process.terminate()
+            server.process.wait(TIMEOUT_S)
+        site.run(*ARCHIVE, "--ids", "30d")
+        assert len(site.query("SELECT * FROM {core}archived_event")) == 2
+        assert store == "sqlite" or [server.call("GET", path)[0] for path in reads] == [503, 503]

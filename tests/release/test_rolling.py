@@ -249,6 +249,12 @@ def test_released_processes_fail_instead_of_skipping_archived_events_on_postgres
     older_readers.on_postgresql(PROGRAM, previous().program)
 
 
+@tap.only_if(RELEASE == "0.2.0")
+def test_released_processes_never_skip_events_whose_ids_have_expired():
+    for store in ("sqlite", "postgresql"):
+        older_readers.when_ids_expire(store, PROGRAM, previous().program)
+
+
 def test_the_released_examples_run_on_this_library_without_being_rebuilt():
     folder = os.path.dirname(os.path.abspath(LIBRARY))
     environment = {**os.environ, "LD_LIBRARY_PATH": folder}

@@ -6,6 +6,29 @@ SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_time
     p.footer_bytes, p.footer_sha256, p.verified_at_us
 FROM core.archive_part p WHERE p.last_sequence >= $1::int8 ORDER BY p.last_sequence LIMIT $2::int8;
 
+-- name: tail
+-- The columns of `parts`, for the unfinished parts and the newest finished one. No locks. Index: archive_part_unfinished_idx, archive_part_pkey.
+SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_timestamp_us, p.max_timestamp_us, p.location, p.file, p.bytes, p.sha256,
+    p.footer_bytes, p.footer_sha256, p.verified_at_us
+FROM core.archive_part p WHERE p.last_sequence >= (SELECT coalesce(max(o.last_sequence), 0) FROM core.archive_part o
+    WHERE o.last_sequence < (SELECT coalesce(min(u.last_sequence), 9223372036854775807) FROM core.archive_part u WHERE u.state <> 'archived'))
+ORDER BY p.last_sequence;
+
+-- name: ends
+-- The columns of `parts`, for the oldest and the newest $1 parts. No locks. Index: archive_part_pkey.
+SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_timestamp_us, p.max_timestamp_us, p.location, p.file, p.bytes, p.sha256,
+    p.footer_bytes, p.footer_sha256, p.verified_at_us
+FROM core.archive_part p WHERE p.last_sequence = ANY (ARRAY(SELECT o.last_sequence FROM core.archive_part o ORDER BY o.last_sequence LIMIT $1::int8)
+    || ARRAY(SELECT o.last_sequence FROM core.archive_part o ORDER BY o.last_sequence DESC LIMIT $1::int8))
+ORDER BY p.last_sequence;
+
+-- name: totals
+-- Unfinished parts; the boundary; files, events and bytes up to it; when the newest was verified; the horizon, and when its event was stored.
+-- No locks. Index: the primary keys and the partial ones of core.archive_part.
+SELECT (SELECT count(*) FROM core.archive_part u WHERE u.state <> 'archived'), p.last_sequence, p.total_parts, p.total_events, p.total_bytes, p.verified_at_us, h.number,
+    (SELECT (extract(epoch FROM a.criado_em) * 1000000)::int8 FROM core.archived_event a WHERE a.sequence_number = h.number AND h.number > 0)
+FROM core.archive_horizon() h (number) LEFT JOIN (SELECT * FROM core.archive_part o WHERE o.state <> 'planned' ORDER BY o.last_sequence DESC LIMIT 1) p ON true;
+
 -- name: summaries
 -- The files with events from $1 to $2. No locks. Index: archive_part_pkey.
 SELECT p.first_sequence, p.last_sequence, p.events, p.min_timestamp_us, p.max_timestamp_us, p.summary
@@ -63,8 +86,8 @@ SELECT a.kind, a.finding FROM core.log_attachments($1::text) a ORDER BY 1, 2;
 -- name: readable
 -- Whether this role may read only a part of the log; the boundary; and the first event above $1 that is below the boundary and may be in no file,
 -- with its part's month. No locks. Index: the primary keys.
-WITH last AS (SELECT coalesce(max(p.last_sequence), 0) AS boundary, coalesce(max(p.last_sequence) FILTER (WHERE p.state = 'archived'), 0) AS archived
-    FROM core.archive_part p WHERE p.state <> 'planned' AND p.last_sequence > $1::int8),
+WITH last AS (SELECT (SELECT coalesce(max(p.last_sequence), 0) FROM core.archive_part p WHERE p.state <> 'planned' AND p.last_sequence > $1::int8) AS boundary,
+    (SELECT coalesce(max(p.last_sequence), 0) FROM core.archive_part p WHERE p.state = 'archived' AND p.last_sequence > $1) AS archived),
 stranded AS (SELECT (SELECT min(e.sequence_number) FROM core.event_log e WHERE e.sequence_number > $1 AND e.sequence_number <= l.archived) AS number
     FROM last l WHERE l.archived > $1
     UNION ALL SELECT p.first_sequence FROM core.archive_part p WHERE p.state IN ('verified', 'restoring') AND p.last_sequence > $1

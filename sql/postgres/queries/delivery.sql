@@ -112,7 +112,7 @@ SELECT core.cursor_set($1::text, $2::text, $3::int8, $4::text, $5::text, $6::tex
 -- name: log_has_mark
 -- No locks. Index: event_log_pkey. A mark below the oldest event cannot be checked, and hides no event.
 SELECT $1::int8 = 0 OR coalesce(
-    (SELECT e.event_id = $2::uuid AND e.sequence_number = $1::int8 FROM core.event_position e WHERE e.sequence_number <= $1::int8
+    (SELECT e.event_id = $2::uuid AND e.sequence_number = $1::int8 OR $1::int8 <= core.archive_horizon() FROM core.event_position e WHERE e.sequence_number <= $1::int8
         ORDER BY e.sequence_number DESC LIMIT 1),
     (SELECT true FROM core.event_log e ORDER BY e.sequence_number LIMIT 1), false);
 

@@ -1,8 +1,10 @@
 -- The statements of src/store/operator.h, which lists their parameters and columns.
 
 -- name: events_top
--- No locks. Index: the primary key, one entry.
+-- No locks. Index: the primary key, one entry. In an expired file any number may be an event's.
 SELECT coalesce((SELECT max(e.sequence_number) FROM core.event_log e WHERE e.sequence_number < $1::int8),
+    (SELECT $1::int8 - 1 FROM (SELECT * FROM core.archive_part o WHERE o.last_sequence >= $1::int8 ORDER BY o.last_sequence LIMIT 1) p
+        WHERE p.keys_swept_to IS NOT NULL AND p.first_sequence < $1::int8),
     (SELECT max(a.sequence_number) FROM core.archived_event a WHERE a.sequence_number < $1::int8)) AS sequence_number;
 
 -- name: events_page

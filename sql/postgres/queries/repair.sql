@@ -48,3 +48,11 @@ SELECT f.destination, f.message_id::text FROM {{p}}outbox_last_answered() f;
 -- name: unreconciled
 -- No locks. Index: the one on message_id, and those of the lanes.
 SELECT f.unknown, f.refused FROM {{p}}outbox_unreconciled($1::text, $2::text::jsonb) f;
+
+-- name: letters_purgeable
+-- No locks. Index: dead_letter_queue_resolved_idx.
+SELECT count(*) FROM core.dead_letters_purgeable(pg_catalog.clock_timestamp() - $1::int8 * interval '1 millisecond', NULL);
+
+-- name: letters_purge
+-- Locks the dead letters that it deletes. Index: dead_letter_queue_resolved_idx.
+SELECT core.dead_letters_purge($1::int8, $2::int8, $3::text);

@@ -1,12 +1,14 @@
 -- Payload search and its optional index. Every statement is planned with its values, so absent filters fold away.
 
 -- name: range
--- $1 first, $2 last. No locks. Index: the primary keys. The third column is a trilha_search_index.
-SELECT greatest(e.last, a.last) AS sequence_number, least(e.first, a.first),
+-- $1 first, $2 last. No locks. Index: the primary keys. The third column is a trilha_search_index. In an expired file any number may be an event's.
+SELECT greatest(e.last, a.last, x.last) AS sequence_number, least(e.first, a.first, x.first),
     coalesce((SELECT CASE WHEN i.indisvalid THEN 3 ELSE 2 END FROM pg_catalog.pg_index i
         WHERE i.indexrelid = pg_catalog.to_regclass('core.event_log_payload_idx')), 1)
 FROM (SELECT min(sequence_number), max(sequence_number) FROM core.event_log WHERE sequence_number BETWEEN $1::int8 AND $2::int8) e (first, last),
-    (SELECT min(sequence_number), max(sequence_number) FROM core.archived_event WHERE sequence_number BETWEEN $1::int8 AND $2::int8) a (first, last);
+    (SELECT min(sequence_number), max(sequence_number) FROM core.archived_event WHERE sequence_number BETWEEN $1::int8 AND $2::int8) a (first, last)
+    LEFT JOIN (SELECT min(greatest($1::int8, p.first_sequence)), max(least($2::int8, p.last_sequence)) FROM core.archive_part p
+        WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence >= $1::int8 AND p.first_sequence <= $2::int8) x (first, last) ON true;
 
 -- name: in_order
 -- $1 first, $2 last, $3 type, $4 origin, $5 correlation, $6 tenant, $7 aggregate type, $8 aggregate key, $9 from, $10 to, $11 limit,

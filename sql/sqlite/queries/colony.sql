@@ -64,6 +64,7 @@ WITH offsets AS (SELECT NULL AS tipo_evento, NULL AS last_sequence, NULL AS upda
         coalesce(o.updated_at, a.recorded_at, '1970-01-01T00:00:00.00Z') AS updated_at, log.last AS log_end,
         a.last_sequence <= log.last AND coalesce((SELECT e.event_id IS a.event_id FROM core_event_log e
             WHERE e.sequence_number <= a.last_sequence ORDER BY e.sequence_number DESC LIMIT 1),
+            (SELECT 1 FROM core_archive_horizon h WHERE a.last_sequence <= h.last_sequence),
             (SELECT e.event_id IS a.event_id FROM core_archived_event e
             WHERE e.sequence_number <= a.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), 1) AS anchor_fits
     FROM (SELECT tipo_evento AS tipo FROM offsets UNION SELECT tipo FROM core_cursor_anchor WHERE colonia = ?1) t

@@ -196,6 +196,7 @@ UPDATE core_cursor_anchor SET token = ?2, writes = ?3 WHERE colonia = ?1 AND tip
 -- Index: the log's own. A mark below the oldest event cannot be checked, and hides no event.
 SELECT ?1 = 0 OR coalesce(
     (SELECT event_id = ?2 AND sequence_number = ?1 FROM core_event_log WHERE sequence_number <= ?1 ORDER BY sequence_number DESC LIMIT 1),
+    (SELECT 1 FROM core_archive_horizon h WHERE ?1 <= h.last_sequence),
     (SELECT event_id = ?2 AND sequence_number = ?1 FROM core_archived_event WHERE sequence_number <= ?1 ORDER BY sequence_number DESC LIMIT 1),
     (SELECT max(sequence_number) FROM core_event_log) IS NOT NULL);
 

@@ -2,8 +2,10 @@
 -- A section may hold several statements. ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
 
 -- name: events_top
--- No locks. Index: the primary key, one entry.
+-- No locks. Index: the primary key, one entry. In an expired file any number may be an event's.
 SELECT coalesce((SELECT max(e.sequence_number) FROM core_event_log e WHERE e.sequence_number < ?1),
+    (SELECT ?1 - 1 FROM (SELECT first_sequence, keys_swept_to FROM core_archive_part WHERE last_sequence >= ?1 ORDER BY last_sequence LIMIT 1)
+        WHERE keys_swept_to IS NOT NULL AND first_sequence < ?1),
     (SELECT max(a.sequence_number) FROM core_archived_event a WHERE a.sequence_number < ?1));
 
 -- name: events_page

@@ -94,3 +94,24 @@ SELECT count(*) FILTER (WHERE h.refused IS NOT 1), count(*) FILTER (WHERE h.refu
     WHERE m.message_id = j.value AND l.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND l.aggregate_id = m.aggregate_id
         AND NOT (l.state = 'R' AND l.lease_token = 0) AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_receipt f
             WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_us >= coalesce(l.failed_us, 0))) h;
+
+-- name: letters_purgeable
+-- Index: core_dead_letter_queue_resolved_idx.
+SELECT count(*) FROM core_dead_letter_purgeable WHERE resolved_at < strftime('%Y-%m-%dT%H:%M:%f', 'now', (-?1 / 1000.0) || ' seconds');
+
+-- name: letters_purge
+-- Needs the write transaction. Index: core_dead_letter_queue_resolved_idx. The temporary table holds the batch, because each statement has its own 'now'.
+CREATE TEMP TABLE trilha_purged AS SELECT * FROM core_dead_letter_purgeable
+WHERE resolved_at < strftime('%Y-%m-%dT%H:%M:%f', 'now', (-?1 / 1000.0) || ' seconds') ORDER BY resolved_at LIMIT ?2;
+DELETE FROM core_reprocess_request WHERE id IN (SELECT id FROM core_reprocess_request ORDER BY id LIMIT ?2) AND status IN ('done', 'withdrawn')
+    AND coalesce(done_at, created_at) < strftime('%Y-%m-%dT%H:%M:%f', 'now', (-?1 / 1000.0) || ' seconds');
+DELETE FROM core_dead_letter_lease WHERE dead_letter_id IN (SELECT id FROM trilha_purged);
+DELETE FROM core_dead_letter_dismissal WHERE dead_letter_id IN (SELECT id FROM trilha_purged);
+DELETE FROM core_kafka_failure WHERE (colonia, event_id) IN (SELECT colonia, event_id FROM trilha_purged);
+DELETE FROM core_dead_letter_queue WHERE id IN (SELECT id FROM trilha_purged);
+UPDATE core_archive_part SET keys_swept_to = first_sequence - 1 WHERE +keys_swept_to IS NOT NULL
+    AND last_sequence IN (SELECT (SELECT min(o.last_sequence) FROM core_archive_part o WHERE o.last_sequence >= p.sequence_number) FROM trilha_purged p);
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'dead-letter-queue', 'resolved', 'Deleted', 'trilha.dead-letter-queue.purged', ?3, json_object('purged', n, 'age_ms', ?1) FROM (SELECT count(*) AS n FROM trilha_purged) WHERE n > 0;
+SELECT count(*) FROM trilha_purged;
+DROP TABLE trilha_purged;

@@ -1,10 +1,15 @@
 -- Payload search. The adapter tests each payload itself: SQLite's JSON functions compare numbers as doubles.
 
 -- name: range
--- ?1 first, ?2 last. No locks. Index: the primary keys, one entry for each subquery. The archive is a prefix of the log.
-SELECT coalesce((SELECT min(sequence_number) FROM core_archived_event WHERE sequence_number BETWEEN ?1 AND ?2),
+-- ?1 first, ?2 last. No locks. Index: the primary keys, one entry for each subquery. The archive is a prefix of the log. In an expired file any number
+-- may be an event's.
+SELECT coalesce((SELECT max(?1, first_sequence) FROM core_archive_part INDEXED BY core_archive_part_expired_idx
+        WHERE keys_swept_to IS NOT NULL AND last_sequence >= ?1 AND first_sequence <= ?2 ORDER BY last_sequence LIMIT 1),
+        (SELECT min(sequence_number) FROM core_archived_event WHERE sequence_number BETWEEN ?1 AND ?2),
         (SELECT min(sequence_number) FROM core_event_log WHERE sequence_number BETWEEN ?1 AND ?2), 1),
     coalesce((SELECT max(sequence_number) FROM core_event_log WHERE sequence_number BETWEEN ?1 AND ?2),
+        (SELECT ?2 FROM (SELECT first_sequence, keys_swept_to FROM core_archive_part WHERE last_sequence >= ?2 ORDER BY last_sequence LIMIT 1)
+            WHERE keys_swept_to IS NOT NULL AND first_sequence <= ?2 AND ?1 <= ?2),
         (SELECT max(sequence_number) FROM core_archived_event WHERE sequence_number BETWEEN ?1 AND ?2), 0);
 
 -- name: ascending

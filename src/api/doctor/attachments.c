@@ -19,6 +19,15 @@ static trilha_status report_notice(void *user, const trilha_archive_notice *noti
     trilha_doctor_fix_configured(i->d, "archive run");
     trilha_doctor_report(i->d, i->configured ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                          "archiving is refused: %.*s", "o arquivamento é recusado: %.*s", size, text);
+  } else if (strcmp(kind, "behind") == 0) {
+    i->d->about = (trilha_finding_about){.kind = "lag_incomplete", .colonia = notice->text};
+    trilha_doctor_fix(i->d, "consumers list");
+    trilha_doctor_report(
+        i->d, TRILHA_FINDING_WARNING,
+        "%.*s has yet to handle archived events whose ids have expired. It will get them, but its lag does not count "
+        "them",
+        "%.*s ainda vai tratar eventos arquivados cujos ids expiraram. Vai recebê-los, mas seu atraso não os conta",
+        size, text);
   } else if (strcmp(kind, "replication") == 0 || strcmp(kind, "blocked") == 0 ||
              (strcmp(kind, "kept") == 0 && i->in_use)) {
     trilha_doctor_fix(i->d, "log status");

@@ -99,6 +99,7 @@ void trilha_doctor_receiver(trilha_doctor *d);
 void trilha_doctor_rights(trilha_doctor *d);
 void trilha_doctor_restore(trilha_doctor *d);
 void trilha_doctor_counters(trilha_doctor *d);
+void trilha_doctor_growth(trilha_doctor *d);
 
 /* A database, once however many parts it holds: version, durability, transactions, disk. */
 void trilha_doctor_database(trilha_doctor *d, const char *url);

@@ -32,6 +32,7 @@ static const check log_checks[] = {
     {"archive", trilha_doctor_archive},
     {"attachments", trilha_doctor_attachments},
     {"subject keys", trilha_doctor_subject_keys},
+    {"growth", trilha_doctor_growth},
     {NULL, NULL},
 };
 
@@ -43,6 +44,7 @@ static const check outbox_checks[] = {
     {"workers", trilha_doctor_workers},
     {"lanes", trilha_doctor_lanes},
     {"inbox", trilha_doctor_inbox},
+    {"growth", trilha_doctor_growth},
     {NULL, NULL},
 };
 /* clang-format on */

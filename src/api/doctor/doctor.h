@@ -106,6 +106,8 @@ typedef struct trilha_doctor_declared {
   const char *archive_before; /* the time before which it would archive now */
   /* Gives a handle the archive's settings. */
   trilha_status (*use_archive)(const void *user, trilha *log, trilha_error *error);
+  /* Whether a setting of this section, or with NULL of this source, has a text or a number other than 0. */
+  bool (*is_set)(const void *user, const char *section, const char *source, const char *setting);
   const void *user;
 } trilha_doctor_declared;
 

@@ -12,6 +12,7 @@
 #include "lib/handle.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
+#include "trilha/archive.h"
 
 typedef struct id_kind {
   trilha_statement statement;
@@ -107,8 +108,14 @@ static trilha_status report_none(const trilha_id_query *query, const trilha_id_p
   memcpy(matches->ids[0], pattern->low, TRILHA_ID_SIZE);
   memcpy(matches->ids[0] + TRILHA_ID_SIZE - 1 - tail_size, pattern->tail, tail_size);
   matches->id = trilha_text_of(matches->ids[0]);
-  return trilha_error_set(error, TRILHA_NOT_FOUND, KINDS[query->kind].not_found, "no %s matches %.*s",
-                          KINDS[query->kind].noun, (int)query->text.size, query->text.data);
+  trilha_log_status log = {.size = sizeof log};
+  const bool of_events = query->kind == TRILHA_ID_EVENT || query->kind == TRILHA_ID_CORRELATION;
+  const bool partial =
+      of_events && trilha_log_get_status(query->log, &log, NULL) == TRILHA_OK && log.ids_expired_to != 0;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, KINDS[query->kind].not_found, "no %s matches %.*s%s%s",
+                          KINDS[query->kind].noun, (int)query->text.size, query->text.data,
+                          partial ? "; give the whole id for an event that was stored until " : "",
+                          partial ? log.ids_expired_at : "");
 }
 
 trilha_status trilha_id_resolve(const trilha_id_query *query, trilha_id_matches *ret_matches, trilha_error *error) {

@@ -2,7 +2,9 @@
 #include "store/inspect.h"
 
 #include "base/store_url.h"
+#include "lib/handle.h"
 #include "outbox/outbox.h"
+#include "store/operator.h"
 #include "store/postgres/restore.h"
 
 static trilha_status inspect(trilha_outbox *outbox, trilha_inspection what, trilha_fact_visit visit, void *user,
@@ -38,4 +40,25 @@ static trilha_status keep_value(void *user, const char *name, int64_t value, tri
 trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind, trilha_error *error) {
   if (outbox == NULL || ret_behind == NULL) return trilha_outbox_missing(error, "the outbox and ret_behind");
   return inspect(outbox, TRILHA_INSPECT_AGGREGATES, keep_value, ret_behind, error);
+}
+
+typedef struct table_list {
+  trilha_table_visit visit;
+  void *user;
+} table_list;
+
+static trilha_status visit_table(void *user, const trilha_cell *row, trilha_error *err) {
+  const table_list *list = user;
+  return list->visit(list->user, row[0].text.data, row[1].number, row[2].number);
+}
+
+trilha_status trilha_inspect_growth(trilha *log, trilha_outbox *outbox, trilha_table_visit visit, void *user,
+                                    trilha_error *error) {
+  table_list list = {visit, user};
+  const trilha_statement_call call = {outbox != NULL ? TRILHA_STATEMENT_outbox_growth : TRILHA_STATEMENT_log_growth,
+                                      .visit = visit_table, .user = &list};
+  if (visit == NULL) return trilha_outbox_missing(error, "visit");
+  if (outbox != NULL) return trilha_statement_on_outbox(outbox->store, &call, error);
+  const trilha_status status = trilha_handle_check(log, error);
+  return status == TRILHA_OK ? trilha_statement_on_log(log->store, &call, error) : status;
 }

@@ -56,5 +56,7 @@ void trilha_view_log_status(trilha_buffer *out, const trilha_log_status *status)
   add_unless_negative(out, "index_bytes", status->archive_index_bytes);
   trilha_view_number(out, "unfinished_parts", status->unfinished_parts);
   add_unless_empty(out, "archived_at", status->archived_at);
+  if (status->ids_expired_to != 0) trilha_view_sequence(out, "ids_expired_to", status->ids_expired_to);
+  add_unless_empty(out, "ids_expired_at", status->ids_expired_at);
   trilha_view_close(out);
 }

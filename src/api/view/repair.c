@@ -9,6 +9,11 @@ void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *coun
   trilha_view_bool(out, "dry_run", dry_run);
 }
 
+void trilha_view_letters_purged(trilha_buffer *out, int64_t count, bool dry_run) {
+  trilha_view_number(out, "purged", count);
+  trilha_view_bool(out, "dry_run", dry_run);
+}
+
 void trilha_view_dismissal(trilha_buffer *out, const trilha_dismissal *dismissal) {
   trilha_view_sequence(out, "id", dismissal->id);
   trilha_view_text(out, "at", dismissal->at);

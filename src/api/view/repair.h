@@ -6,6 +6,7 @@
 #include "view/object.h"
 
 void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *counts, bool dry_run);
+void trilha_view_letters_purged(trilha_buffer *out, int64_t count, bool dry_run);
 void trilha_view_dismissal(trilha_buffer *out, const trilha_dismissal *dismissal);
 /* A dead letter, with the member "dismissal" if it has one. Fills `error` if that cannot be read. */
 void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *letter,

@@ -7,6 +7,7 @@
 #include "parquet/parquet.h"
 #include "store/delivery.h"
 #include "store/operator.h"
+#include "store/restore.h"
 
 enum {
   TRILHA_ARCHIVE_LOCATION_MAX = 1024, /* bytes of a folder's path or an s3:// URL, with the terminator */
@@ -56,6 +57,7 @@ struct trilha_archive {
   trilha_store_operations op; /* first: the store's `op` points here */
   trilha_delivery_operations delivery;
   trilha_operator_operations statements;
+  trilha_restore_operations restore;
   const trilha_store_operations *database;
   const trilha_delivery_operations *database_delivery;
   trilha_store *store;
@@ -86,6 +88,12 @@ typedef struct trilha_archive_records {
 /* The first `limit` parts that end at or after `from`. */
 trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
                                         trilha_archive_records *out, trilha_error *err) TRILHA_MUST_USE;
+/* The unfinished parts and the newest finished one. */
+trilha_status trilha_archive_read_tail(trilha_archive *a, trilha_archive_records *out,
+                                       trilha_error *err) TRILHA_MUST_USE;
+/* The oldest and the newest `count` parts. */
+trilha_status trilha_archive_read_ends(trilha_archive *a, int64_t count, trilha_archive_records *out,
+                                       trilha_error *err) TRILHA_MUST_USE;
 /* Calls the job's visitor. */
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
                                     const trilha_error *problem, trilha_error *err) TRILHA_MUST_USE;
@@ -207,7 +215,7 @@ typedef struct trilha_archive_reader {
   trilha_deadline deadline;
   bool strict;     /* the deadline bounds transfers too, because other work waits behind this read */
   bool sequential; /* it wants every event, so it reads no rare one alone */
-  int64_t boundary;
+  int64_t boundary, horizon;
   uint64_t changes;
   trilha_archive_block *footer, *group;
   trilha_event_visit visit;
@@ -265,6 +273,9 @@ trilha_status trilha_archive_events_query(trilha_store *store, const trilha_even
 
 /* --- attachments.c ------------------------------------------------------------------------------------------------ */
 
+/* Calls the job's `notice`. */
+trilha_status trilha_archive_notify(const trilha_archive_job *job, const char *kind, trilha_text text,
+                                    trilha_error *err) TRILHA_MUST_USE;
 /* `operation` is "remove" or "restore". Gives each finding to the job's `notice`, and fails if one is an obstacle. */
 trilha_status trilha_archive_refuse_obstacles(trilha_archive *a, const char *operation, const trilha_archive_job *job,
                                               trilha_error *err) TRILHA_MUST_USE;
@@ -282,6 +293,18 @@ trilha_status trilha_archive_require_readable(trilha_archive *a, int64_t sound_t
                                               trilha_error *err) TRILHA_MUST_USE;
 /* The same, once for a read. Call it before using or counting archived events, cached ones too. Fills r->error. */
 trilha_status trilha_archive_admit(trilha_archive_reader *r) TRILHA_MUST_USE;
+
+/* --- reads.c, repeats.c ------------------------------------------------------------------------------------------- */
+
+/* Leaves *ret_sequence as it is unless the database has this id among the keys of archived events. */
+trilha_status trilha_archive_locate(trilha_archive *a, const unsigned char event_id[16], trilha_deadline deadline,
+                                    int64_t *ret_sequence, trilha_error *err);
+trilha_status trilha_archive_read_by_id(trilha_archive_reader r, const unsigned char event_id[16], trilha_error *err);
+trilha_status trilha_archive_append(trilha_store *store, const trilha_event_row *rows, size_t count,
+                                    trilha_deadline deadline, trilha_arena *arena, trilha_append_result *results,
+                                    int64_t *ret_registry_revision, trilha_error *err);
+trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_event_row *event, bool *ret_taken,
+                                            trilha_error *err);
 
 /* --- browse.c ----------------------------------------------------------------------------------------------------- */
 

@@ -9,7 +9,8 @@
 
 enum { KIND_SIZE = 16, LOOK_AHEAD_EVENTS = 1000 };
 
-static trilha_status notify(const trilha_archive_job *job, const char *kind, trilha_text text, trilha_error *err) {
+trilha_status trilha_archive_notify(const trilha_archive_job *job, const char *kind, trilha_text text,
+                                    trilha_error *err) {
   const trilha_archive_notice notice = {sizeof notice, kind, text};
   const trilha_status status = job->notice == NULL ? TRILHA_OK : job->notice(job->user, &notice);
   return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
@@ -33,7 +34,7 @@ static trilha_status add_finding(void *user, const trilha_cell *row, trilha_erro
   if (refuses)
     trilha_buffer_add_format(&f->texts, " (%lld) %.*s.", (long long)++f->obstacles, (int)row[1].text.size,
                              row[1].text.data);
-  return notify(f->job, refuses ? "obstacle" : kind, row[1].text, err);
+  return trilha_archive_notify(f->job, refuses ? "obstacle" : kind, row[1].text, err);
 }
 
 static trilha_status find(trilha_archive *a, const char *operation, findings *f, trilha_error *err) {
@@ -128,7 +129,7 @@ static trilha_status report_blocker(void *user, const trilha_cell *row, trilha_e
                            (long long)row[0].number, (int)row[1].text.size, row[1].text.data, (int)row[2].text.size,
                            row[2].text.data);
   const trilha_status status = trilha_buffer_check(&text, err);
-  return status == TRILHA_OK ? notify(f->job, "blocked", trilha_buffer_text(&text), err) : status;
+  return status == TRILHA_OK ? trilha_archive_notify(f->job, "blocked", trilha_buffer_text(&text), err) : status;
 }
 
 trilha_status trilha_archive_name_blocker(trilha_archive *a, const trilha_archive_job *job, int64_t after,
@@ -145,6 +146,10 @@ trilha_status trilha_archive_name_blocker(trilha_archive *a, const trilha_archiv
 
 /* --- all of it ---------------------------------------------------------------------------------------------------- */
 
+static trilha_status report_behind(void *user, const trilha_cell *row, trilha_error *err) {
+  return trilha_archive_notify(((const findings *)user)->job, "behind", row[0].text, err);
+}
+
 trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archive_job *job, trilha_error *err) {
   findings f = {.job = job};
   trilha_error problem = {0};
@@ -152,11 +157,14 @@ trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archiv
   trilha_status status = trilha_archive_read_before(job, &before_us, err);
   if (status == TRILHA_OK) status = find(a, "read", &f, err);
   if (status == TRILHA_OK) status = find(a, "remove", &f, err);
+  const trilha_statement_call behind = {TRILHA_STATEMENT_archive_expiry_behind, .visit = report_behind, .user = &f};
+  if (status == TRILHA_OK && atomic_load(&a->watch.horizon) > 0)
+    status = trilha_archive_sql(a, &behind, trilha_archive_soon(), err);
   trilha_buffer_done(&f.texts);
   if (status != TRILHA_OK) return status;
   status = trilha_archive_require_readable(a, 0, trilha_archive_soon(), &problem);
   if (strcmp(problem.code, "ARCHIVE_EVENTS_LEFT_BEHIND") == 0)
-    status = notify(job, "left_behind", trilha_text_of(problem.text), err);
+    status = trilha_archive_notify(job, "left_behind", trilha_text_of(problem.text), err);
   else if (strcmp(problem.code, "ARCHIVE_ROW_SECURITY") == 0)
     status = TRILHA_OK; /* reported above, for all roles */
   else if (status != TRILHA_OK)

@@ -86,7 +86,38 @@ static trilha_status page(trilha_store *store, const trilha_statement_call *call
   return status;
 }
 
+/* The statement events_count, whose parameters are the first four of a page's. The database counts from the horizon on.
+ */
+static trilha_status count_of_type(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
+  trilha_archive *a = trilha_archive_of(store);
+  trilha_archive_reader r = {.archive = a};
+  trilha_value later[TYPE + 1];
+  int64_t expired = 0, kept = 0;
+  const trilha_statement_call in_database = {call->statement, later, TYPE + 1, trilha_cells_first_number, &kept};
+  trilha_status status = TRILHA_OK;
+  do {
+    trilha_archive_reader_begin(&r);
+    memcpy(later, call->values, sizeof later);
+    const trilha_event_filter filter = {
+        .tipo = later[TYPE].text,
+        .has_sequence_inicio = true,
+        .has_sequence_fim = true,
+        .sequence_inicio = later[LOWER].number + 1,
+        .sequence_fim = later[UPPER].number < r.horizon ? later[UPPER].number : r.horizon};
+    expired = 0;
+    status = TRILHA_OK;
+    if (later[LOWER].number < r.horizon) {
+      status = trilha_archive_events_query(store, &filter, 0, 0, trilha_archive_soon(), NULL, NULL, &expired, &r.error);
+      later[LOWER].number = r.horizon;
+    }
+    if (status == TRILHA_OK) status = a->database->statements->on_log(store, &in_database, &r.error);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  const trilha_cell total = {.number = expired + kept < later[LIMIT].number ? expired + kept : later[LIMIT].number};
+  return status == TRILHA_OK ? call->visit(call->user, &total, err) : status;
+}
+
 trilha_status trilha_archive_on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
+  if (call->statement == TRILHA_STATEMENT_events_count) return count_of_type(store, call, err);
   const bool reads_events = call->statement == TRILHA_STATEMENT_events_page ||
                             call->statement == TRILHA_STATEMENT_events_page_of_type ||
                             call->statement == TRILHA_STATEMENT_events_page_of_correlation;

@@ -52,6 +52,21 @@ trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t
   return trilha_archive_sql(a, &parts, deadline, err);
 }
 
+trilha_status trilha_archive_read_tail(trilha_archive *a, trilha_archive_records *out, trilha_error *err) {
+  const trilha_statement_call tail = {TRILHA_STATEMENT_archive_tail, .visit = add_record, .user = out};
+  out->count = 0;
+  return trilha_archive_sql(a, &tail, trilha_archive_soon(), err);
+}
+
+trilha_status trilha_archive_read_ends(trilha_archive *a, int64_t count, trilha_archive_records *out,
+                                       trilha_error *err) {
+  const trilha_value p[] = {trilha_value_number(count)};
+  const trilha_statement_call ends = {TRILHA_STATEMENT_archive_ends, TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_record,
+                                      .user = out};
+  out->count = 0;
+  return trilha_archive_sql(a, &ends, trilha_archive_soon(), err);
+}
+
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
                                     const trilha_error *problem, trilha_error *err) {
   char min[TRILHA_TIMESTAMP_SIZE] = "", max[TRILHA_TIMESTAMP_SIZE] = "", verified[TRILHA_TIMESTAMP_SIZE] = "";
@@ -134,6 +149,19 @@ static trilha_status keep_sizes(void *user, const trilha_cell *columns, trilha_e
   return TRILHA_OK;
 }
 
+static trilha_status keep_totals(void *user, const trilha_cell *c, trilha_error *err) {
+  trilha_log_status *out = user;
+  out->unfinished_parts = c[0].number;
+  out->archived_to = c[1].number;
+  out->archive_parts = c[2].number;
+  out->archive_events = c[3].number;
+  out->archive_bytes = c[4].number;
+  if (!c[5].is_null) trilha_timestamp_format(trilha_timestamp_clamp(c[5].number), out->archived_at);
+  out->ids_expired_to = c[6].number;
+  if (!c[7].is_null) trilha_timestamp_format(trilha_timestamp_clamp(c[7].number), out->ids_expired_at);
+  return TRILHA_OK;
+}
+
 static trilha_status keep_oldest(void *user, const trilha_event_row *row, trilha_error *err) {
   trilha_log_status *out = user;
   (void)err;
@@ -145,19 +173,8 @@ static trilha_status keep_oldest(void *user, const trilha_event_row *row, trilha
 trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) {
   const trilha_statement_call sizes = {TRILHA_STATEMENT_archive_log_sizes, .visit = keep_sizes, .user = out};
   const trilha_deadline deadline = trilha_archive_soon();
-  trilha_archive_records all = {0};
-  trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, deadline, &all, err);
-  for (size_t i = 0; status == TRILHA_OK && i < all.count; i++) {
-    const trilha_archive_record *part = &all.parts[i];
-    if (!trilha_archive_is(part, "archived")) out->unfinished_parts++;
-    if (trilha_archive_is(part, "planned")) continue;
-    out->archived_to = part->last;
-    out->archive_parts++;
-    out->archive_events += part->events;
-    out->archive_bytes += part->bytes;
-    trilha_timestamp_format(trilha_timestamp_clamp(part->verified_at_us), out->archived_at);
-  }
-  free(all.parts);
+  const trilha_statement_call totals = {TRILHA_STATEMENT_archive_totals, .visit = keep_totals, .user = out};
+  trilha_status status = trilha_archive_sql(a, &totals, deadline, err);
   unsigned char id[16];
   int64_t scanned_to = 0;
   bool any = false;

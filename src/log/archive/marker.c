@@ -39,20 +39,19 @@ static trilha_status keep_place(void *user, const trilha_cell *columns, trilha_e
   return TRILHA_OK;
 }
 
-trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_archive_records *ret_parts,
-                                         trilha_error *err) {
+trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
   char configured[TRILHA_ARCHIVE_LOCATION_MAX];
-  trilha_archive_records own = {0}, *all = ret_parts == NULL ? &own : ret_parts;
+  trilha_archive_records tail = {0};
   const trilha_statement_call file = {TRILHA_STATEMENT_archive_database_file, .visit = keep_file, .user = p};
   trilha_status status = trilha_archive_sql(a, &file, trilha_archive_soon(), err);
   const trilha_value inode[] = {trilha_value_number(p->inode)};
   const trilha_statement_call place = {TRILHA_STATEMENT_archive_place, TRILHA_ARCHIVE_PARAMETERS(inode),
                                        .visit = keep_place, .user = p};
-  if (status == TRILHA_OK) status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), all, err);
+  if (status == TRILHA_OK) status = trilha_archive_read_tail(a, &tail, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(a, &place, trilha_archive_soon(), err);
-  for (size_t i = 0; status == TRILHA_OK && i < all->count; i++)
-    if (!trilha_archive_is(&all->parts[i], "planned")) p->newest = all->parts[i];
-  free(own.parts);
+  for (size_t i = 0; status == TRILHA_OK && i < tail.count; i++)
+    if (!trilha_archive_is(&tail.parts[i], "planned")) p->newest = tail.parts[i];
+  free(tail.parts);
   if (!p->claimed) memcpy(p->recorded, p->newest.location, sizeof p->recorded);
   p->slip = trilha_archive_configured_location(a, configured);
   if (*p->location == '\0') memcpy(p->location, *configured == '\0' ? p->recorded : configured, sizeof p->location);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "archive/expiry.h"
 #include "archive/place.h"
 #include "base/fault.h"
 
@@ -237,7 +238,7 @@ typedef struct progress {
 static trilha_status read_progress(run *r, progress *out, trilha_error *err) {
   trilha_archive_records all = {0};
   *out = (progress){0};
-  trilha_status status = trilha_archive_read_parts(r->archive, 0, INT64_MAX, trilha_archive_soon(), &all, err);
+  trilha_status status = trilha_archive_read_tail(r->archive, &all, err);
   for (size_t i = 0; status == TRILHA_OK && i < all.count && out->open.last == 0; i++) {
     if (trilha_archive_is(&all.parts[i], "archived"))
       out->after = all.parts[i].last;
@@ -313,6 +314,9 @@ static trilha_status read_options(run *r, trilha_error *err) {
   if (status != TRILHA_OK) return status;
   if (job->part_bytes < 0 || job->part_bytes > TRILHA_ARCHIVE_PART_BYTES_MAX)
     return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "a file's size must be at most 1 GiB");
+  if (job->ids_ms != 0 && (job->ids_ms < TRILHA_ARCHIVE_IDS_MS_MIN || job->ids_ms > INT64_MAX / 2000))
+    return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
+                            "ids must be kept for at least 7 days, or for ever");
   r->part_bytes = job->part_bytes == 0 ? TRILHA_ARCHIVE_PART_BYTES : (size_t)job->part_bytes;
   trilha_archive_configured_location(r->archive, r->location);
   return *r->location != '\0' ? TRILHA_OK : trilha_archive_refuse_no_location("--to", err);
@@ -330,7 +334,8 @@ trilha_status trilha_archive_move(trilha_archive *a, const trilha_archive_job *j
   if (status == TRILHA_OK) status = enter(&r, 0, err);
   if (status == TRILHA_OK) status = a->database->last_event(a->store, trilha_archive_soon(), &newest, id, &any, err);
   if (status != TRILHA_OK) return status;
-  if (job->dry_run) return preview(&r, newest - 1, err);
-  status = trilha_archive_name_obstacles(a, "remove", move_all(&r, newest - 1, err), err);
-  return status == TRILHA_OK ? trilha_archive_name_blocker(a, job, 0, r.before_us, err) : status;
+  status = job->dry_run ? preview(&r, newest - 1, err)
+                        : trilha_archive_name_obstacles(a, "remove", move_all(&r, newest - 1, err), err);
+  if (status == TRILHA_OK && !job->dry_run) status = trilha_archive_name_blocker(a, job, 0, r.before_us, err);
+  return status == TRILHA_OK ? trilha_archive_expire(a, job, user, err) : status;
 }

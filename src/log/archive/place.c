@@ -110,7 +110,7 @@ static trilha_status decide_first(trilha_archive *a, const trilha_archive_place 
 
 static trilha_status decide(trilha_archive *a, trilha_archive_place *p, const trilha_archive_job *job, state *out,
                             trilha_error *err) {
-  trilha_status status = trilha_archive_read_record(a, p, NULL, err);
+  trilha_status status = trilha_archive_read_record(a, p, err);
   if (status != TRILHA_OK || *p->location == '\0') return status;
   status = trilha_archive_refuse_slip(p, err);
   if (status == TRILHA_OK) status = trilha_archive_read_marker(a, p, err);

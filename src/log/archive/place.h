@@ -55,9 +55,8 @@ int64_t trilha_archive_first_in_name(const char *file);
 
 /* --- marker.c ----------------------------------------------------------------------------------------------------- */
 
-/* Fills the first half of `p`, and `ret_parts` unless it is NULL. */
-trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_archive_records *ret_parts,
-                                         trilha_error *err) TRILHA_MUST_USE;
+/* Fills the first half of `p`. */
+trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_error *err) TRILHA_MUST_USE;
 /* Whether a read failed because the file does not exist. Without the right to list a bucket, Amazon S3 answers
  * AccessDenied for such a file, so that counts too. */
 bool trilha_archive_may_be_absent(const trilha_error *cause);

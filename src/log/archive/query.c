@@ -1,11 +1,12 @@
 /* archive/query: a filtered page and its total, across archive and database.
  *
  * A query reads no more than it needs to skip, count or deliver. In order of cost, it asks the catalogue's summary of a
- * file; the database, which keeps the type and correlation of archived events; the file's footer; the columns that have
+ * file; the database, which keeps the type and correlation of archived events, or their counts and fingerprints once
+ * the ids have expired; the file's footer; the columns that have
  * a condition; and last a whole row group. */
 #include <stdlib.h>
 
-#include "archive/archive_internal.h"
+#include "archive/expiry.h"
 #include "base/uuid.h"
 
 typedef struct query {
@@ -111,7 +112,7 @@ static range assess(const query *q, const trilha_parquet_group *g) {
 
 static trilha_status count_in_database(const query *q, range *r) {
   int64_t count = 0;
-  if (r->matches >= 0 || (r->undecided & KEYS) == 0) return TRILHA_OK;
+  if (r->matches >= 0 || (r->undecided & KEYS) == 0 || r->first <= q->reader->horizon) return TRILHA_OK;
   const trilha_status status = count_keys(q, r->first, r->last, &count);
   if (count == 0 || is_in_database(r->undecided)) r->matches = count;
   return status;
@@ -191,6 +192,7 @@ static trilha_status scan_file(query *q, range file) {
 
 typedef struct candidates {
   const query *query;
+  bool counts_types; /* the rows are those of expired_files */
   trilha_buffer ranges;
 } candidates;
 
@@ -202,28 +204,56 @@ static trilha_status add_candidate(void *user, const trilha_cell *c, trilha_erro
                                      .min_timestamp_us = c[3].number,
                                      .max_timestamp_us = c[4].number,
                                      .summary = trilha_parquet_summary_checked(c[5].text, c[0].number, c[1].number)};
-  const range known = assess(files->query, &file);
+  range known = assess(files->query, &file);
+  if (files->counts_types && known.matches < 0 && known.undecided == TRILHA_PARQUET_BIT(TRILHA_PARQUET_TYPE))
+    known.matches = c[6].number;
   if (known.matches != 0) trilha_buffer_append(&files->ranges, &known, sizeof known);
   return trilha_buffer_check(&files->ranges, err);
 }
 
-static trilha_status query_archive(query *q) {
+static trilha_status list_expired(const query *q, candidates *files) {
+  TRILHA_BUFFER_SCOPED positions = {0}, probes = {0};
+  const trilha_event_filter *f = &q->search->filter;
+  trilha_archive_expired_query wanted = TRILHA_ARCHIVE_ANY_EXPIRED;
+  wanted.first = q->first;
+  wanted.last = q->last;
+  if (f->tipo.data != NULL) trilha_archive_add_position(wanted.positions = &positions, f->tipo, 0);
+  if (f->has_correlacao_id) trilha_archive_add_probe(wanted.probes = &probes, trilha_archive_id_hash(f->correlacao_id));
+  files->counts_types = true;
+  return trilha_archive_expired_files(q->reader, wanted, add_candidate, files);
+}
+
+/* The range is on one side of the horizon. */
+static trilha_status query_range(query *q, int64_t first, int64_t last) {
   trilha_archive_reader *r = q->reader;
-  if (q->first > q->last || is_done(q)) return TRILHA_OK;
-  trilha_status status = trilha_archive_admit(r);
-  if (status != TRILHA_OK) return status;
-  const bool may_pause = q->until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
-  if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause) return look_up(q);
+  q->first = first;
+  q->last = last;
+  if (first > last || is_done(q)) return TRILHA_OK;
+  const bool expired = last <= r->horizon, may_pause = q->until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
+  if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause && !expired) return look_up(q);
   candidates files = {.query = q};
-  const trilha_value p[] = {trilha_value_number(q->first), trilha_value_number(q->last)};
+  const trilha_value p[] = {trilha_value_number(first), trilha_value_number(last)};
   const trilha_statement_call summaries = {TRILHA_STATEMENT_archive_summaries, TRILHA_ARCHIVE_PARAMETERS(p),
                                            .visit = add_candidate, .user = &files};
-  status = trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
+  trilha_status status =
+      expired ? list_expired(q, &files) : trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
   const range *ranges = (const void *)files.ranges.data;
   const size_t count = files.ranges.size / sizeof *ranges;
   for (size_t n = 0; status == TRILHA_OK && n < count && !is_done(q); n++)
     status = scan_file(q, ranges[nth(q, n, count)]);
   trilha_buffer_done(&files.ranges);
+  return status;
+}
+
+static trilha_status query_archive(query *q) {
+  const int64_t first = q->first, last = q->last, horizon = q->reader->horizon;
+  const int64_t sides[2][2] = {{first, last < horizon ? last : horizon}, {first > horizon ? first : horizon + 1, last}};
+  if (first > last || is_done(q)) return TRILHA_OK;
+  trilha_status status = trilha_archive_admit(q->reader);
+  for (size_t n = 0; status == TRILHA_OK && n < 2; n++)
+    status = query_range(q, sides[nth(q, n, 2)][0], sides[nth(q, n, 2)][1]);
+  q->first = first;
+  q->last = last;
   return status;
 }
 

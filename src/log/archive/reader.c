@@ -73,6 +73,7 @@ void trilha_archive_reader_begin(trilha_archive_reader *r) {
   trilha_archive_watch *watch = &r->archive->watch;
   pthread_mutex_lock(&watch->mutex);
   r->boundary = atomic_load(&watch->boundary);
+  r->horizon = atomic_load(&watch->horizon);
   r->changes = atomic_load(&watch->changes);
   pthread_mutex_unlock(&watch->mutex);
 }

@@ -5,9 +5,8 @@
  * continues behind the last row that it delivered. Without an archive this costs no round trip. */
 #include <stdlib.h>
 
-#include "archive/archive_internal.h"
+#include "archive/expiry.h"
 #include "base/uuid.h"
-#include "json/json.h"
 
 enum { HITS_MAX = 1000, PAGE_MS = 1000, LATER_TRANSFER_MS = 2000 };
 
@@ -38,19 +37,12 @@ static trilha_status add_hit(void *user, const trilha_cell *columns, trilha_erro
   return TRILHA_OK;
 }
 
-static void add_position(trilha_buffer *positions, trilha_text type, int64_t after) {
-  trilha_buffer_add_char(positions, positions->size == 0 ? '{' : ',');
-  trilha_json_write_string(positions, type);
-  trilha_buffer_add_char(positions, ':');
-  trilha_buffer_add_i64(positions, after);
-}
-
-/* The database knows the type of every archived event, so only files that have a wanted one are read. */
-static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *positions, trilha_text colonia, int64_t limit,
-                               hits *out) {
+/* The database knows the type of every event after the horizon, so only files that have a wanted one are read. */
+static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *positions, trilha_text colonia, int64_t upto,
+                               int64_t limit, hits *out) {
   trilha_buffer_add_char(positions, '}');
   trilha_status status = trilha_buffer_check(positions, &r->error);
-  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(positions)), trilha_value_number(r->boundary),
+  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(positions)), trilha_value_number(upto),
                             trilha_value_number(limit < HITS_MAX ? limit : HITS_MAX), trilha_value_text(colonia)};
   const trilha_statement_call next = {TRILHA_STATEMENT_archive_next_of_types, TRILHA_ARCHIVE_PARAMETERS(p),
                                       .visit = add_hit, .user = out};
@@ -60,13 +52,29 @@ static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *position
 
 /* --- replays ------------------------------------------------------------------------------------------------------ */
 
+static trilha_status replay_expired(trilha_archive_reader *r, const trilha_text *types, size_t type_count,
+                                    int64_t limit, int64_t *after) {
+  TRILHA_BUFFER_SCOPED found = {0};
+  trilha_cursor *cursors = calloc(type_count, sizeof *cursors);
+  if (cursors == NULL) return trilha_error_no_memory(&r->error);
+  for (size_t i = 0; i < type_count; i++) cursors[i] = (trilha_cursor){.tipo = types[i], .last_sequence = *after};
+  trilha_status status = trilha_archive_next_expired(r, cursors, type_count, limit - r->delivered, &found);
+  free(cursors);
+  const trilha_event_row *rows = (const void *)found.data;
+  for (size_t i = 0; status == TRILHA_OK && i < found.size / sizeof *rows; i++)
+    status = trilha_archive_reader_deliver(r, &rows[i], &r->error);
+  *after = found.size == 0 ? r->horizon : r->last_delivered;
+  return status;
+}
+
 /* Both move *after, to the boundary unless `limit` rows were delivered first. */
 static trilha_status replay_types(trilha_archive_reader *r, const trilha_text *types, size_t type_count, int64_t limit,
                                   int64_t *after) {
   TRILHA_BUFFER_SCOPED positions = {0};
   hits found;
-  for (size_t i = 0; i < type_count; i++) add_position(&positions, types[i], *after);
-  trilha_status status = find_next(r, &positions, (trilha_text){0}, limit - r->delivered, &found);
+  if (*after < r->horizon) return replay_expired(r, types, type_count, limit, after);
+  for (size_t i = 0; i < type_count; i++) trilha_archive_add_position(&positions, types[i], *after);
+  trilha_status status = find_next(r, &positions, (trilha_text){0}, r->boundary, limit - r->delivered, &found);
   for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++)
     status = trilha_archive_deliver_one(r, found.items[i].sequence);
   *after = found.count == HITS_MAX || r->delivered == limit ? r->last_delivered : r->boundary;
@@ -139,6 +147,22 @@ static trilha_status deliver_due(void *user, const trilha_due_row *row, trilha_e
   return trilha_archive_reader_deliver(&d->reader, row->event, err);
 }
 
+/* Confirming an event, or recording its failure, needs its key. So a consumer puts back the keys of its next expired
+ * events. Lowers *upto to the last of those; the page ends before an event whose key cannot come back. */
+static trilha_status return_due_keys(trilha_archive_reader *r, const trilha_cursor *cursors, size_t count,
+                                     int64_t limit, int64_t *upto) {
+  TRILHA_BUFFER_SCOPED found = {0};
+  size_t returned = 0;
+  trilha_status status = trilha_archive_next_expired(r, cursors, count, limit < HITS_MAX ? limit : HITS_MAX, &found);
+  if (status != TRILHA_OK || found.size == 0) return status;
+  const trilha_event_row *rows = (const void *)found.data;
+  status = trilha_archive_return_keys(r->archive, rows, found.size / sizeof *rows, &returned, &r->error);
+  if (returned == 0) return status;
+  trilha_error_clear(&r->error);
+  *upto = rows[returned - 1].sequence_number;
+  return TRILHA_OK;
+}
+
 /* Delivers nothing when the cursors have passed all archived events of their types. The page ends before a file that
  * cannot be read, and before the next transfer once PAGE_MS have passed. A transfer that stalls is given up if the
  * page has events; the next page begins with it, and waits. */
@@ -147,10 +171,14 @@ static trilha_status due_in_archive(due_read *d, trilha_text colonia, const tril
   trilha_archive_reader *r = &d->reader;
   TRILHA_BUFFER_SCOPED positions = {0};
   for (size_t i = 0; i < count; i++)
-    if (cursors[i].last_sequence < r->boundary) add_position(&positions, cursors[i].tipo, cursors[i].last_sequence);
+    if (cursors[i].last_sequence < r->boundary)
+      trilha_archive_add_position(&positions, cursors[i].tipo, cursors[i].last_sequence);
   if (positions.size == 0) return trilha_buffer_check(&positions, &r->error);
   hits found;
-  trilha_status status = find_next(r, &positions, colonia, limit, &found);
+  int64_t upto = r->boundary;
+  trilha_status status = return_due_keys(r, cursors, count, limit, &upto);
+  if (status != TRILHA_OK) return status;
+  status = find_next(r, &positions, colonia, upto, limit, &found);
   if (status == TRILHA_OK && found.count > 0)
     status = r->archive->database_delivery->log_verify(r->archive->store, mark, r->deadline, &r->error);
   const trilha_deadline page_ends = trilha_deadline_in_ms(PAGE_MS);
@@ -201,8 +229,8 @@ static trilha_status events_due(trilha_store *store, trilha_text colonia, const 
 
 /* --- by id -------------------------------------------------------------------------------------------------------- */
 
-static trilha_status locate(trilha_archive *a, const unsigned char event_id[16], trilha_deadline deadline,
-                            int64_t *ret_sequence, trilha_error *err) {
+trilha_status trilha_archive_locate(trilha_archive *a, const unsigned char event_id[16], trilha_deadline deadline,
+                                    int64_t *ret_sequence, trilha_error *err) {
   char id[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(event_id, id);
   const trilha_value p[] = {TRILHA_ARCHIVE_STRING(id)};
@@ -213,7 +241,10 @@ static trilha_status locate(trilha_archive *a, const unsigned char event_id[16],
 
 static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned char event_id[16]) {
   int64_t sequence = 0;
-  trilha_status status = locate(r->archive, event_id, r->deadline, &sequence, &r->error);
+  trilha_status status = trilha_archive_locate(r->archive, event_id, r->deadline, &sequence, &r->error);
+  trilha_event_row wanted = {0};
+  memcpy(wanted.event_id, event_id, sizeof wanted.event_id);
+  if (status == TRILHA_OK && sequence == 0) status = trilha_archive_locate_expired(r, &wanted, 1, false, &sequence);
   if (status != TRILHA_OK) return status;
   if (sequence != 0) return r->visit == NULL ? TRILHA_OK : trilha_archive_deliver_one(r, sequence);
   /* A restore may have put it back since the database was asked. */
@@ -221,7 +252,7 @@ static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned cha
                                            &r->error);
 }
 
-static trilha_status read_by_id(trilha_archive_reader r, const unsigned char event_id[16], trilha_error *err) {
+trilha_status trilha_archive_read_by_id(trilha_archive_reader r, const unsigned char event_id[16], trilha_error *err) {
   trilha_status status = TRILHA_OK;
   do {
     if (r.delivered > 0) return TRILHA_OK;
@@ -237,77 +268,7 @@ static trilha_status event_by_id(trilha_store *store, const unsigned char event_
                                  trilha_event_visit visit, void *user, trilha_error *err) {
   const trilha_archive_reader r = {
       .archive = trilha_archive_of(store), .deadline = deadline, .visit = visit, .user = user};
-  return read_by_id(r, event_id, err);
-}
-
-/* --- publishing an archived id again ------------------------------------------------------------------------------ */
-
-typedef struct duplicate {
-  trilha_arena *arena;
-  trilha_append_result *result;
-} duplicate;
-
-static trilha_status keep_duplicate(void *user, const trilha_event_row *row, trilha_error *err) {
-  const duplicate *d = user;
-  *d->result = (trilha_append_result){.row = *row};
-  return trilha_parquet_row_keep(&d->result->row, d->arena) ? TRILHA_OK : trilha_error_no_memory(err);
-}
-
-/* Other publishers wait behind this read, so it keeps the append's deadline. */
-static trilha_status read_duplicate(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
-                                    duplicate *d, trilha_error *err) {
-  const trilha_archive_reader r = {
-      .archive = trilha_archive_of(store), .deadline = deadline, .strict = true, .visit = keep_duplicate, .user = d};
-  return read_by_id(r, event_id, err);
-}
-
-/* A duplicate is answered with the stored event and whether its content differs, and only the file has those. */
-static trilha_status unreadable_duplicate(trilha_store *store, const unsigned char event_id[16],
-                                          trilha_deadline deadline, const trilha_error *cause, trilha_error *err) {
-  int64_t sequence = 0;
-  if (locate(trilha_archive_of(store), event_id, deadline, &sequence, NULL) != TRILHA_OK || sequence == 0)
-    return trilha_error_copy(err, cause);
-  return trilha_error_set(
-      err, cause->status, cause->code,
-      "this id is already stored as event %lld, but comparing the two needs access to the archive: %s",
-      (long long)sequence, cause->text);
-}
-
-/* The database skipped these ids, and their rows were archived before it could read them. */
-static trilha_status complete(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
-                              trilha_arena *arena, trilha_append_result *results, trilha_error *err) {
-  for (size_t i = 0; i < count; i++) {
-    if (results[i].row.sequence_number != 0) continue;
-    duplicate d = {arena, &results[i]};
-    trilha_error cause = {0};
-    trilha_status status = read_duplicate(store, rows[i].event_id, deadline, &d, &cause);
-    if (status == TRILHA_NOT_FOUND)
-      return trilha_error_set(err, TRILHA_CORRUPT, "STORE_CORRUPT",
-                              "the log neither stored nor holds an event it was given");
-    if (status != TRILHA_OK && count == 1) return unreadable_duplicate(store, rows[i].event_id, deadline, &cause, err);
-    if (status != TRILHA_OK)
-      return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
-                              "repeat with the same event_id: a duplicate in this batch could not be read: %s",
-                              cause.text);
-  }
-  return TRILHA_OK;
-}
-
-/* A trigger refuses an archived id. The caller halves a refused batch, so the row arrives here alone. */
-static trilha_status append(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
-                            trilha_arena *arena, trilha_append_result *results, int64_t *ret_registry_revision,
-                            trilha_error *err) {
-  const trilha_store_operations *database = trilha_archive_of(store)->database;
-  trilha_status status = database->append(store, rows, count, deadline, arena, results, ret_registry_revision, err);
-  if (status == TRILHA_OK) return complete(store, rows, count, deadline, arena, results, err);
-  if (status != TRILHA_INVALID || count > 1) return status;
-  duplicate d = {arena, results};
-  trilha_error cause = {0};
-  trilha_status found = read_duplicate(store, rows->event_id, deadline, &d, &cause);
-  if (found == TRILHA_NOT_FOUND) return status;
-  trilha_error_clear(err);
-  if (found != TRILHA_OK) return unreadable_duplicate(store, rows->event_id, deadline, &cause, err);
-  return database->registry_revision(store, deadline, ret_registry_revision, err);
+  return trilha_archive_read_by_id(r, event_id, err);
 }
 
 /* --- attaching ---------------------------------------------------------------------------------------------------- */
@@ -339,7 +300,10 @@ trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_op
   a->statements.events = trilha_archive_events_by_keys;
   a->op.statements = &a->statements;
   a->op.close = close_store;
-  a->op.append = append;
+  a->op.append = trilha_archive_append;
+  a->restore = *a->op.restore;
+  a->restore.aggregate_sequence_taken = trilha_archive_sequence_taken;
+  a->op.restore = &a->restore;
   a->op.event_by_id = event_by_id;
   a->op.events_query = trilha_archive_events_query;
   a->op.events_after = events_after;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "archive/expiry.h"
 #include "archive/place.h"
 #include "base/fault.h"
 
@@ -90,7 +91,27 @@ static trilha_status run_with_json(survey *s, trilha_statement_call statement, t
   return status;
 }
 
-static trilha_status count_lacking(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+/* A stray file may repeat events whose ids have expired, which the database would take for lacking. */
+static trilha_status without_expired(survey *s, const trilha_event_row *rows, size_t count,
+                                     trilha_archive_rows_visit visit, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED others = {0};
+  trilha_archive_reader r = {.archive = s->archive, .deadline = trilha_archive_soon()};
+  int64_t *expired = calloc(count, sizeof *expired);
+  if (expired == NULL) return trilha_error_no_memory(err);
+  trilha_status status = TRILHA_OK;
+  do {
+    trilha_archive_reader_begin(&r);
+    status = trilha_archive_locate_expired(&r, rows, count, true, expired);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  for (size_t i = 0; i < count; i++)
+    if (expired[i] == 0) trilha_buffer_append(&others, &rows[i], sizeof *rows);
+  free(expired);
+  if (status == TRILHA_OK) status = trilha_buffer_check(&others, err);
+  return status == TRILHA_OK && others.size > 0 ? visit(s, (const void *)others.data, others.size / sizeof *rows, err)
+                                                : status;
+}
+
+static trilha_status count_unknown_ids(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
   survey *s = user;
   char id[TRILHA_UUID_TEXT_SIZE];
   int64_t lacking = 0;
@@ -104,6 +125,10 @@ static trilha_status count_lacking(void *user, const trilha_event_row *rows, siz
                                        err);
   s->current->lacking += lacking;
   return status == TRILHA_OK ? trilha_archive_go_on(s->job, err) : status;
+}
+
+static trilha_status count_lacking(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  return without_expired(user, rows, count, count_unknown_ids, err);
 }
 
 /* A file that has an event of the log is the log's. One without any is the log's if the location is, unless another log
@@ -176,7 +201,7 @@ static trilha_status add_counts(void *user, const trilha_cell *columns, trilha_e
   return TRILHA_OK;
 }
 
-static trilha_status write_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+static trilha_status write_rows(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
   survey *s = user;
   const trilha_statement_call insert = {TRILHA_STATEMENT_archive_recover_rows, .visit = add_counts, .user = s};
   trilha_status status = TRILHA_OK;
@@ -190,6 +215,10 @@ static trilha_status write_group(void *user, const trilha_event_row *rows, size_
       status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   }
   return status;
+}
+
+static trilha_status write_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  return without_expired(user, rows, count, write_rows, err);
 }
 
 static trilha_status take_back(survey *s, stray *f, const char *user, trilha_error *err) {
@@ -227,7 +256,7 @@ trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_arch
                                             trilha_error *err) {
   trilha_archive_place p = {0};
   survey s = {.archive = a, .place = &p, .job = job};
-  trilha_status status = trilha_archive_read_record(a, &p, NULL, err);
+  trilha_status status = trilha_archive_read_record(a, &p, err);
   if (status == TRILHA_OK && *p.location == '\0')
     return job->quick ? TRILHA_OK : trilha_archive_refuse_no_location("--from", err);
   /* The consumers of a copy for staging would act on the original's new events. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "archive/archive_internal.h"
+#include "archive/expiry.h"
 #include "base/fault.h"
 #include "base/uuid.h"
 #include "json/json.h"
@@ -140,6 +140,7 @@ trilha_status trilha_archive_bring_back(trilha_archive *a, const trilha_archive_
     if (end > 0 && trilha_archive_is(&all.parts[end - 1], "planned")) end--;
     while (first < end && !is_wanted(job, &all.parts[first])) first++;
     more = first < end && !job->dry_run;
+    if (status == TRILHA_OK && more) status = trilha_archive_end_expiry(a, &all.parts[end - 1], job, err);
     if (status == TRILHA_OK && more)
       status = trilha_archive_name_obstacles(a, "restore", restore_part(&r, &all.parts[end - 1], err), err);
     while (status == TRILHA_OK && job->dry_run && end > first)

@@ -41,5 +41,6 @@ trilha_archive_job trilha_archive_configured_job(const trilha_config *config, ch
   snprintf(before, TRILHA_TIMESTAMP_SIZE, "%04d-%02d-01T00:00:00Z", (int)(month / 12 % 10000), (int)(month % 12 + 1));
   return (trilha_archive_job){.size = sizeof(trilha_archive_job),
                               .before = before,
-                              .part_bytes = trilha_node_number(archive, "file_mib") << 20};
+                              .part_bytes = trilha_node_number(archive, "file_mib") << 20,
+                              .ids_ms = trilha_node_number(archive, "ids_days") * 86400000};
 }

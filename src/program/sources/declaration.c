@@ -44,6 +44,16 @@ static bool declare_lists(trilha_arena *arena, const trilha_config *config, tril
   return true;
 }
 
+static bool is_set(const void *user, const char *section, const char *source, const char *setting) {
+  size_t count = 0;
+  const trilha_config_source *sources = trilha_config_outboxes(user, &count);
+  const trilha_config_node *node = section == NULL ? NULL : trilha_config_section(user, section);
+  for (size_t i = 0; section == NULL && source != NULL && i < count; i++)
+    if (trilha_text_is(sources[i].name, source)) node = trilha_config_source_node(user, &sources[i]);
+  return node != NULL && (strcmp(setting, "to") == 0 ? trilha_node_text(node, setting) != NULL
+                                                     : trilha_node_number(node, setting) != 0);
+}
+
 static trilha_status use_archive(const void *config, trilha *log, trilha_error *error) {
   return trilha_archive_apply_settings(log, config, NULL, error);
 }
@@ -58,6 +68,7 @@ trilha_status trilha_declaration_init(trilha_declaration *declaration, const tri
       .names_store = trilha_config_origin(config, TRILHA_SETTING_STORE) != TRILHA_ORIGIN_DEFAULT,
       .key_database = trilha_config_text(config, TRILHA_SETTING_KEY_DATABASE).data,
       .erasure_ledger = trilha_config_text(config, TRILHA_SETTING_ERASURE_LEDGER).data,
+      .is_set = is_set,
       .archives = trilha_node_text(trilha_archive_section(config), "to") != NULL,
       .archive_before = trilha_archive_configured_job(config, declaration->archive_before).before,
       .use_archive = use_archive,

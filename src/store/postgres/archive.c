@@ -13,4 +13,10 @@ static trilha_status exclude_older(trilha_store *store, trilha_deadline deadline
   return trilha_postgres_statements.on_log(store, &call, err);
 }
 
-const trilha_archive_operations trilha_postgres_archive = {.watch = watch, .exclude_older = exclude_older};
+static trilha_status exclude_key_readers(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
+  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_archive_exclude_key_readers, .deadline = &deadline};
+  return trilha_postgres_statements.on_log(store, &call, err);
+}
+
+const trilha_archive_operations trilha_postgres_archive = {
+    .watch = watch, .exclude_older = exclude_older, .exclude_key_readers = exclude_key_readers};

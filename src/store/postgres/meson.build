@@ -63,6 +63,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227230000_replay_finished.sql',
     '../../../sql/postgres/migrations/20261227230100_kafka_server.sql',
+    '../../../sql/postgres/migrations/20261227233000_history.sql',
     '../../../sql/postgres/migrations/20261227234000_registry_applied.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -143,7 +144,8 @@ postgres_inspect_queries = custom_target('postgres_inspect_queries', output : ['
   input : files('../../../sql/postgres/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 postgres_archive_queries = custom_target('postgres_archive_queries', output : ['postgres_archive_queries.c', 'postgres_archive_queries.h'],
-  input : files('../../../sql/postgres/queries/archive.sql', '../../../sql/postgres/queries/partition.sql'),
+  input : files('../../../sql/postgres/queries/archive.sql', '../../../sql/postgres/queries/partition.sql',
+    '../../../sql/postgres/queries/expiry.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_kafka_queries = custom_target('postgres_kafka_queries', output : ['postgres_kafka_queries.c', 'postgres_kafka_queries.h'],
@@ -162,7 +164,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/registry_applied.sql',
-    '../../../sql/postgres/queries/repair.sql',
+    '../../../sql/postgres/queries/repair.sql', '../../../sql/postgres/queries/growth.sql',
     '../../../sql/postgres/queries/instances.sql',
     '../../../sql/postgres/queries/purge.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),

@@ -40,7 +40,8 @@ static trilha_status read_on(trilha_pg_store *s, trilha_pg_connection *c, const 
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(c, steps, all, deadline, results, &reach, err);
   if (status == TRILHA_OK && s->archive_watch != NULL)
-    trilha_archive_observe(s->archive_watch, trilha_pg_get_i64(results[BEFORE + count], 0, 0));
+    trilha_archive_observe(s->archive_watch, trilha_pg_get_i64(results[BEFORE + count], 0, 0),
+                           trilha_pg_get_i64(results[BEFORE + count], 0, 1));
   if (status == TRILHA_OK && !c->without_positions)
     status =
         trilha_pg_show_durable(s, c, results + BEFORE, count, trilha_pg_get_i64(results[all - 2], 0, 0), deadline, err);

@@ -58,6 +58,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227190000_service_instances.sql',
     '../../../sql/sqlite/migrations/20261227200000_repairs.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
+    '../../../sql/sqlite/migrations/20261227233000_history.sql',
     '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -117,7 +118,8 @@ sqlite_inspect_queries = custom_target('sqlite_inspect_queries', output : ['sqli
   input : files('../../../sql/sqlite/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 sqlite_archive_queries = custom_target('sqlite_archive_queries', output : ['sqlite_archive_queries.c', 'sqlite_archive_queries.h'],
-  input : files('../../../sql/sqlite/queries/archive.sql', '../../../sql/sqlite/queries/partition.sql'),
+  input : files('../../../sql/sqlite/queries/archive.sql', '../../../sql/sqlite/queries/partition.sql',
+    '../../../sql/sqlite/queries/expiry.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_kafka_queries = custom_target('sqlite_kafka_queries', output : ['sqlite_kafka_queries.c', 'sqlite_kafka_queries.h'],
@@ -140,7 +142,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
-    '../../../sql/sqlite/queries/repair.sql',
+    '../../../sql/sqlite/queries/repair.sql', '../../../sql/sqlite/queries/growth.sql',
     '../../../sql/sqlite/queries/instances.sql',
     '../../../sql/sqlite/queries/purge.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),

@@ -250,6 +250,7 @@ trilha_status trilha_sqlite_migrate(trilha_store *store, bool is_dry_run,
   /* Only after the commit does release 0.1.0 refuse to start. The archiver repeats this step and reports its failure.
    */
   if (status == TRILHA_OK) (void)trilha_sqlite_archive.exclude_older(store, TRILHA_NO_DEADLINE, NULL);
+  if (status == TRILHA_OK) (void)trilha_sqlite_archive.exclude_key_readers(store, TRILHA_NO_DEADLINE, NULL);
   return status;
 }
 

@@ -216,7 +216,7 @@ static trilha_status prepare_for_event(trilha_sqlite_connection *c, trilha_sqlit
   trilha_sqlite_bind(*ret_statement, 4, event->aggregate_type);
   trilha_sqlite_bind(*ret_statement, 5, event->aggregate_key);
   sqlite3_bind_int64(*ret_statement, 6, event->aggregate_sequence);
-  if (which != TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN) sqlite3_bind_int64(*ret_statement, 7, event->outbox_id);
+  sqlite3_bind_int64(*ret_statement, 7, event->outbox_id);
   return TRILHA_OK;
 }
 

@@ -17,3 +17,7 @@ test('archive-bucket', python, args : [files('test_bucket.py'), exe_trilha], pro
   env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900)
 test('archive-s3', python, args : [files('test_s3.py'), exe_trilha], protocol : 'tap', suite : 'archive',
   env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900, priority : 1)
+foreach store : stores_of_tests + ['partitioned']
+  test('archive-expiry-' + store, python, args : [files('test_expiry.py'), exe_trilha, archive_twin], protocol : 'tap', suite : 'archive',
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+endforeach

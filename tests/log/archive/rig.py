@@ -104,11 +104,11 @@ class Log(Database):
 
 
 class Scene(contextlib.ExitStack):
-    """`log` has `sizes` events in the old months, then three of today."""
+    """`log` has `sizes` events in the old months, then `today` of today."""
 
-    def __init__(self, sizes=(30, 20, 25)):
+    def __init__(self, sizes=(30, 20, 25), today=3):
         super().__init__()
-        self.sizes = sizes
+        self.sizes, self.today = sizes, today
 
     def __enter__(self):
         super().__enter__()
@@ -118,7 +118,8 @@ class Scene(contextlib.ExitStack):
         self.log.fill(self.sizes)
         if KIND == "partitioned":
             self.log.run("log", "partition", "--yes")
-        self.log.publish(3)
+        if self.today:
+            self.log.publish(self.today)
         return self
 
     def database(self, name, template="template0"):

@@ -1,5 +1,5 @@
 /* archive: every read of a log equals that of its untouched twin: while the log is archived, afterwards, and while it
- * is restored. tests/log/archive/rig.py makes the two. Usage: twin LOG TWIN FOLDER ROUNDS */
+ * is restored. tests/log/archive/rig.py makes the two. Usage: twin LOG TWIN FOLDER ROUNDS [expire] */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -223,10 +223,10 @@ static void compare_while_moving(trilha *const logs[2], mover *m, uint64_t *roun
 }
 
 int main(int argc, char **argv) {
-  if (argc != 5) return 2;
+  if (argc < 5) return 2;
   trilha_error error = {0};
   trilha *logs[2] = {NULL, NULL};
-  mover m = {.job = {.size = sizeof m.job, .before = "2024-03-01"}};
+  mover m = {.job = {.size = sizeof m.job, .before = "2024-03-01", .ids_ms = argc > 5 ? TRILHA_ARCHIVE_IDS_MS_MIN : 0}};
   const uint64_t rounds = strtoull(argv[4], NULL, 10);
   uint64_t round = 1000000;
   for (size_t i = 0; i < 2; i++)

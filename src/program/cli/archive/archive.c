@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/moment.h"
 #include "cli/archive/newer.h"
 #include "cli/archive/partition.h"
 #include "cli/core/archive_settings.h"
@@ -35,6 +36,10 @@
 #define SAY_RECOVERED     "events taken back: %lld\n", "eventos recuperados: %lld\n"
 #define SAY_RENUMBERED    "the log had gone on, so events were appended with new sequence numbers; their ids are unchanged\n", \
                           "o log havia prosseguido, então eventos foram acrescentados com novos números de sequência; seus ids não mudaram\n"
+#define SAY_IDS_AGE       "--ids must be a duration such as 90d", "--ids deve ser uma duração, como 90d"
+#define SAY_WOULD_EXPIRE  "archived ids to expire: %lld. Add --yes to leave them to their files; programs of version 0.2.0 cannot read the log then.\n", \
+                          "ids arquivados a expirar: %lld. Acrescente --yes para deixá-los só nos arquivos; programas da versão 0.2.0 deixam de ler o log.\n"
+#define SAY_EXPIRED       "archived ids expired: %lld\n", "ids arquivados expirados: %lld\n"
 #define SAY_WHICH_MONTHS  "give either --month or --all", "indique --month ou --all"
 /* clang-format on */
 
@@ -42,7 +47,7 @@ typedef struct command {
   trilha_cli *cli;
   trilha *handle;
   trilha_config *config;
-  int64_t parts, events, bytes, problems;
+  int64_t parts, events, bytes, problems, expired;
   bool blocked;
   bool renumbered;
   const char *adopted; /* the location that is being adopted */
@@ -77,6 +82,11 @@ static bool interrupted(void *user) {
 static trilha_status show_part(void *user, const trilha_archive_part *part) {
   command *c = user;
   trilha_cli *cli = c->cli;
+  if (strcmp(part->state, "expired") == 0) {
+    c->expired += part->events;
+    if (cli->json) TRILHA_CLI_PUT_RECORD(cli, trilha_view_archive_part, part);
+    return TRILHA_OK;
+  }
   c->parts++;
   c->events += part->events;
   c->bytes += part->bytes;
@@ -142,13 +152,25 @@ static void show_location(command *c, trilha_archive_location *ret_place) {
   trilha_cli_flush(&c->cli->out);
 }
 
+static void show_expiry(const command *c, const trilha_archive_job *job) {
+  trilha_log_status log = {.size = sizeof log};
+  if (c->expired > 0 && job->dry_run) trilha_cli_tell(c->cli, SAY_WOULD_EXPIRE, (long long)c->expired);
+  if (c->expired > 0 && !job->dry_run) trilha_cli_tell(c->cli, SAY_EXPIRED, (long long)c->expired);
+  if (job->ids_ms != 0 && trilha_log_get_status(c->handle, &log, NULL) == TRILHA_OK && log.ids_expired_to != 0)
+    trilha_cli_tell(c->cli, TRILHA_CLI_SAY_IDS_KNOWN, "", log.ids_expired_at, (long long)log.ids_expired_to);
+}
+
 static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
   command c = {.cli = cli};
   trilha_error error = {0};
   char before[TRILHA_TIMESTAMP_SIZE], size[TRILHA_CLI_BYTES_SIZE];
+  int64_t ids_ms = 0;
+  if (trilha_cli_has(args, "ids") && (!trilha_duration_parse(trilha_cli_text(args, "ids"), &ids_ms) || ids_ms == 0))
+    return trilha_cli_usage(cli, SAY_IDS_AGE);
   int code = open_command(&c, args, true);
   if (code != TRILHA_EXIT_OK) return close_command(&c, code);
-  const trilha_archive_job job = job_of(&c, args, before);
+  trilha_archive_job job = job_of(&c, args, before);
+  if (ids_ms != 0) job.ids_ms = ids_ms;
   trilha_archive_location place;
   if (!cli->json) show_location(&c, &place);
   if (trilha_archive_run(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));
@@ -161,6 +183,7 @@ static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
     trilha_cli_tell(cli, SAY_WOULD_ARCHIVE, (long long)c.events);
   else
     trilha_cli_tell(cli, SAY_ARCHIVED, (long long)c.events, trilha_cli_format_bytes(c.bytes, size));
+  show_expiry(&c, &job);
   return close_command(&c, code);
 }
 
@@ -288,6 +311,9 @@ static const trilha_cli_option run_options[] = {
     {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME",
      {"only events stored before this; default: the start of this month (UTC), less archive.keep_months",
       "só eventos gravados antes disto; padrão: o início deste mês (UTC), menos archive.keep_months"}},
+    {"ids", 0, TRILHA_CLI_TEXT, false, 0, "AGE",
+     {"leave the ids of archived events older than this to their files; at least 7d; default: archive.ids_days, or never",
+      "deixar só nos arquivos os ids dos eventos arquivados mais antigos que isto; ao menos 7d; padrão: archive.ids_days, ou nunca"}},
     YES,
     TRILHA_CLI_OPTIONS_END};
 

@@ -67,6 +67,8 @@ static trilha_status print_text(trilha_cli *cli, trilha *handle, const trilha_lo
                     (long long)log->archived_to, (long long)log->archive_parts, log->archived_at);
   if (log->archive_parts > 0 && log->archive_index_bytes > 0)
     trilha_cli_tell(cli, SAY_INDEX, trilha_cli_format_bytes(log->archive_index_bytes, size));
+  if (log->ids_expired_to != 0)
+    trilha_cli_tell(cli, TRILHA_CLI_SAY_IDS_KNOWN, "            ", log->ids_expired_at, (long long)log->ids_expired_to);
   if (log->unfinished_parts > 0) trilha_cli_tell(cli, SAY_UNFINISHED);
   return status;
 }

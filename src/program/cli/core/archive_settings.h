@@ -15,4 +15,11 @@ void trilha_cli_archive_offer(const trilha_cli *cli, trilha *handle);
 enum { TRILHA_CLI_BYTES_SIZE = 32 };
 const char *trilha_cli_format_bytes(int64_t bytes, char out[TRILHA_CLI_BYTES_SIZE]);
 
+/* Takes an indent, the time of storage of the last event whose id has expired, and its number. */
+/* clang-format off */
+#define TRILHA_CLI_SAY_IDS_KNOWN \
+  "%sa repeated id is recognised if its event was stored after %s (event %lld); an older one only with its timestamp or as a version 7 UUID\n", \
+  "%sum id repetido é reconhecido se seu evento foi gravado depois de %s (evento %lld); um mais antigo, só com seu timestamp ou como UUID versão 7\n"
+/* clang-format on */
+
 #endif

@@ -194,6 +194,7 @@ static const explained explanations[] = {
     {"ARCHIVE_NOT_OWNER", "o arquivamento pertence a outra cópia deste banco", {NULL, NULL}},
     {"ARCHIVE_FOREIGN", "o local é o arquivamento de outro log", {NULL, NULL}},
     {"ARCHIVE_AHEAD", "o arquivamento tem eventos que faltam neste banco", {NULL, NULL}},
+    {"ARCHIVE_ID_REUSED", "o id de um evento arquivado expirou e foi publicado de novo", {NULL, NULL}},
     {"ARCHIVE_RESTORING", "uma restauração do arquivamento está inacabada", {NULL, NULL}},
     {"ARCHIVE_OLDER_PROGRAM", "um programa anterior à atualização ainda usa o banco; reinicie-o", {NULL, NULL}},
     {"ARCHIVE_OBSTACLE", "objetos ligados ao log impedem mover os eventos", {NULL, NULL}},

@@ -108,6 +108,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(dlq_reprocess) \
   X(dlq_retry) \
   X(dlq_dismiss) \
+  X(dlq_purge) \
   X(registry_apply) \
   X(registry_check) \
   X(registry_explain) \

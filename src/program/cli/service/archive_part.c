@@ -1,5 +1,6 @@
 /* cli/service/archive_part: archives closed months at the configured interval. */
 #include "base/diagnostics.h"
+#include "base/error.h"
 #include "cli/core/archive_settings.h"
 #include "cli/service/part.h"
 
@@ -8,6 +9,10 @@ static trilha_status plan_archive(trilha_plan *plan, const trilha_config *config
   const trilha_part_spec spec = {
       .name = "log", .settings = archive, .interval_ms = trilha_node_number(archive, "interval_s") * 1000};
   if (trilha_node_text(archive, "to") == NULL || spec.interval_ms == 0) return TRILHA_OK;
+  const int64_t ids_ms = trilha_node_number(archive, "ids_days") * 86400000;
+  if (ids_ms != 0 && ids_ms < TRILHA_ARCHIVE_IDS_MS_MIN)
+    return trilha_error_set(error, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
+                            "archive.ids_days must be at least 7, or 0");
   return trilha_plan_add(plan, &spec, error);
 }
 
@@ -21,7 +26,20 @@ static trilha_status log_part(void *user, const trilha_archive_part *archived) {
   trilha_fields_string(&fields, "location", archived->location);
   trilha_fields_string(&fields, "file", archived->file);
   trilha_fields_i64(&fields, "events", archived->events);
-  trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.archived", "events were moved to the archive", &fields);
+  if (strcmp(archived->state, "expired") == 0)
+    trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.ids_expired", "the ids of archived events have expired",
+                &fields);
+  else
+    trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.archived", "events were moved to the archive", &fields);
+  return TRILHA_OK;
+}
+
+static trilha_status log_notice(void *user, const trilha_archive_notice *notice) {
+  const trilha_part *part = user;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "reason", notice->text);
+  if (strcmp(notice->kind, "awaited") == 0)
+    trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.ids_awaited", "a consumer keeps ids from expiring", &fields);
   return TRILHA_OK;
 }
 
@@ -34,6 +52,7 @@ static trilha_status run_archive(trilha_part *part, trilha_error *error) {
   char before[TRILHA_TIMESTAMP_SIZE];
   trilha_archive_job job = trilha_archive_configured_job(part->config, before);
   job.visit = log_part;
+  job.notice = log_notice;
   job.should_stop = should_stop;
   job.user = part;
   trilha *handle = NULL;

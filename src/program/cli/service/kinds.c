@@ -9,6 +9,7 @@
   X(kafka) \
   X(purge) \
   X(archive) \
+  X(dlq) \
   X(partitions) \
   /* end */
 

@@ -128,7 +128,7 @@ static int control(sqlite3_file *f, int operation, void *argument) {
   if (d != NULL && operation == SQLITE_FCNTL_COMMIT_PHASETWO && !trilha_vfs_commit_is_reachable(d))
     return TRILHA_SQLITE_FILES_REPLACED;
   if (d != NULL && operation == TRILHA_VFS_FCNTL_FOREIGN_LOCK) {
-    *(int *)argument = trilha_vfs_lock_of_others(d->lock_fd, TRILHA_VFS_FOREIGN_BYTE, 1);
+    *(int *)argument = trilha_vfs_lock_of_others(d->lock_fd, *(int *)argument, 1);
     return SQLITE_OK;
   }
   return inner_of(f)->pMethods->xFileControl(inner_of(f), operation, argument);

@@ -25,9 +25,12 @@ enum {
   TRILHA_VFS_LOCK_BYTES = 512,
   /* Our shared locks leave out the range's last byte, so a lock on it belongs to a connection without this VFS. */
   TRILHA_VFS_FOREIGN_BYTE = TRILHA_VFS_SHARED_FIRST + TRILHA_VFS_SHARED_BYTES - 1,
+  /* They leave out the byte before it too, which those of release 0.2.0 cover. */
+  TRILHA_VFS_OLDER_BYTE = TRILHA_VFS_FOREIGN_BYTE - 1,
 };
 
-/* A file control whose argument is an int. It receives trilha_vfs_lock_of_others() for TRILHA_VFS_FOREIGN_BYTE. */
+/* A file control whose argument is an int with one of those two bytes. It receives trilha_vfs_lock_of_others() for it.
+ */
 enum { TRILHA_VFS_FCNTL_FOREIGN_LOCK = 0x54524c01 };
 
 typedef struct trilha_vfs_identity {

@@ -1,0 +1,110 @@
+-- Expired ids: more statements of store/archive.h. sql/sqlite/queries/expiry.sql has the same names, parameters and results.
+
+-- name: expired_files
+-- The first $3 expired files with events from $1 to $2 and timestamps from $4 to $5. With $6, {"type": after, ...}: that have such an event. With $7,
+-- [[bucket, fingerprint], ...]: that may have one of these values. Returns the columns of `summaries`, the number of events of these types, and the
+-- lowest `after` of the types that it has. No locks. Index: archive_part_expired_idx, then one descent of archive_fingerprint_pkey for each value.
+SELECT p.first_sequence, p.last_sequence, p.events, p.min_timestamp_us, p.max_timestamp_us, p.summary, t.events, t.after
+FROM core.archive_part p CROSS JOIN LATERAL (SELECT sum((p.types -> w.key ->> 0)::int8)::int8 AS events, min(w.value::int8) AS after
+    FROM pg_catalog.jsonb_each_text($6::text::jsonb) w WHERE (p.types -> w.key ->> 1)::int8 > w.value::int8) t
+WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence >= $1::int8 AND p.first_sequence <= $2::int8 AND p.max_timestamp_us >= $4::int8
+    AND p.min_timestamp_us <= $5::int8 AND ($6::text IS NULL OR t.events > 0)
+    AND ($7::text IS NULL OR (SELECT true FROM pg_catalog.jsonb_array_elements($7::text::jsonb) v
+        WHERE coalesce((SELECT pg_catalog.strpos(f.fingerprints, v ->> 1) > 0 FROM core.archive_fingerprint f
+            WHERE f.last_sequence = p.last_sequence AND f.first_bucket <= (v ->> 0)::int8 ORDER BY f.first_bucket DESC LIMIT 1), true) LIMIT 1))
+ORDER BY p.last_sequence LIMIT $3::int8;
+
+-- name: expiry_due
+-- The end of the first archived part after $1 and the horizon, if its last event was stored before $2. Then a colony that has yet to handle one of its
+-- events. No locks. Index: the primary keys.
+SELECT p.last_sequence, (SELECT w.colonia FROM core.archive_first_awaited() w WHERE w.sequence_number <= p.last_sequence)
+FROM (SELECT * FROM core.archive_part o WHERE o.last_sequence > (SELECT greatest($1::int8, core.archive_horizon())) ORDER BY o.last_sequence LIMIT 1) p
+WHERE p.state = 'archived' AND (SELECT a.criado_em FROM core.archived_event a WHERE a.sequence_number = p.last_sequence) < $2::text::timestamptz;
+
+-- name: expiry_obstacles
+-- No locks. Reads the catalogs.
+SELECT o FROM core.archive_expiry_obstacles() o ORDER BY 1;
+
+-- name: expiry_types
+-- The column `types` of the part from $1 to $2. No locks. Index: archived_event_pkey.
+SELECT pg_catalog.jsonb_object_agg(t.tipo, t.counts)::text FROM (SELECT a.tipo, pg_catalog.jsonb_build_array(count(*), max(a.sequence_number)) AS counts
+    FROM core.archived_event a WHERE a.sequence_number BETWEEN $1::int8 AND $2::int8 GROUP BY a.tipo) t;
+
+-- name: expiry_fingerprints
+-- Stores the rows $3, [[first bucket, fingerprints], ...], of the part that ends at $1 and has the SHA-256 $2. Share-locks the part's row.
+INSERT INTO core.archive_fingerprint SELECT p.last_sequence, (v ->> 0)::int8, v ->> 1 FROM core.archive_part p, pg_catalog.jsonb_array_elements($3::text::jsonb) v
+WHERE p.last_sequence = $1::int8 AND p.sha256 = $2::text ON CONFLICT DO NOTHING;
+
+-- name: expiry_mark
+-- Moves the horizon to the end $1 of the next part, if it has the SHA-256 $2, the $3 rows of fingerprints, and the events that the types $4 count.
+-- $5 user. Returns a row if it did. Locks the part's row.
+WITH marked AS (UPDATE core.archive_part p SET keys_swept_to = p.first_sequence - 1, types = $4::text::jsonb
+    WHERE p.last_sequence = $1::int8 AND p.sha256 = $2::text AND p.state = 'archived' AND p.keys_swept_to IS NULL
+        AND (SELECT count(*) FROM core.archive_fingerprint f WHERE f.last_sequence = $1::int8) = $3::int8
+        AND (SELECT sum((t.value ->> 0)::int8) FROM pg_catalog.jsonb_each($4::text::jsonb) t) = p.events
+        AND (SELECT coalesce(max(o.last_sequence), 0) FROM core.archive_part o WHERE o.last_sequence < $1::int8) = (SELECT core.archive_horizon())
+    RETURNING p.first_sequence, p.last_sequence, p.file, p.events)
+INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'archive', m.first_sequence || '-' || m.last_sequence, 'Updated', 'trilha.archive.expired', $5::text,
+    pg_catalog.jsonb_build_object('file', m.file, 'events', m.events) FROM marked m RETURNING 1::int8;
+
+-- name: expiry_unswept
+-- A row if an expired part has keys to delete that no consumer awaits. No locks. Index: archive_part_unswept_idx.
+SELECT 1::int8 FROM (SELECT o.keys_swept_to FROM core.archive_part o WHERE o.keys_swept_to < o.last_sequence ORDER BY o.last_sequence LIMIT 1) p
+WHERE NOT EXISTS (SELECT FROM core.archive_first_awaited() w WHERE w.sequence_number <= p.keys_swept_to + 1);
+
+-- name: expiry_sweep
+-- $1 limit. Returns 1 if it got further. Locks core.archive_part.
+SELECT core.archive_sweep_keys($1::int8)::int4::int8;
+
+-- name: expiry_return_keys
+-- $1 rows as JSON. Returns the first event whose id another one has. Locks the part's row.
+SELECT core.archive_return_keys($1::text::json);
+
+-- name: expiry_end
+-- $1 the part's end. Returns 1 if it has all its keys and is not expired. Locks core.archive_part.
+SELECT core.archive_end_expiry($1::int8)::int4::int8;
+
+-- name: expiry_behind
+-- The colonies that have yet to handle events whose ids have expired. No locks. Index: archive_part_expired_idx, for each cursor below the horizon.
+SELECT DISTINCT c.colonia::text COLLATE "C" FROM core.cursor_anchor c WHERE c.last_sequence < (SELECT core.archive_horizon())
+    AND NOT EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo))
+    AND EXISTS (SELECT FROM core.archive_part p WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence > c.last_sequence
+        AND (p.types -> c.tipo::text ->> 1)::int8 > c.last_sequence)
+ORDER BY 1;
+
+-- name: exclude_key_readers
+-- Makes the reads of release 0.2.0 fail, since they would skip events whose ids have expired. It works like exclude_older, on the statement with which
+-- that release asks for the archive's boundary in every read. Locks core.archive_part; blocks no publisher.
+DO $do$
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    IF pg_catalog.to_regprocedure('core.refuse_key_reader()') IS NULL THEN
+        CREATE FUNCTION core.refuse_key_reader() RETURNS boolean LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $body$
+        BEGIN
+            IF strpos(current_query(), 'SELECT (SELECT p.last_sequence FROM core.archive_part p WHERE p.state <> ' || '''planned'' ORDER BY') > 0 THEN
+                RAISE EXCEPTION 'STORE_NEWER: ids of this log have expired, so Trilha 0.2.0 cannot read it; restart the program with a newer version'
+                    USING ERRCODE = 'TL041';
+            END IF;
+            RETURN true;
+        END
+        $body$;
+    END IF;
+    IF NOT pg_catalog.has_function_privilege('public', 'core.refuse_key_reader()', 'EXECUTE') THEN
+        GRANT EXECUTE ON FUNCTION core.refuse_key_reader() TO PUBLIC;
+    END IF;
+    IF NOT EXISTS (SELECT FROM pg_catalog.pg_statistic_ext s WHERE s.stxrelid = 'core.archive_part'::regclass AND s.stxname = 'archive_part_key_readers') THEN
+        CREATE STATISTICS core.archive_part_key_readers ON (core.refuse_key_reader()) FROM core.archive_part;
+        ALTER STATISTICS core.archive_part_key_readers SET STATISTICS 0;
+    END IF;
+    -- Proves that this server refuses them: the string makes this statement look like the released one.
+    PERFORM $text$SELECT (SELECT p.last_sequence FROM core.archive_part p WHERE p.state <> 'planned' ORDER BY$text$;
+    BEGIN
+        EXECUTE 'SELECT FROM core.archive_part LIMIT 0';
+    EXCEPTION WHEN SQLSTATE 'TL041' THEN
+        RETURN;
+    END;
+    RAISE EXCEPTION 'the reads of Trilha 0.2.0 are not refused, so it could skip events; run DROP FUNCTION core.refuse_key_reader CASCADE and try again'
+        USING ERRCODE = 'TL042';
+END
+$do$;

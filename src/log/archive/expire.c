@@ -1,0 +1,211 @@
+/* archive/expire: lets the ids of old parts expire, and puts their keys back for a consumer or a restore.
+ *
+ * A part's fingerprints are stored first, then the horizon moves, and only then are keys deleted. Every snapshot that
+ * lacks a key therefore has a horizon that covers it. Each step may be repeated, also by several archivers. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "archive/expiry.h"
+#include "base/fault.h"
+#include "base/uuid.h"
+
+enum { SWEEP_KEYS = 2000, KEYS_PER_EVENT_ROW = 8, RETURN_KEYS = 500, COLONY_SIZE = 404 };
+
+typedef struct expiry {
+  trilha_archive *archive;
+  const trilha_archive_job *job;
+  const char *user;
+  int64_t before_us;
+  bool prepared;
+  trilha_archive_pace pace;
+} expiry;
+
+static trilha_status run_for_number(trilha_archive *a, trilha_statement_call call, int64_t *ret_number,
+                                    trilha_error *err) {
+  call.visit = trilha_cells_first_number;
+  call.user = ret_number;
+  *ret_number = 0;
+  return trilha_archive_sql(a, &call, trilha_archive_soon(), err);
+}
+
+static trilha_status add_text(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_buffer *texts = user;
+  trilha_buffer_add_format(texts, "%s%s", texts->size == 0 ? "" : "; ", row[0].is_null ? "" : row[0].text.data);
+  return trilha_buffer_check(texts, err);
+}
+
+static trilha_status prepare(expiry *e, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED obstacles = {0};
+  const trilha_statement_call list = {TRILHA_STATEMENT_archive_expiry_obstacles, .visit = add_text, .user = &obstacles};
+  if (e->prepared) return TRILHA_OK;
+  e->prepared = true;
+  const trilha_status status = trilha_archive_sql(e->archive, &list, trilha_archive_soon(), err);
+  if (status != TRILHA_OK) return status;
+  if (obstacles.size > 0)
+    return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OBSTACLE",
+                            "ids cannot expire until these obstacles are removed: %s",
+                            trilha_buffer_text(&obstacles).data);
+  return e->job->dry_run ? TRILHA_OK
+                         : e->archive->port->exclude_key_readers(e->archive->store, trilha_archive_soon(), err);
+}
+
+/* --- moving the horizon ------------------------------------------------------------------------------------------- */
+
+typedef struct due {
+  int64_t last; /* 0: no part is due */
+  char awaited_by[COLONY_SIZE];
+} due;
+
+static trilha_status keep_due(void *user, const trilha_cell *row, trilha_error *err) {
+  due *d = user;
+  d->last = row[0].number;
+  snprintf(d->awaited_by, sizeof d->awaited_by, "%s", row[1].is_null ? "" : row[1].text.data);
+  return TRILHA_OK;
+}
+
+static trilha_status find_due(expiry *e, int64_t after, due *out, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  char before[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(trilha_timestamp_clamp(e->before_us), before);
+  const trilha_value p[] = {trilha_value_number(after), TRILHA_ARCHIVE_STRING(before)};
+  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_expiry_due, TRILHA_ARCHIVE_PARAMETERS(p),
+                                     .visit = keep_due, .user = out};
+  *out = (due){0};
+  trilha_status status = trilha_archive_sql(e->archive, &ask, trilha_archive_soon(), err);
+  if (status != TRILHA_OK || *out->awaited_by == '\0') return status;
+  trilha_buffer_add_format(&text,
+                           "the ids of the file that ends at event %lld do not expire until the colony %s has handled "
+                           "its events: run that consumer, or use `trilha consumers retire`",
+                           (long long)out->last, out->awaited_by);
+  out->last = 0;
+  status = trilha_buffer_check(&text, err);
+  return status == TRILHA_OK ? trilha_archive_notify(e->job, "awaited", trilha_buffer_text(&text), err) : status;
+}
+
+/* Marks nothing if another archiver was faster, or an event of the part is younger than its last one suggests. */
+static trilha_status mark(expiry *e, const trilha_archive_record *part, int64_t *ret_marked, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED types = {0};
+  int64_t rows = 0, newest_us = 0;
+  const trilha_value range[] = {trilha_value_number(part->first), trilha_value_number(part->last)};
+  const trilha_statement_call count = {TRILHA_STATEMENT_archive_expiry_types, TRILHA_ARCHIVE_PARAMETERS(range),
+                                       .visit = add_text, .user = &types};
+  *ret_marked = 0;
+  trilha_status status = trilha_archive_store_fingerprints(e->archive, part, &rows, &newest_us, err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(e->archive, &count, trilha_archive_soon(), err);
+  if (status == TRILHA_OK && TRILHA_FAULT("archive.expire.fingerprinted"))
+    status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
+  if (status != TRILHA_OK || types.size == 0 || newest_us >= e->before_us) return status;
+  const trilha_value p[] = {trilha_value_number(part->last), TRILHA_ARCHIVE_STRING(part->sha256),
+                            trilha_value_number(rows), trilha_value_text(trilha_buffer_text(&types)),
+                            TRILHA_ARCHIVE_STRING(e->user)};
+  const trilha_statement_call update = {TRILHA_STATEMENT_archive_expiry_mark, TRILHA_ARCHIVE_PARAMETERS(p)};
+  return run_for_number(e->archive, update, ret_marked, err);
+}
+
+/* Moves *after to the end of the part that has expired, or to 0 if none has. */
+static trilha_status expire_next(expiry *e, int64_t *after, trilha_error *err) {
+  trilha_archive_records found = {0};
+  due next;
+  int64_t marked = e->job->dry_run;
+  trilha_status status = find_due(e, *after, &next, err);
+  *after = 0;
+  if (status != TRILHA_OK || next.last == 0) return status;
+  status = trilha_archive_go_on(e->job, err);
+  if (status == TRILHA_OK) status = prepare(e, err);
+  if (status == TRILHA_OK)
+    status = trilha_archive_read_parts(e->archive, next.last, 1, trilha_archive_soon(), &found, err);
+  if (status == TRILHA_OK && found.count == 1 && !e->job->dry_run) status = mark(e, found.parts, &marked, err);
+  if (status == TRILHA_OK && found.count == 1 && marked != 0) {
+    *after = next.last;
+    snprintf(found.parts->state, sizeof found.parts->state, "expired");
+    status = trilha_archive_report(e->job, found.parts, NULL, err);
+  }
+  free(found.parts);
+  return status;
+}
+
+static trilha_status sweep(expiry *e, trilha_error *err) {
+  const int64_t few = e->archive->port->remove_rows_beside_publishers * KEYS_PER_EVENT_ROW;
+  trilha_value limit[] = {trilha_value_number(0)};
+  const trilha_statement_call step = {TRILHA_STATEMENT_archive_expiry_sweep, TRILHA_ARCHIVE_PARAMETERS(limit)};
+  int64_t more = 0;
+  trilha_status status =
+      run_for_number(e->archive, (trilha_statement_call){TRILHA_STATEMENT_archive_expiry_unswept}, &more, err);
+  if (status == TRILHA_OK && more != 0) status = prepare(e, err);
+  while (status == TRILHA_OK && more != 0) {
+    status = trilha_archive_wait_turn(e->archive, &e->pace, e->job, err);
+    limit->number = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
+    if (status == TRILHA_OK) status = run_for_number(e->archive, step, &more, err);
+    if (status == TRILHA_OK && TRILHA_FAULT("archive.expire.swept_some"))
+      status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
+  }
+  return status;
+}
+
+trilha_status trilha_archive_expire(trilha_archive *a, const trilha_archive_job *job, const char *user,
+                                    trilha_error *err) {
+  expiry e = {.archive = a, .job = job, .user = user, .before_us = trilha_clock_wall_us() - job->ids_ms * 1000};
+  trilha_status status = TRILHA_OK;
+  int64_t after = 0;
+  if (job->ids_ms == 0) return TRILHA_OK;
+  do status = expire_next(&e, &after, err);
+  while (status == TRILHA_OK && after != 0);
+  return status == TRILHA_OK && !job->dry_run ? sweep(&e, err) : status;
+}
+
+/* --- putting keys back -------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_row *rows, size_t count,
+                                         size_t *ret_count, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  char id[TRILHA_UUID_TEXT_SIZE];
+  int64_t reused = 0;
+  *ret_count = 0;
+  for (size_t i = 0; i < count; i++) {
+    trilha_event_row key = rows[i];
+    key.payload = key.sealed = (trilha_text){0};
+    trilha_archive_add_row(&json, &key);
+  }
+  trilha_buffer_add_char(&json, ']');
+  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(&json))};
+  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_expiry_return_keys, TRILHA_ARCHIVE_PARAMETERS(p)};
+  trilha_status status = trilha_buffer_check(&json, err);
+  if (status == TRILHA_OK) status = run_for_number(a, insert, &reused, err);
+  if (status != TRILHA_OK) return status;
+  while (*ret_count < count && rows[*ret_count].sequence_number != reused) ++*ret_count;
+  if (*ret_count == count) return TRILHA_OK;
+  trilha_uuid_format(rows[*ret_count].event_id, id);
+  return trilha_error_set(err, TRILHA_CORRUPT, "ARCHIVE_ID_REUSED",
+                          "the id %s of the archived event %lld has expired, and was published again. Replays and "
+                          "queries return both events, but this one cannot be restored, and a consumer must skip it: "
+                          "move its cursor to %lld with `trilha consumers move`",
+                          id, (long long)reused, (long long)reused);
+}
+
+static trilha_status return_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  expiry *e = user;
+  trilha_status status = TRILHA_OK;
+  for (size_t at = 0, done = 0; status == TRILHA_OK && at < count; at += done) {
+    status = trilha_archive_wait_turn(e->archive, &e->pace, e->job, err);
+    if (status == TRILHA_OK)
+      status = trilha_archive_return_keys(e->archive, rows + at, count - at < RETURN_KEYS ? count - at : RETURN_KEYS,
+                                          &done, err);
+  }
+  return status;
+}
+
+trilha_status trilha_archive_end_expiry(trilha_archive *a, const trilha_archive_record *part,
+                                        const trilha_archive_job *job, trilha_error *err) {
+  expiry e = {.archive = a, .job = job};
+  int64_t ended = 0;
+  const trilha_value p[] = {trilha_value_number(part->last)};
+  const trilha_statement_call end = {TRILHA_STATEMENT_archive_expiry_end, TRILHA_ARCHIVE_PARAMETERS(p)};
+  if (part->last > atomic_load(&a->watch.horizon)) return TRILHA_OK;
+  trilha_status status = trilha_archive_read_whole(a, part, return_group, &e, err);
+  if (status == TRILHA_OK) status = run_for_number(a, end, &ended, err);
+  if (status != TRILHA_OK || ended != 0) return status;
+  return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_RESTORING",
+                          "an archiver deleted the keys of %s while they were being put back; set archive.ids_days to "
+                          "0, and run the restore again",
+                          part->file);
+}
