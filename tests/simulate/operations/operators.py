@@ -171,6 +171,8 @@ def has_sealed(world):
 @operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
 def erase(world, person, tenant):
     """Erases a person."""
+    if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
+        return  # it refuses a person whom the log does not know
     with world.model.erasure(tenant, person):
         world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
 
