@@ -85,6 +85,7 @@ def test_an_inbox_that_forgot_too_early_holds_the_message_until_the_producer_pur
         age(receiver.database)
         said = receiver.database.run(*PURGE, *MARKS).err
         assert "recognises a repeated message id only" in said and "--aggregates" in said, said
+        assert [("recognised_ms" in row) for row in parsed(receiver.database.run(*PURGE, *MARKS, "--messages", "0s", "--json").out)] == [False, True, True]
         age(app)
         app.enqueue("a2")
         deliver(app, *receiver.worker, "--attempts", "1")

@@ -61,7 +61,9 @@ typedef struct purging {
   int64_t inbox_ms, inbox_marks_ms; /* the shortest of the sources that were purged; INT64_MAX: none */
 } purging;
 
-static void put_part(purging *p, const trilha_config_source *source, const char *what, const trilha_purge_part *part) {
+/* recognised_ms: how far back a repeat is still recognised; -1: this part has no bearing on that. */
+static void put_part(purging *p, const trilha_config_source *source, const char *what, const trilha_purge_part *part,
+                     int64_t recognised_ms) {
   trilha_cli_rows *r = &p->rows;
   trilha_cli_output *out = &r->cli->out;
   trilha_text oldest = part->rows > 0 ? trilha_text_of(part->oldest) : (trilha_text){0};
@@ -81,6 +83,7 @@ static void put_part(purging *p, const trilha_config_source *source, const char 
   trilha_cli_putf(out, ",\"rows\":%lld", (long long)part->rows);
   trilha_cli_put_json_member(out, false, "oldest", oldest);
   trilha_cli_put_json_member(out, false, "newest", newest);
+  if (recognised_ms >= 0) trilha_cli_putf(out, ",\"recognised_ms\":%lld", (long long)recognised_ms);
   trilha_cli_puts(out, "}\n");
 }
 
@@ -90,11 +93,11 @@ static int64_t rows_of(const trilha_retention_result *r) {
 
 static void put_result(purging *p, const trilha_config_source *source, const trilha_retention *r,
                        const trilha_retention_result *result) {
-  if (r->purge.messages_ms >= 0) put_part(p, source, "messages", &result->purged.messages);
-  if (r->purge.inbox_ms >= 0) put_part(p, source, "inbox", &result->purged.inbox);
-  if (r->receipts_ms > 0) put_part(p, source, "receipts", &result->receipts);
-  if (r->aggregates_ms > 0) put_part(p, source, "aggregates", &result->aggregates);
-  if (r->inbox_marks_ms > 0) put_part(p, source, "inbox-marks", &result->inbox_marks);
+  if (r->purge.messages_ms >= 0) put_part(p, source, "messages", &result->purged.messages, -1);
+  if (r->purge.inbox_ms >= 0) put_part(p, source, "inbox", &result->purged.inbox, r->purge.inbox_ms);
+  if (r->receipts_ms > 0) put_part(p, source, "receipts", &result->receipts, -1);
+  if (r->aggregates_ms > 0) put_part(p, source, "aggregates", &result->aggregates, -1);
+  if (r->inbox_marks_ms > 0) put_part(p, source, "inbox-marks", &result->inbox_marks, r->inbox_marks_ms);
   if (r->purge.inbox_ms >= 0 && r->purge.inbox_ms < p->inbox_ms) p->inbox_ms = r->purge.inbox_ms;
   if (r->inbox_marks_ms > 0 && r->inbox_marks_ms < p->inbox_marks_ms) p->inbox_marks_ms = r->inbox_marks_ms;
 }
