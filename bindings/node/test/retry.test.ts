@@ -45,6 +45,21 @@ test('a standby with a new type starts at once, and gets its event after the han
   assert.deepEqual(seen, ['b']);
 });
 
+if (onPostgres) {
+  test('a consumer that cannot start logs what it waits for', async (t) => {
+    const { bus, store, logged } = await freshBus(t);
+    await withClient(store, async (client) => {
+      await client.query('BEGIN; LOCK core.colony_schema IN EXCLUSIVE MODE');
+      const starting = bus.consume({ colonia: 'billing', tipos: ['a'], handler() {} });
+      await until(() =>
+        logged.some(({ message }) => /billing .* waits for the store to create its cursors/.test(message)),
+      );
+      await client.query('COMMIT');
+      await starting;
+    });
+  });
+}
+
 test('an outage makes no dead letter, keeps the order and shows in health', async (t) => {
   const { bus } = await freshBus(t);
   const retry = { attempts: Infinity, delayMs: 5, maxDelayMs: 5 };
