@@ -109,7 +109,7 @@ bool trilha_case_lists(const trilha_case *c, trilha_text name);
 /* Whether it is certain that no value of these types satisfies both subschemas. */
 bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y,
                               unsigned types);
-/* Whether it is certain that no value of these types satisfies two of the branches, judging by types, constants and a
+/* Whether it is certain that no value of these types satisfies two of the branches, based on types, constants and a
  * tag member. Linear in the branches, and remembered. */
 bool trilha_analysis_exclusive(trilha_analysis *a, const trilha_json_value *list, unsigned types);
 /* Validates a JSON text against every seed. */
