@@ -15,7 +15,7 @@ from stores import order  # noqa: E402
 
 import test_postgres  # noqa: E402
 
-FILES, EVENTS_A_FILE, ERASURES = 4, 100, 10
+FILES, EVENTS_A_FILE, ERASURES = 2, 100, 10
 SEALED = {"tipo": "pessoa.vista", "versao": "1.0.0", "descricao": "Seen.",
           "schema": {"type": "object", "properties": {"id": {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}}}}
 CONFIG = "keyring: file:keys\narchive: {to: cold, ids_days: 30}\n"

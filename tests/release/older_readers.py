@@ -84,11 +84,11 @@ def when_ids_expire(store, program, released):
         for day in (1, 2, 3, 4):
             site.execute("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em) "
                          f"VALUES ('00000000-0000-0000-0000-00000000000{day}', 'order.placed', 'shop', '{{}}', '2024-01-0{day}T00:00:00.00Z')")
+        site.run(*ARCHIVE, program=released)
         server = Server(site, released)
         site.run("init")
-        site.run(*ARCHIVE)
         reads = (READS[1], "/api/events/00000000-0000-0000-0000-000000000002")
-        assert [server.call("GET", path)[0] for path in reads] == [200, 200]
+        assert [server.call("GET", path)[0] for path in reads] == [200, 200], site.read("serve.err")
         if store == "sqlite":
             assert "may be Trilha 0.2.0" in site.run(*ARCHIVE, "--ids", "30d", status=1).stderr
             server.process.terminate()
@@ -96,3 +96,7 @@ def when_ids_expire(store, program, released):
         site.run(*ARCHIVE, "--ids", "30d")
         assert len(site.query("SELECT * FROM {core}archived_event")) == 2
         assert store == "sqlite" or [server.call("GET", path)[0] for path in reads] == [503, 503]
+        assert len(site.json("events", "replay", "--type", "order.placed", role="reader")) == site.json("events", "list", role="reader")[0]["total"] == 4
+        site.run(*CONSUME, "cat >>handled", "--once", role="writer")
+        assert len(site.read("handled").splitlines()) == 4
+        site.run("dlq", "purge", "--resolved", "30d", "--yes", role="operator")

@@ -82,7 +82,7 @@ BEGIN
     IF pg_catalog.to_regprocedure('core.refuse_key_reader()') IS NULL THEN
         CREATE FUNCTION core.refuse_key_reader() RETURNS boolean LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $body$
         BEGIN
-            IF strpos(current_query(), 'SELECT (SELECT p.last_sequence FROM core.archive_part p WHERE p.state <> ' || '''planned'' ORDER BY') > 0 THEN
+            IF strpos(current_query(), E'::int8 END,\n    (SELECT p.last_sequence FROM core.archive_part p WHERE p.state') > 0 THEN
                 RAISE EXCEPTION 'STORE_NEWER: ids of this log have expired, so Trilha 0.2.0 cannot read it; restart the program with a newer version'
                     USING ERRCODE = 'TL041';
             END IF;
@@ -98,7 +98,8 @@ BEGIN
         ALTER STATISTICS core.archive_part_key_readers SET STATISTICS 0;
     END IF;
     -- Proves that this server refuses them: the string makes this statement look like the released one.
-    PERFORM $text$SELECT (SELECT p.last_sequence FROM core.archive_part p WHERE p.state <> 'planned' ORDER BY$text$;
+    PERFORM '::int8 END,
+    (SELECT p.last_sequence FROM core.archive_part p WHERE p.state';
     BEGIN
         EXECUTE 'SELECT FROM core.archive_part LIMIT 0';
     EXCEPTION WHEN SQLSTATE 'TL041' THEN

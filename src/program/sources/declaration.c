@@ -46,6 +46,8 @@ static bool declare_lists(trilha_arena *arena, const trilha_config *config, tril
 
 static bool is_set(const void *user, const char *section, const char *source, const char *setting) {
   size_t count = 0;
+  if (strcmp(setting, "resolved_days") == 0) /* it may come from the environment */
+    return trilha_config_number(user, TRILHA_SETTING_DEAD_LETTERS_RESOLVED_DAYS) != 0;
   const trilha_config_source *sources = trilha_config_outboxes(user, &count);
   const trilha_config_node *node = section == NULL ? NULL : trilha_config_section(user, section);
   for (size_t i = 0; section == NULL && source != NULL && i < count; i++)

@@ -3,7 +3,7 @@ import shutil
 import sys
 import uuid
 
-from rig import Log, Scene, parsed, program, tap
+from rig import Log, Scene, parsed, program, tap, wait_until
 
 sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
 from server import Server  # noqa: E402
@@ -56,6 +56,41 @@ def test_the_service_follows_a_move_and_outlives_a_refused_location():
         assert server.reload()
         server.until(lambda: "ARCHIVE_NOT_PROVEN" in str(server.log("serve.part_failed")))
         assert server.get(f"/api/events/{uuid.UUID(int=2)}").status == 200 and not (folder.path / "cold").exists()
+
+
+def test_the_service_expires_ids_and_purges_dead_letters():
+    with Server() as server:
+        folder = server.store
+        log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
+        log.fill((6,))
+        log.publish(1)
+        log.sql("INSERT INTO {core}dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, status, resolvido_em) "
+                "SELECT event_id, sequence_number, 'gone', 'failed', 'resolved', criado_em FROM {core}event_log")
+        with open(folder.path / "trilha.yaml", "a", encoding="utf-8") as config:
+            config.write("archive: {to: cold, ids_days: 30}\ndead_letters: {resolved_days: 30}\n")
+        assert server.reload()
+        wait_until(lambda: log.number("SELECT count(*) FROM {core}dead_letter_queue") == 1, "old dead letters are purged")
+        wait_until(lambda: log.number("SELECT count(keys_swept_to) FROM {core}archive_part") == 1, "the ids expire")
+        assert server.get(f"/api/events/{uuid.UUID(int=3)}").status == 200
+
+
+def test_doctor_says_what_grows_and_what_bounds_it():
+    def growth():
+        found = [f for f in parsed(s.log.run("doctor", "--json").out) if f["check"] == "growth"]
+        assert all(f["level"] == "ok" for f in found)
+        return " ".join(f["text"] for f in found)
+
+    with Scene((1100,)) as s:
+        s.log.install()
+        s.log.run("outbox", "route", "--schema", "billing", "*", "erp", "--remove")
+        s.log.sql("ANALYZE")
+        assert "event_log grows" in (text := growth()) and "archive.to bounds it" in text
+        s.folder.write("trilha.yaml", "archive: {to: cold}\n")
+        s.log.archive()
+        s.log.sql("ANALYZE")
+        assert "archived_event grows" in (text := growth()) and "archive.ids_days bounds it" in text and "event_log" not in text
+        s.folder.write("trilha.yaml", "archive: {to: cold, ids_days: 90}\n")
+        assert growth() == ""
 
 
 def test_doctor_reports_late_unfinished_and_lost_parts():

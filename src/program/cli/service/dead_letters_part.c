@@ -8,7 +8,9 @@ enum { INTERVAL_MS = 3600000, DAY_MS = 86400000 };
 static trilha_status plan_purge(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
   const trilha_part_spec spec = {
       .name = "log", .settings = trilha_config_section(config, "dead_letters"), .interval_ms = INTERVAL_MS};
-  return trilha_node_number(spec.settings, "resolved_days") == 0 ? TRILHA_OK : trilha_plan_add(plan, &spec, error);
+  return trilha_config_number(config, TRILHA_SETTING_DEAD_LETTERS_RESOLVED_DAYS) == 0
+             ? TRILHA_OK
+             : trilha_plan_add(plan, &spec, error);
 }
 
 static bool should_stop(void *user) {
@@ -21,7 +23,7 @@ static trilha_status run_purge(trilha_part *part, trilha_error *error) {
                                 .diagnostics = part->diagnostics};
   const trilha_dead_letter_purge_options options = {
       .size = sizeof options,
-      .resolved_ms = trilha_node_number(part->spec.settings, "resolved_days") * DAY_MS,
+      .resolved_ms = trilha_config_number(part->config, TRILHA_SETTING_DEAD_LETTERS_RESOLVED_DAYS) * DAY_MS,
       .should_stop = should_stop,
       .user = part};
   trilha *handle = NULL;
