@@ -1131,7 +1131,6 @@ DECLARE
     woken bigint;
     range_start text;
     minimum bigint;
-    first bigint;
     highest_purged bigint;
     wants_keys boolean;
     has_keys boolean;
@@ -1161,20 +1160,20 @@ BEGIN
         PERFORM "billing".outbox_delayed_check_id(outbox_enqueue.message_id);
     END;
     -- All columns in the table's order: the scan then needs no projection.
-    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys, r.first_sequence INTO range_start, targets, minimum, wants_keys, first
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
     FROM "billing".outbox_routing r WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := "billing".outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
     minimum := greatest(minimum, coalesce(nullif(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint,
         "billing".outbox_identity_notice()));
     INSERT INTO "billing".outbox_aggregate AS k (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
-    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, greatest(minimum, first), clock_timestamp(), targets, targets)
+    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum, clock_timestamp(), targets, targets)
     ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = greatest(k.last_sequence + 1, minimum),
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake, awake = k.awake | targets
     WHERE NOT k.deferred
     RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
         CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('"billing".outbox_highest_purged') END -- only for a row that was inserted
     INTO aggregate, sequence, at, woken, has_keys, highest_purged;
-    IF highest_purged >= sequence THEN -- a purge that this snapshot does not see may have deleted the aggregate
+    IF highest_purged >= sequence THEN -- a purge may have deleted an earlier row of this aggregate
         sequence := highest_purged + 1;
         UPDATE "billing".outbox_aggregate k SET last_sequence = sequence WHERE k.aggregate_id = aggregate;
     END IF;
@@ -3003,6 +3002,8 @@ CREATE FUNCTION billing.outbox_restore_sequences(p_move boolean) RETURNS bigint
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     SELECT count(*) FILTER (WHERE "billing".outbox_sequence_advance(t.name::regclass, t.id, p_move))
+        + (SELECT count(CASE WHEN p_move THEN setval('"billing".outbox_highest_purged', s.first_sequence - 1) ELSE 0 END) FROM "billing".outbox_state s
+            WHERE s.id = 1 AND s.first_sequence - 1 > coalesce(pg_sequence_last_value('"billing".outbox_highest_purged'), 0))
     FROM (VALUES ('"billing".outbox_aggregate', 'aggregate_id'), ('"billing".outbox_operation', 'id'), ('"billing".outbox_receipt', 'id'), ('"billing".outbox_upkeep', 'id'),
         ('"billing".outbox_service_change', 'id'), ('"billing".inbox_repeat', 'id')) t (name, id)
 $$;
@@ -3802,8 +3803,8 @@ CREATE FUNCTION billing.outbox_state_copy() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    UPDATE "billing".outbox_routing r SET minimum_sequence = s.minimum_sequence, lane_keys = s.lane_keys, first_sequence = s.first_sequence FROM "billing".outbox_state s
-    WHERE (r.minimum_sequence, r.lane_keys, r.first_sequence) <> (s.minimum_sequence, s.lane_keys, s.first_sequence);
+    UPDATE "billing".outbox_routing r SET minimum_sequence = s.minimum_sequence, lane_keys = s.lane_keys FROM "billing".outbox_state s
+    WHERE (r.minimum_sequence, r.lane_keys) <> (s.minimum_sequence, s.lane_keys);
     RETURN NULL;
 END
 $$;
@@ -4676,8 +4677,7 @@ CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",
     destinations bigint,
     minimum_sequence bigint DEFAULT 1 NOT NULL,
-    lane_keys boolean DEFAULT false NOT NULL,
-    first_sequence bigint DEFAULT 1 NOT NULL
+    lane_keys boolean DEFAULT false NOT NULL
 );
 ALTER TABLE billing.outbox_service_change ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME billing.outbox_service_change_id_seq
@@ -4920,7 +4920,6 @@ CREATE TRIGGER outbox_service_change_insert_only BEFORE DELETE OR UPDATE OR TRUN
 ALTER TABLE billing.outbox_service_change ENABLE ALWAYS TRIGGER outbox_service_change_insert_only;
 CREATE TRIGGER outbox_service_change_sequence BEFORE INSERT ON billing.outbox_service_change FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();
 CREATE TRIGGER outbox_state_copies AFTER UPDATE OF minimum_sequence, lane_keys ON billing.outbox_state FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_state_copy();
-CREATE TRIGGER outbox_state_copies_first AFTER UPDATE OF first_sequence ON billing.outbox_state FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_state_copy();
 CREATE TRIGGER outbox_state_copies_hold AFTER UPDATE ON billing.outbox_state FOR EACH ROW WHEN ((new.dispatch_held <> old.dispatch_held)) EXECUTE FUNCTION billing.outbox_hold_copy();
 CREATE TRIGGER outbox_state_minimum_rises BEFORE UPDATE ON billing.outbox_state FOR EACH ROW WHEN ((new.minimum_sequence < old.minimum_sequence)) EXECUTE FUNCTION billing.outbox_refuse_change();
 CREATE TRIGGER outbox_subject_search_insert_only BEFORE DELETE OR UPDATE OR TRUNCATE ON billing.outbox_subject_search FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_refuse_change();

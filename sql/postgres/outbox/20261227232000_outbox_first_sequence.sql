@@ -1,22 +1,20 @@
 -- A purge may delete idle aggregates. The outbox then cannot tell a new aggregate from one that returns, so both start above every sequence that was deleted.
 
+-- outbox_routing gets no copy: altering it would deadlock with producers, who hold it while they wait for the tables that this upgrade has locked.
 ALTER TABLE {{p}}outbox_state ADD COLUMN first_sequence bigint NOT NULL DEFAULT 1;
-ALTER TABLE {{p}}outbox_routing ADD COLUMN first_sequence bigint NOT NULL DEFAULT 1;
 
 -- first_sequence - 1, outside any snapshot; unset until an aggregate is deleted. A purge sets it before it deletes, and a producer reads it after it has
 -- inserted an aggregate, so it also covers a purge that commits during the enqueue or after the producer's snapshot.
 CREATE SEQUENCE {{p}}outbox_highest_purged;
 
-CREATE OR REPLACE FUNCTION {{p}}outbox_state_copy() RETURNS trigger
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    UPDATE {{p}}outbox_routing r SET minimum_sequence = s.minimum_sequence, lane_keys = s.lane_keys, first_sequence = s.first_sequence FROM {{p}}outbox_state s
-    WHERE (r.minimum_sequence, r.lane_keys, r.first_sequence) <> (s.minimum_sequence, s.lane_keys, s.first_sequence);
-    RETURN NULL;
-END
+-- How many sequences are behind their tables, as after logical replication. With p_move it advances them.
+CREATE OR REPLACE FUNCTION {{p}}outbox_restore_sequences(p_move boolean) RETURNS bigint LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT count(*) FILTER (WHERE {{p}}outbox_sequence_advance(t.name::regclass, t.id, p_move))
+        + (SELECT count(CASE WHEN p_move THEN setval('{{p}}outbox_highest_purged', s.first_sequence - 1) ELSE 0 END) FROM {{p}}outbox_state s
+            WHERE s.id = 1 AND s.first_sequence - 1 > coalesce(pg_sequence_last_value('{{p}}outbox_highest_purged'), 0))
+    FROM (VALUES ('{{p}}outbox_aggregate', 'aggregate_id'), ('{{p}}outbox_operation', 'id'), ('{{p}}outbox_receipt', 'id'), ('{{p}}outbox_upkeep', 'id'),
+        ('{{p}}outbox_service_change', 'id'), ('{{p}}inbox_repeat', 'id')) t (name, id)
 $$;
-CREATE TRIGGER outbox_state_copies_first AFTER UPDATE OF first_sequence ON {{p}}outbox_state
-    FOR EACH STATEMENT EXECUTE FUNCTION {{p}}outbox_state_copy();
 
 CREATE OR REPLACE FUNCTION {{p}}outbox_enqueue(tenant_id text, aggregate_type text, aggregate_key text, message_type text, version text, payload text,
     origin text, correlation_id uuid, message_id uuid DEFAULT NULL, company_id text DEFAULT NULL, causation_id uuid DEFAULT NULL,
@@ -31,7 +29,6 @@ DECLARE
     woken bigint;
     range_start text;
     minimum bigint;
-    first bigint;
     highest_purged bigint;
     wants_keys boolean;
     has_keys boolean;
@@ -61,21 +58,21 @@ BEGIN
         PERFORM {{p}}outbox_delayed_check_id(outbox_enqueue.message_id);
     END;
     -- All columns in the table's order: the scan then needs no projection.
-    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys, r.first_sequence INTO range_start, targets, minimum, wants_keys, first
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
     FROM {{p}}outbox_routing r WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := {{p}}outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
     minimum := greatest(minimum, coalesce(nullif(current_setting('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, true), '')::bigint,
         {{p}}outbox_identity_notice()));
 
     INSERT INTO {{p}}outbox_aggregate AS k (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
-    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, greatest(minimum, first), clock_timestamp(), targets, targets)
+    VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum, clock_timestamp(), targets, targets)
     ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = greatest(k.last_sequence + 1, minimum),
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake, awake = k.awake | targets
     WHERE NOT k.deferred
     RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys,
         CASE WHEN k.xmax = 0 THEN pg_sequence_last_value('{{p}}outbox_highest_purged') END -- only for a row that was inserted
     INTO aggregate, sequence, at, woken, has_keys, highest_purged;
-    IF highest_purged >= sequence THEN -- a purge that this snapshot does not see may have deleted the aggregate
+    IF highest_purged >= sequence THEN -- a purge may have deleted an earlier row of this aggregate
         sequence := highest_purged + 1;
         UPDATE {{p}}outbox_aggregate k SET last_sequence = sequence WHERE k.aggregate_id = aggregate;
     END IF;

@@ -1,8 +1,9 @@
 # lifecycle: receipts, idle aggregates, inbox marks and destinations leave, and nothing repeats or is reused.
 import contextlib
+import hashlib
 import json
 
-from scene import parsed, postgres, wait_until
+from scene import parsed, postgres, program, wait_until
 from test_restore import BILLING, PURGE, Scene, deliver, install_release, lanes, new_id, on_postgresql, tap
 
 AGGREGATES = ("--messages", "0s", "--aggregates", "0s")
@@ -253,7 +254,8 @@ def test_a_producer_that_runs_during_the_purge_reuses_no_sequence():
             assert purge(app, *AGGREGATES) == {"messages": 2, "aggregates": 0}, "it neither waits for the producer nor deletes its aggregate"
             producer("ROLLBACK")
             assert purge(app, *AGGREGATES)["aggregates"] == 1
-            app.sql("UPDATE {p}outbox_routing SET first_sequence = 1")  # as an enqueue sees it that began before the purge committed
+            app.sql("ALTER SEQUENCE {p}outbox_highest_purged RESTART")  # as after logical replication
+            app.restore("acknowledge")
             producer(app.enqueue_sql("a3"))
         app.enqueue("a4")
         assert app.sql("SELECT aggregate_sequence FROM {p}outbox_message ORDER BY 1") == [("3",), ("4",)]
@@ -265,6 +267,20 @@ def test_a_producer_that_runs_during_the_purge_reuses_no_sequence():
             assert forget(app)["aggregates"] == 2
             producer(app.enqueue_sql("b5", key="b") + "; COMMIT")
         assert app.number("SELECT aggregate_sequence FROM {p}outbox_message") == 7
+
+
+@on_postgresql
+def test_a_producer_that_waits_for_the_upgrade_does_not_deadlock_with_it():
+    with Scene() as scene:
+        app = scene.app
+        install_release(app)
+        store = program.ROOT / "sql/postgres/outbox"
+        for path in sorted(store.glob("2026122[56]*.sql")):  # up to release 0.2.0
+            app.sql(path.read_text().replace("{{p}}", "{p}"),
+                    f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, NULL)")
+        with session(app) as producer:
+            producer("BEGIN; SELECT FROM {p}outbox_routing")  # an enqueue's first lock
+            app.run("outbox", "install", *BILLING)
 
 
 def fill_slots(database):
