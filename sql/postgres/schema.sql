@@ -3256,7 +3256,7 @@ CREATE FUNCTION core.registry_forget_applied() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    UPDATE core.registry_revision SET applied = '' WHERE applied <> '';
+    UPDATE core.registry_applied SET applied = '' WHERE applied <> '';
     RETURN NULL;
 END
 $$;
@@ -3680,7 +3680,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'event_type_version', 'writer', 'UPDATE', 'descricao,status'),
     ('sequence', 'event_type_version_seq_seq', 'writer', 'USAGE', ''),
     ('table', 'registry_revision', 'reader,writer,operator', 'SELECT', ''),
-    ('table', 'registry_revision', 'writer', 'UPDATE', 'revision,applied'),
+    ('table', 'registry_revision', 'writer', 'UPDATE', 'revision'),
+    ('table', 'registry_applied', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'registry_applied', 'writer', 'UPDATE', 'applied'),
     ('function', 'registry_forget_applied()', '', 'EXECUTE', ''),
     ('function', 'date_deprecation()', '', 'EXECUTE', ''),
     ('table', 'audit_log', 'operator', 'SELECT', ''),
@@ -4288,10 +4290,14 @@ CREATE TABLE core.outbox_progress (
     event_id uuid NOT NULL
 )
 WITH (fillfactor='70');
+CREATE TABLE core.registry_applied (
+    only_row boolean DEFAULT true NOT NULL,
+    applied text NOT NULL,
+    CONSTRAINT registry_applied_only_row_check CHECK (only_row)
+);
 CREATE TABLE core.registry_revision (
     only_row boolean DEFAULT true NOT NULL,
     revision bigint NOT NULL,
-    applied text DEFAULT ''::text NOT NULL,
     CONSTRAINT registry_revision_only_row_check CHECK (only_row)
 );
 CREATE TABLE core.reprocess_request (
@@ -4455,6 +4461,8 @@ ALTER TABLE ONLY core.kafka_window
     ADD CONSTRAINT kafka_window_pkey PRIMARY KEY (colonia, grupo, topic, part, record_offset, event_id);
 ALTER TABLE ONLY core.outbox_progress
     ADD CONSTRAINT outbox_progress_pkey PRIMARY KEY (aggregate_hash);
+ALTER TABLE ONLY core.registry_applied
+    ADD CONSTRAINT registry_applied_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
@@ -5058,11 +5066,14 @@ GRANT SELECT ON TABLE core.kafka_type TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_writer;
+GRANT SELECT ON TABLE core.registry_applied TO trilha_operator;
+GRANT SELECT ON TABLE core.registry_applied TO trilha_reader;
+GRANT SELECT ON TABLE core.registry_applied TO trilha_writer;
+GRANT UPDATE(applied) ON TABLE core.registry_applied TO trilha_writer;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;
 GRANT UPDATE(revision) ON TABLE core.registry_revision TO trilha_writer;
-GRANT UPDATE(applied) ON TABLE core.registry_revision TO trilha_writer;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_reader;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_writer;

@@ -2,14 +2,15 @@
 
 -- name: registry_applied
 -- $1 digest. No locks.
-SELECT r.revision, pg_catalog.strpos(r.applied, $1::text)::int8 FROM core.registry_revision r;
+SELECT r.revision, pg_catalog.strpos(a.applied, $1::text)::int8 FROM core.registry_revision r, core.registry_applied a;
 
 -- name: registry_note_applied
--- $1 digest, $2 the revision that it was checked against, $3 characters to keep. Locks the one row, unless a change holds it.
+-- $1 digest, $2 the revision that it was checked against, $3 characters to keep. Locks the rows of core.registry_revision and core.registry_applied, in that
+-- order as a change of the registry does. Does nothing while a change holds the first.
 /* acknowledges nothing */
-UPDATE core.registry_revision SET applied = pg_catalog.left($1::text || applied, $3::int8::int)
-WHERE only_row = (SELECT r.only_row FROM core.registry_revision r
-                  WHERE r.revision = $2::int8 AND pg_catalog.strpos(r.applied, $1::text) = 0 FOR UPDATE SKIP LOCKED);
+UPDATE core.registry_applied SET applied = pg_catalog.left($1::text || applied, $3::int8::int)
+WHERE only_row = (SELECT r.only_row FROM core.registry_revision r WHERE r.revision = $2::int8 FOR UPDATE SKIP LOCKED)
+    AND pg_catalog.strpos(applied, $1::text) = 0;
 
 -- name: registry_has_type
 -- $1 tipo. No locks. Index: event_type_version_pkey.
