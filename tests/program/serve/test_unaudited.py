@@ -34,6 +34,7 @@ SEALED |= {"trilha.ledger.rebuilt", "trilha.ledger.loss-accepted", "trilha.keys.
 ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/log/archive/test_faults.py
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/log/archive/test_place.py
+ELSEWHERE |= {"trilha.archive.expired", "trilha.dead-letter-queue.purged"}  # tests/log/archive/test_expiry.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
 ELSEWHERE |= {"trilha.outbox-receipt.purged", "trilha.outbox-aggregate.purged", "trilha.inbox-mark.purged"}  # tests/api/lifecycle/test_retention.py
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
