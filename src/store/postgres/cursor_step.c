@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "delivery.h"
 
-static trilha_status write_unflushed(trilha_pg_store *s, const trilha_pg_parameters *p, trilha_deadline deadline,
+static trilha_status write_unflushed(trilha_pg_store *s, trilha_pg_parameters *p, trilha_deadline deadline,
                                      PGresult **ret_result, trilha_error *err) {
   enum { STEPS = 3 };
   const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_write},
@@ -16,6 +16,8 @@ static trilha_status write_unflushed(trilha_pg_store *s, const trilha_pg_paramet
   trilha_pg_reach reach = TRILHA_PG_NOT_SENT;
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
+  const int64_t left_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms); /* after the wait for the pool */
+  trilha_pg_add_i64(p, left_ms > 0 ? left_ms : 1);
   status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
   trilha_pg_give_back(s, c);
   trilha_pg_clear(&results[0]);
@@ -33,7 +35,6 @@ trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lea
   trilha_pg_store *s = trilha_pg_of(store);
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *result = NULL;
-  const int64_t lock_timeout_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms);
   trilha_pg_parameters_init(&p);
   trilha_pg_add_lease(&p, lease);
   trilha_pg_add_i64(&p, lease->writes);
@@ -43,7 +44,7 @@ trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lea
   trilha_pg_add_text(&p, trilha_text_of(step->previous->anchor));
   trilha_pg_add_text(&p, trilha_text_of(step->hint->anchor));
   trilha_pg_add_text(&p, trilha_text_of(step->hint->cursor));
-  trilha_pg_add_i64(&p, step->flush ? 0 : lock_timeout_ms);
+  if (step->flush) trilha_pg_add_i64(&p, 0);
   const trilha_status status = step->flush
                                    ? trilha_pg_write_one(s, trilha_sql_postgres_cursor_step, &p, deadline, &result, err)
                                    : write_unflushed(s, &p, deadline, &result, err);

@@ -82,7 +82,8 @@ static trilha_status set_target(trilha_pg_pool *pool, const trilha_store_options
   return trilha_pg_monitor_new(target, pool->display_url, &pool->diagnostics, err);
 }
 
-static trilha_status new_pool(const trilha_store_options *options, bool shared, trilha_pg_pool **ret_pool, trilha_error *err) {
+static trilha_status new_pool(const trilha_store_options *options, bool shared, trilha_pg_pool **ret_pool,
+                              trilha_error *err) {
   trilha_pg_pool *pool = calloc(1, sizeof *pool);
   if (pool == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&pool->lock, NULL);

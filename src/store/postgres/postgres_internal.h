@@ -287,8 +287,9 @@ typedef enum trilha_pg_use {
   TRILHA_PG_WRITE,
   TRILHA_PG_APPEND,
   TRILHA_PG_MIGRATE,
-  TRILHA_PG_INSPECT, /* always a new session: only that shows the present defaults, and whether the server accepts one */
-  TRILHA_PG_RENEW /* served first, and has a connection in reserve */
+  TRILHA_PG_INSPECT, /* always a new session: only that shows the present defaults, and whether the server accepts one
+                      */
+  TRILHA_PG_RENEW    /* served first, and has a connection in reserve */
 } trilha_pg_use;
 
 /* pool.c. Lends a connected connection; TIMEOUT (STORE_BUSY) when none is free before the deadline. Other stores use

@@ -153,6 +153,9 @@ trilha_status trilha_pg_types_apply(trilha_store *store, const trilha_type_row *
 trilha_status trilha_pg_audit_insert(trilha_store *store, const trilha_audit_row *row, trilha_deadline deadline,
                                      trilha_error *err) {
   trilha_pg_store *s = trilha_pg_of(store);
+  trilha_pg_connection *c = NULL;
+  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
   __attribute__((cleanup(trilha_pg_write_transaction_done))) trilha_pg_write_transaction w;
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
@@ -161,9 +164,6 @@ trilha_status trilha_pg_audit_insert(trilha_store *store, const trilha_audit_row
   trilha_pg_begin_writing(s, deadline, &w, steps);
   steps[3] = (trilha_pg_step){.sql = trilha_sql_postgres_audit_insert, .parameters = &p};
   steps[4] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
-  trilha_pg_connection *c = NULL;
-  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
-  if (status != TRILHA_OK) return status;
   PGresult *results[5];
   trilha_pg_reach reach;
   status = trilha_pg_run(c, steps, 5, deadline, results, &reach, err);

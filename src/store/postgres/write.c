@@ -19,7 +19,8 @@ void trilha_pg_begin_writing(trilha_pg_store *s, trilha_deadline deadline, trilh
   trilha_pg_parameters_init(&w->settings);
   trilha_pg_parameters_init(&w->durable);
   trilha_pg_add_i64(&w->settings, 0);
-  trilha_pg_add_i64(&w->settings, trilha_deadline_left_ms(deadline, s->lock_timeout_ms));
+  const int64_t left_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms);
+  trilha_pg_add_i64(&w->settings, left_ms > 0 ? left_ms : 1); /* 0 would be no timeout */
   trilha_pg_add_text(&w->settings, trilha_text_of(trilha_pg_plan_mode(false)));
   trilha_pg_add_bool(&w->durable, s->durable);
   steps[0] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_begin_write};

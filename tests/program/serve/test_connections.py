@@ -67,9 +67,9 @@ def test_a_hundred_parts_work_on_twelve_connections_and_leave_the_rest_to_the_ap
 def test_doctor_compares_all_instances_with_the_limits_of_the_role_and_the_database():
     with Site() as site, owner(site, 23) as (role, ask):
         site.configure(consumers=consumers(1))
-        instances = [site.start()]
+        instances = [site.start("--skip", "consumer")]
         assert limit_findings(site) == []
-        instances.append(site.start())
+        instances.append(site.start("--skip", "consumer"))
         instances[0].until(lambda: limit_findings(site))
         ask(f"ALTER DATABASE {role[len('app_'):]} CONNECTION LIMIT 22")
         of_role, of_database = limit_findings(site)
