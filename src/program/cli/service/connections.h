@@ -1,4 +1,4 @@
-/* cli/service/connections: how many PostgreSQL connections one instance of the service may open. */
+/* cli/connections: how many PostgreSQL connections one instance of the service may open. */
 #ifndef TRILHA_CLI_SERVICE_CONNECTIONS_H
 #define TRILHA_CLI_SERVICE_CONNECTIONS_H
 
