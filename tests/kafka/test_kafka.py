@@ -24,7 +24,7 @@ GROUPS = {
     "concurrency": ["concurrency"],
     "operating": ["operating", "watching"],
     "acting": ["moving", "pending"],
-    "tokens": ["tokens", "foreign"],
+    "tokens": ["tokens", "foreign", "simulated"],
 }
 
 

@@ -45,7 +45,7 @@ const tasks = {
   replay: async (bus) => (await bus.replayDeSequence(0)).map((event) => [`${event.sequence_number}`, event.event_id, event.payload]),
 };
 
-openBus({ store: task.store, keyring: 'file:keys', handlerTimeoutMs: 0, shutdownTimeoutMs: task.timeoutMs }).then(async (bus) => {
+openBus({ store: task.store, keyring: 'file:keys', archive: task.archive, handlerTimeoutMs: 0, shutdownTimeoutMs: task.timeoutMs }).then(async (bus) => {
   const result = await tasks[task.name](bus);
   await bus.close();
   console.log(JSON.stringify(result ?? null));

@@ -66,6 +66,7 @@ class Item:
     erased: bool = False
     corrected: bool = False
     abandoned: bool = False  # its key in the log was lost with the keyring
+    recovered: bool = False  # from the archive after a restore, even if its message waits again
     undone: bool = False  # an accident undid its commit or its discard, so a receiver may have it out of order
     delay_key: str | None = None
     due_days: int = 0
@@ -123,7 +124,8 @@ class Model:
 
     def recover(self, item):
         """The archive has given the event back. A message whose transaction is gone counts as published from now on."""
-        if item.state != COMMITTED and not item.delay_key or item.state in (LOST, ABSENT):
+        item.recovered = True
+        if item.state in (LOST, ABSENT):
             item.outbox, item.destinations, item.excused = None, (LOG,), set()
             self.commit(item)
         self.done[LOG].add(item)

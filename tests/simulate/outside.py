@@ -63,8 +63,8 @@ class Outside:
     def identify(self, sink, id, tenant, payload):
         """Checks what any delivery must satisfy, and returns its item."""
         item = self.model.by_id.get(id)
-        require(item and item.state != ABSENT, 1, "something was delivered that was never committed", f"{sink} got {item or id}")
-        require(item.state != DELAYED, 2, "a delayed message was delivered early", item)
+        require(item and (item.state != ABSENT or item.recovered), 1, "something was delivered that was never committed", f"{sink} got {item or id}")
+        require(item.state != DELAYED or item.recovered, 2, "a delayed message was delivered early", item)
         require(item.is_in(tenant, payload) or item in self.model.being_erased, 5, "a delivery has another tenant or payload", (item, tenant, payload))
         readable = canaries_in(json.dumps(payload))
         require(not (readable and item.erased), 4, f"an erased value was delivered to {sink}", item)

@@ -16,7 +16,7 @@ def replay(world):
     logged = []
     for row in rows:
         item, sequence = model.by_id.get(row["event_id"]), int(row["sequence_number"])
-        require(item and item.state not in (ABSENT, DELAYED), 1, "the log has an event that was never committed", row)
+        require(item and (item.state not in (ABSENT, DELAYED) or item.recovered), 1, "the log has an event that was never committed", row)
         require(item not in logged, 2, "the log has an event twice", item)
         require(item.sequence in (None, sequence), 2, "an event changed its sequence number", (item, item.sequence, sequence))
         require(not logged or logged[-1].sequence < sequence, 2, "a replay is out of order", item)

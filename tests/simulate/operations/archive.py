@@ -50,8 +50,9 @@ def has_archived_events(world):
     return bool(world.read("archive", "list"))
 
 
-def configure(world, storage, **more):
-    world.settings["archive"] = {**storage.settings, **more}
+def configure(world, storage):
+    """The bucket's credentials stay after a move, because a backup may refer to it."""
+    world.settings["archive"] = world.settings.get("archive", {}) | storage.settings
     world.write_configuration()
 
 
@@ -100,7 +101,7 @@ def move(world, target, damaged):
     if damaged and (names := sorted(name for name in files if name.endswith(".parquet"))):
         files[names[-1]] = files[names[-1]][:-100]
     target.write(files)
-    configure(world, target, **{name: value for name, value in source.settings.items() if name not in target.settings})
+    configure(world, target)
     words = ("adopt", "--yes") if world.has("0.3.0") else ("verify", "--from", target.settings["to"])
     if damaged:
         accepted = not world.run("archive", *words, may_fail=True).returncode

@@ -194,14 +194,14 @@ def observe(world):
         subscriber(world).observe()
 
 
-@operation(when=is_usable, weight=2, **OPTIONS)
+@operation(when=is_usable, **OPTIONS)
 def deliver_to_kafka(world):
     """Runs a worker once."""
     subscriber(world)
     world.deliver(OUTBOXES[0], KAFKA)
 
 
-@operation(when=is_usable, weight=2, **OPTIONS)
+@operation(when=is_usable, **OPTIONS)
 def forward_to_kafka(world, quiet=False):
     """Forwards the log to its end. A running service does that itself."""
     subscriber(world)
@@ -212,9 +212,16 @@ def forward_to_kafka(world, quiet=False):
 FLOW = ("deliver_to_kafka", "forward_to_kafka", "consume_from_kafka")
 
 
-@operation(when=is_usable, weight=2, needs=FLOW, **OPTIONS)
+def send(world):
+    deliver_to_kafka(world)
+    forward_to_kafka(world)
+    subscriber(world).observe()
+
+
+@operation(when=is_usable, weight=3, needs=(*FLOW, "publish_many"), **OPTIONS)
 def consume_from_kafka(world):
-    """The subscriber consumes to the end of the topic."""
+    """The publisher sends what it has, and the subscriber consumes to the end of the topic."""
+    send(world)
     subscriber(world).consume()
 
 
@@ -222,6 +229,7 @@ def consume_from_kafka(world):
 def deploy_subscriber(world, types, start):
     """A release or a rollback of the subscriber has other types. A type without a position begins at `start`."""
     subscriber(world).types, subscriber(world).start = types, start
+    consume_from_kafka(world)
 
 
 @operation(when=is_usable, needs=(*FLOW, "add_version"), **OPTIONS)
@@ -239,7 +247,8 @@ def lose_group_offsets(world):
 
 @operation(when=is_usable, needs=FLOW, partition=range(broker.PARTITIONS), **OPTIONS)
 def expire_records(world, partition):
-    """Retention deletes all records of a partition."""
+    """The publisher sends what it has, and retention deletes all records of a partition."""
+    send(world)
     other = subscriber(world)
     other.topic.delete_records(partition, other.ends[partition])
     other.remove([each for each in other.records if each.partition == partition], detectable=not other.stored.get("recreated"))

@@ -15,8 +15,7 @@ DRIVER = APPLICATION.parents[2] / "tools/node/node_modules/pg"
 
 
 def works(world):
-    """The application has no credentials for a bucket."""
-    return not world.commands_may_fail() and "bucket" not in world.setup.options
+    return not world.commands_may_fail()
 
 
 def alone(world):
@@ -29,6 +28,10 @@ node_operation = functools.partial(operation, options=("node",), since="0.2.0")
 def run(world, name, **task):
     world.commands.append(f"node application.cjs {name}")
     task |= {"name": name, "package": str(world.installation.package), "store": world.store.url, "timeoutMs": TIMEOUT_S * 1000}
+    if settings := world.settings.get("archive"):
+        task["archive"] = {"location": settings["to"]}
+        if s3 := settings.get("s3"):
+            task["archive"] |= {"endpoint": s3["endpoint"], "accessKeyId": s3["access_key_id"], "secretAccessKey": (world.folder / "s3.secret").read_text()}
     variables = environment(TRILHA_NODE_ADDON=str(world.installation.addon), **world.variables)
     try:
         done = subprocess.run(["node", APPLICATION, json.dumps(task)], cwd=world.folder, env=variables, capture_output=True, text=True,

@@ -21,11 +21,18 @@ def lacks(name):
     return lambda world: name not in stored(world, "undo") and not world.commands_may_fail()
 
 
+def run_ddl(world, statements, admin):
+    if world.store.kind == "sqlite":
+        world.store.sql(*statements)
+    else:
+        world.store.sql("SET LOCAL client_min_messages = error", *statements, url=world.store.admin_url if admin else None)
+
+
 def attach(world, name, statements, undo, admin=False):
     """Services keep running. `undo` runs when the outside causes are removed."""
     end_snapshot(world)  # the change would wait for it
     world.commands += statements
-    world.store.sql(*statements, **({"url": world.store.admin_url} if admin else {}))
+    run_ddl(world, statements, admin)
     stored(world, "undo")[name] = undo
     note_obstacles(world)
 
@@ -48,7 +55,7 @@ def detach_objects(world):
     check_objects(world)
     end_snapshot(world)
     for statements in world.model.stored.pop("undo", {}).values():
-        world.store.sql(*statements, **({"url": world.store.admin_url} if world.store.kind == "postgresql" else {}))
+        run_ddl(world, statements, admin=True)
     stored(world, "rows").clear()
     world.causes.pop(ATTACHED, None)
 

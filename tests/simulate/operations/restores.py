@@ -177,6 +177,8 @@ def follow_advice(world):
             if row["fix"] not in followed:
                 followed.add(row["fix"])
                 health.follow(world, row)
+                if " begin" in row["fix"] or " finish" in row["fix"]:  # it covers the other parts too
+                    break
     raise Violation(7, "the advice of the check 'restore' does not end its problem", health.describe(todo))
 
 
