@@ -120,7 +120,27 @@ static trilha_status require_complete(trilha_erasures *list, trilha_error *err) 
 
 /* --- applying all of it ------------------------------------------------------------------------------------ */
 
-trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
+static trilha_status skip_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+  return TRILHA_OK;
+}
+
+/* A backup from before the first sealed event cannot show that a ledger ever existed, yet its outboxes may have the
+ * payloads of people who were erased later. An installation that has never sealed has no ledger, so this only warns. */
+static trilha_status warn_without_ledger(trilha_sealer *sealer, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0};
+  trilha_ledger_reading reading = {.visit = skip_entry};
+  trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
+  if (status == TRILHA_OK && sealer->ledger != NULL) status = trilha_ledger_read(sealer, &reading, err);
+  if (status == TRILHA_OK && kinds.size != 0 && !reading.exists)
+    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_absent",
+                "a type has sealed fields, and no erasure ledger was found: if anybody was erased after the backup, "
+                "supply the ledger and run `trilha subject reapply` before the workers start",
+                &(trilha_fields){0});
+  return status;
+}
+
+static trilha_status reapply(trilha_sealer *sealer, trilha_text user, bool warns, int64_t *ret_count,
+                             trilha_error *err) {
   TRILHA_ERASURES_SCOPED list = {0};
   *ret_count = 0;
   trilha_status status = trilha_erasures_open(&list, sealer, err);
@@ -128,7 +148,8 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
     status = trilha_ledger_recover_index(sealer, err);
     if (status == TRILHA_OK) status = trilha_erasures_open(&list, sealer, err);
   }
-  if (status != TRILHA_OK || list.index.wrapped[0] == '\0') return status;
+  if (status != TRILHA_OK) return status;
+  if (list.index.wrapped[0] == '\0') return warns ? warn_without_ledger(sealer, err) : TRILHA_OK;
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   if (status == TRILHA_OK) status = require_present(&list, err);
@@ -149,6 +170,10 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
   if (status == TRILHA_OK) status = trilha_erasures_mark_applied(&list, err);
   if (status == TRILHA_OK) status = trilha_lost_keys_locate(sealer, err);
   return status == TRILHA_OK ? require_complete(&list, err) : status;
+}
+
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
+  return reapply(sealer, user, true, ret_count, err);
 }
 
 static bool is_ledger_loss(const trilha_error *error) {
@@ -177,7 +202,7 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
   int64_t applied = 0;
   bool checked = acknowledges; /* the operator states that nothing was lost */
   if (acknowledges && sealer->ledger == NULL) return TRILHA_OK;
-  trilha_status status = trilha_sealer_reapply(sealer, user, &applied, &own);
+  trilha_status status = reapply(sealer, user, begins, &applied, &own);
   *count += applied;
   if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {
