@@ -100,7 +100,7 @@ class Call:
 
 class Model:
     def __init__(self):
-        self.items, self.by_id, self.commits = [], {}, 0
+        self.items, self.by_id, self.commits, self.erasures = [], {}, 0, 0
         self.routes = {outbox: set(DESTINATIONS) for outbox in OUTBOXES}
         self.colonies = {colony: (PLACED, SEALED) for colony in COLONIES}
         self.versions = {name: "1.0.0" for name in TYPES}
@@ -137,6 +137,7 @@ class Model:
         return [item for item in self.items if item.type == SEALED and item.tenant == tenant and item.person in people]
 
     def erase(self, person, tenant):
+        self.erasures += 1
         for item in self.sealed_for(tenant, person):
             item.erased = True
 

@@ -4,6 +4,7 @@
 import functools
 import os
 import pathlib
+import subprocess
 import sys
 
 import history
@@ -19,6 +20,7 @@ import tap
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 SEEDS = {"sqlite": (), "postgresql": ()}[STORE]
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
+INSTALL_MINIO = pathlib.Path(__file__).resolve().parents[2] / "tools/install-minio"
 on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
@@ -34,6 +36,8 @@ def passes(result):
 def kept_history_passes(kept):
     if "node" in kept.setup.options and not installation.addon:
         tap.skip("the addon was not built: run tools/install-tools node")
+    if "bucket" in kept.setup.options and subprocess.run([INSTALL_MINIO, "--find"], capture_output=True, check=False).returncode:
+        tap.skip("MinIO is not installed: run tools/install-minio")
     result = history.repeat(installation, kept)
     passes(result)
     assert [*map(str, result.steps)] == [*map(str, kept.steps)], "a step no longer applies"
@@ -96,7 +100,7 @@ def test_a_failure_shrinks_to_the_steps_that_cause_it():
 
 for path in sorted(pathlib.Path(__file__).with_name("kept").glob("*.history")):
     parsed = history.parse(path.read_text())
-    if parsed.setup.store == STORE and not parsed.setup.release and not SERVERS & set(parsed.setup.options):
+    if parsed.setup.store == STORE and not parsed.setup.release and "kafka" not in parsed.setup.options:  # tests/kafka runs those
         globals()[f"test_{path.stem}"] = functools.partial(kept_history_passes, parsed)
 for number in SEEDS:
     globals()[f"test_the_history_of_seed_{number}_passes"] = functools.partial(seed_passes, number)

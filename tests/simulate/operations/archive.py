@@ -1,5 +1,7 @@
 """Partitions, and an archive in a folder or a bucket."""
+import pathlib
 import shutil
+import tempfile
 
 import clock
 from model import require
@@ -15,7 +17,7 @@ class Volume:
     """A folder on a volume of its own. A bucket has the same methods."""
 
     def __init__(self, world):
-        self.mount = world.folder / f"volume-{len(world.performed)}"
+        self.mount = pathlib.Path(tempfile.mkdtemp(prefix="volume-", dir=world.folder))
         self.folder = self.mount / "cold"
         self.folder.mkdir(parents=True)
         self.settings = {"to": str(self.folder)}

@@ -8,7 +8,7 @@ import time
 import clock
 import stores
 from operations import owner
-from operations.restores import Moment, count_erasures, go_on_unattended, stop_everything, works
+from operations.restores import Moment, go_on_unattended, stop_everything, works
 from program import TIMEOUT_S
 from registry import hook, operation
 
@@ -81,7 +81,7 @@ def fail_over(world):
     if moment is not now:
         world.state.pop("backup", None)  # it may be a database that only the primary has
     owner.end_snapshot(world)
-    if count_erasures(world) != moment.erasures:
+    if world.model.erasures != moment.erasures:
         stop_everything(world)
     pair(world).tool("kill", pair(world).primary)
     with world.outside.lock:

@@ -13,7 +13,7 @@ import properties
 import service
 import stores
 from model import ABSENT, COLONIES, DESTINATIONS, LOG, LOST, OUTBOXES, PLACED, SEALED, WEBHOOK, Item, Violation, require
-from operations import archive, keys, owner
+from operations import archive, keys, operators, owner
 from operations.deploys import KILLED, REFUSED_RELOAD
 from registry import hook, operation
 from world import Cause
@@ -34,7 +34,7 @@ class Moment:
             self.items = {item: {name: copy.copy(getattr(item, name)) for name in ITEM_FIELDS} for item in model.items}
             self.fields = {name: copy.deepcopy(getattr(model, name)) for name in MODEL_FIELDS}
             self.done = {sink: set(items) for sink, items in model.done.items()}
-            self.calls, self.doubts, self.erasures = list(model.calls), set(model.doubts), count_erasures(world)
+            self.calls, self.doubts, self.erasures = list(model.calls), set(model.doubts), model.erasures
 
     def go_back(self, world):
         """Erasures stay, and so do effects at the receiver. What was delivered since is owed again, unless its commit is undone."""
@@ -50,12 +50,9 @@ class Moment:
         model.calls[:] = self.calls
         model.doubts |= self.doubts | {"service"}  # the copy may list instances that are gone
         model.held = False
+        world.state["the log was empty"] = not self.done.get(LOG)
         for name in (KILLED, WENT_BACK):
             world.causes.pop(name, None)
-
-
-def count_erasures(world):
-    return sum(name.startswith("erase") for name in world.performed)
 
 
 def stop_everything(world):
@@ -129,14 +126,18 @@ def restore(world, procedure):
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
     world.model.held = True
-    world.causes[WENT_BACK] = Cause(lambda: follow_advice(world), shows="restore", may_show=AFTERMATH, obstacles=OBSTACLES)
+    world.causes[WENT_BACK] = Cause(lambda: follow_advice(world), shows="restore", may_show=AFTERMATH, obstacles=obstacles(world))
     if procedure == "complete":
         del world.causes[WENT_BACK]
         complete(world)
 
 
 AFTERMATH = ("restore", "archive", "service", "lanes", "workers")
-OBSTACLES = ("ARCHIVE_NOT_OWNER", "ARCHIVE_NOT_PROVEN", "RESTORE_IN_PROGRESS")
+
+
+def obstacles(world):
+    """Once a log that was empty at its backup has new events, nothing proves that the archive is its own."""
+    return ("ARCHIVE_NOT_OWNER", "ARCHIVE_NOT_PROVEN", "RESTORE_IN_PROGRESS", *["ARCHIVE_FOREIGN"] * world.state["the log was empty"])
 
 
 def go_on_unattended(world, moment, noticed):
@@ -144,12 +145,12 @@ def go_on_unattended(world, moment, noticed):
     def repair_late():
         keys.run_with_ledger(world, "restore", "begin", *REASON)
         complete(world, "--since", "1d")
-    if count_erasures(world) != moment.erasures:
+    if world.model.erasures != moment.erasures:
         keys.run_with_ledger(world, "subject", "reapply")
     if not noticed:
         world.state["numbers given out"].clear()
     world.causes[WENT_BACK] = Cause((lambda: follow_advice(world)) if noticed else repair_late, shows="restore" if noticed else None,
-                                    may_show=AFTERMATH, commands_work=True, obstacles=OBSTACLES, blocks=lambda _: not noticed)
+                                    may_show=AFTERMATH, commands_work=True, obstacles=obstacles(world), blocks=lambda _: not noticed)
 
 
 def complete(world, *since):
@@ -180,6 +181,16 @@ def follow_advice(world):
                 if " begin" in row["fix"] or " finish" in row["fix"]:  # it covers the other parts too
                     break
     raise Violation(7, "the advice of the check 'restore' does not end its problem", health.describe(todo))
+
+
+@hook("advice")
+def discard_again(world, finding):
+    """The manual says that a discard which the restore undid must be repeated, once the receiver has accepted later messages."""
+    if finding["check"] == "lanes" and (outbox := finding["subject"].removeprefix("outbox ")) in OUTBOXES:
+        effects = world.outside.effects()
+        for destination, item in operators.dead_heads(world, outbox):
+            if destination == WEBHOOK and item.undone and any(each.lane == item.lane and each.position > item.position for each in effects):
+                operators.discard(world, destination, item)
 
 
 @hook("advice")
@@ -224,7 +235,12 @@ def take_the_archive_back(world):
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
-        archive.run_or_meet_obstacle(world, "archive", "recover", "--yes") or (owner.detach_objects(world), world.run("archive", "recover", "--yes"))
+        result = world.run("archive", "recover", "--yes", may_fail=world.state["the log was empty"] or owner.ATTACHED in world.causes)
+        if result.returncode and result.code == "ARCHIVE_FOREIGN" and world.state["the log was empty"]:
+            archive.create(world, archive.Volume(world))
+        elif result.returncode:
+            owner.detach_objects(world)
+            world.run("archive", "recover", "--yes")
         world.run("archive", "adopt", "--take-over", "--yes")
         recovered = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["event_id"] not in before and row["origem"] != "trilha"]
         for name, version in sorted({(item.type, item.version) for item in recovered if item.version != "1.0.0"}):
