@@ -45,3 +45,7 @@ def pass_days(world, days):
 def pass_month(world):
     """Makes the open partition that of last month."""
     world.store.sql("UPDATE core.event_log_partition SET month = month - interval '1 month'")
+
+
+def age_resolved_dead_letters(world):
+    world.store.sql("UPDATE {core}dead_letter_queue SET resolvido_em = '2024-07-01T10:00:00.00Z' WHERE status = 'resolved'")

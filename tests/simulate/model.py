@@ -38,9 +38,9 @@ def require(condition, number, summary, detail=""):
         raise Violation(number, summary, detail)
 
 
-def new_id():
+def new_id(milliseconds=None):
     """Version 7, like the default id of a message."""
-    return str(uuid.UUID(int=time.time_ns() // 10**6 << 80 | 7 << 76 | 2 << 62 | int.from_bytes(os.urandom(7))))
+    return str(uuid.UUID(int=(milliseconds or time.time_ns() // 10**6) << 80 | 7 << 76 | 2 << 62 | int.from_bytes(os.urandom(7))))
 
 
 def canaries_in(text):
@@ -105,15 +105,16 @@ class Model:
         self.colonies = {colony: (PLACED, SEALED) for colony in COLONIES}
         self.versions = {name: "1.0.0" for name in TYPES}
         self.calls, self.being_erased = [], []
+        self.failed = set()  # (colony, event id) of every dead letter that was ever listed
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
         self.paused = set()  # colonies, and (outbox, destination)
         self.held = False  # by a restore that has begun
         self.stored = {}  # facts of other operations that go back with the database
         self.doubts = set()  # checks of `trilha doctor` whose result depends on the moment at which a process died
 
-    def new(self, type, tenant, key="a", person="ana", outbox=None):
+    def new(self, type, tenant, key="a", person="ana", outbox=None, **more):
         destinations = tuple(sorted(self.routes[outbox])) if outbox else (LOG,)
-        item = Item(len(self.items) + 1, type, tenant, key, person, outbox, destinations, self.versions[type])
+        item = Item(len(self.items) + 1, type, tenant, key, person, outbox, destinations, self.versions[type], **more)
         self.items.append(item)
         self.by_id[item.id] = item
         return item
@@ -153,6 +154,8 @@ class Model:
     def record(self, call):
         self.calls.append(call)
         (self.done[call.sink].add if call.succeeded else self.done[call.sink].discard)(call.item)
+        if call.types and not call.succeeded:
+            call.item.excused.discard(call.sink)  # it came again after a cursor move, and has a new dead letter
 
     def owed(self, sink):
         """The items that the sink has not received and that nobody gave up. A colony is owed only what the log has."""

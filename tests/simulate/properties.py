@@ -42,13 +42,18 @@ def require_lane_order(items, where):
         last[item.lane] = item
 
 
+def note_dead_letters(world):
+    world.model.failed.update((row["colonia"], row["event_id"]) for row in world.read("dlq", "list", "--limit", "500"))
+    return world.model.failed
+
+
 def check_order(world, logged):
     effects = world.outside.effects()
     repeated = [item for item, count in collections.Counter(effects).items() if count > 1]
     require(not repeated, 2, "an inbox let an effect happen twice", repeated)
     require_lane_order(effects, "the receiver")
     started = collections.defaultdict(set)
-    failed = {(row["colonia"], row["event_id"]) for row in world.read("dlq", "list", "--limit", "500")}
+    failed = note_dead_letters(world)
     for call in (each for each in world.model.calls if each.types and each.item in logged):
         if call.item not in started[call.sink]:
             overtaken = [item for item in logged[:logged.index(call.item)]
@@ -122,8 +127,8 @@ def check_quiet(world):
 def reads(world):
     """Answers that maintenance must not change."""
     commands = [("events", "replay"), ("events", "replay", "--colony", GRANTED), ("events", "list", "--limit", "500"),
-                ("events", "list", "--newest-first", "--limit", "3", "--type", SEALED), ("events", "list", "--where", "n=2"),
-                ("dlq", "list", "--limit", "500")]
+                ("events", "list", "--newest-first", "--limit", "3", "--type", SEALED), ("events", "list", "--where", "n=2")]
+    commands += [] if world.services else [("dlq", "list", "--limit", "500")]  # a consumer that starts tries its last dead letters again
     commands += [("events", "show", item.id) for item in world.model.having(COMMITTED)[:1] if item in world.model.done[LOG]]
     answers = {"trilha " + " ".join(words[:2] if words[1] == "show" else words): world.run(*words, "--json", quiet=True, may_fail=True).stdout
                for words in commands}

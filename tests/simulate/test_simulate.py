@@ -25,7 +25,7 @@ on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
 # What needs a server of its own is left to `make simulate`.
-SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node"}
+SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events"}
 installation = Installation(PROGRAM, addon=sys.argv[2] if len(sys.argv) > 2 else None)
 
 

@@ -87,8 +87,10 @@ def reprocess(world, colony, times):
 def dismiss(world, colony):
     """Gives up the oldest dead letter."""
     for row in open_dead_letters(world, colony)[:1]:
-        world.run("dlq", "dismiss", row["id"], *REASON)
-        world.model.by_id[row["event_id"]].excused.add(colony)
+        if not world.run("dlq", "dismiss", row["id"], *REASON, may_fail=bool(world.services)).returncode:
+            world.model.by_id[row["event_id"]].excused.add(colony)
+        if world.services:  # a consumer that has just started may be failing it again
+            world.model.doubts.add("dead letters")
 
 
 @operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
