@@ -96,7 +96,6 @@ typedef struct trilha_archive_job {
   bool allow_missing; /**< adopt: a file that is not at the location keeps its recorded one */
   int64_t ids_ms; /**< run: the ids of archived events expire this long after they were stored, so that only their files
                        know them; at least TRILHA_ARCHIVE_IDS_MS_MIN; 0: none expires */
-  bool sample;    /**< verify: only the four oldest and the four newest files */
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.

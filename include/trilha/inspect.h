@@ -31,10 +31,14 @@ TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_vi
                                                  trilha_error *error) TRILHA_MUST_USE;
 
 /** Counts the aggregates whose next sequence number is already taken by a stored message, as after restoring single
- * tables. It examines a sample of 300 messages. On PostgreSQL only the owner may call it (DENIED). Not
+ * tables. It reads one index entry for each message. On PostgreSQL only the owner may call it (DENIED). Not
  * thread-safe on one handle. */
 TRILHA_API trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind,
                                                    trilha_error *error) TRILHA_MUST_USE;
+
+/** The same for the aggregates of 300 messages, among them the newest, so its cost does not grow with the outbox. */
+TRILHA_API trilha_status trilha_inspect_aggregates_sample(trilha_outbox *outbox, int64_t *ret_behind,
+                                                          trilha_error *error) TRILHA_MUST_USE;
 
 /** Receives a table's name without its schema, its estimated rows, and its bytes with indexes. -1: unknown. */
 typedef trilha_status (*trilha_table_visit)(void *user, const char *table, int64_t rows, int64_t bytes);

@@ -20,7 +20,7 @@
   X(partition_state, false) X(plan, true) X(confirm, true) X(restore_begin, true) X(restore_rows, true) \
   X(restore_end, true) X(claim, true) X(confirm_claim, true) X(recover_begin, true) X(recover_rows, true) \
   X(summarise, TRILHA_WRITES_UNSYNCED) X(remove, TRILHA_WRITES_UNSYNCED) X(prepare, TRILHA_ALTERS) \
-  X(tail, false) X(ends, false) X(totals, false) X(expired_files, false) X(expiry_due, false) \
+  X(tail, false) X(totals, false) X(expired_files, false) X(expiry_due, false) \
   X(expiry_obstacles, false) X(expiry_types, false) X(expiry_unswept, false) X(expiry_behind, false) \
   X(expiry_fingerprints, TRILHA_WRITES_UNSYNCED) X(expiry_mark, true) X(expiry_sweep, TRILHA_WRITES_UNSYNCED) \
   X(expiry_return_keys, TRILHA_WRITES_UNSYNCED) X(expiry_end, true)

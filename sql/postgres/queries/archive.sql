@@ -14,14 +14,6 @@ FROM core.archive_part p WHERE p.last_sequence >= (SELECT coalesce(max(o.last_se
     WHERE o.last_sequence < (SELECT coalesce(min(u.last_sequence), 9223372036854775807) FROM core.archive_part u WHERE u.state <> 'archived'))
 ORDER BY p.last_sequence;
 
--- name: ends
--- The columns of `parts`, for the oldest and the newest $1 parts. No locks. Index: archive_part_pkey.
-SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_timestamp_us, p.max_timestamp_us, p.location, p.file, p.bytes, p.sha256,
-    p.footer_bytes, p.footer_sha256, p.verified_at_us
-FROM core.archive_part p WHERE p.last_sequence = ANY (ARRAY(SELECT o.last_sequence FROM core.archive_part o ORDER BY o.last_sequence LIMIT $1::int8)
-    || ARRAY(SELECT o.last_sequence FROM core.archive_part o ORDER BY o.last_sequence DESC LIMIT $1::int8))
-ORDER BY p.last_sequence;
-
 -- name: totals
 -- Unfinished parts; the boundary; files, events and bytes up to it; when the newest was verified; the horizon, and when its event was stored.
 -- No locks. Index: the primary keys and the partial ones of core.archive_part.

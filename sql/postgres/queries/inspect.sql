@@ -36,6 +36,12 @@ FROM pg_catalog.pg_replication_slots s WHERE NOT s.active AND s.restart_lsn IS N
 ORDER BY s.restart_lsn LIMIT 1;
 
 -- name: aggregates
+-- No locks. Reads outbox_message_pkey, and one row for each aggregate that has messages.
+/* acknowledges nothing */
+SELECT 'aggregates_behind', count(*), NULL::text FROM (SELECT m.aggregate_id, max(m.aggregate_sequence) AS highest FROM {{p}}outbox_message m GROUP BY m.aggregate_id) x
+WHERE x.highest > (SELECT greatest(a.last_sequence, s.minimum_sequence - 1) FROM {{p}}outbox_aggregate a, {{p}}outbox_state s WHERE a.aggregate_id = x.aggregate_id);
+
+-- name: aggregates_sample
 -- No locks. A sample, so that the cost does not grow: the aggregates of the 100 messages with the highest ids, and of the first and last 100 of the primary key.
 /* acknowledges nothing */
 SELECT 'aggregates_behind', count(*), NULL::text FROM (

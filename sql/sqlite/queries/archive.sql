@@ -15,14 +15,6 @@ FROM core_archive_part WHERE last_sequence >= coalesce((SELECT max(last_sequence
     coalesce((SELECT min(last_sequence) FROM core_archive_part INDEXED BY core_archive_part_unfinished_idx WHERE state <> 'archived'), 9223372036854775807)), 0)
 ORDER BY last_sequence;
 
--- name: ends
--- The columns of `parts`, for the oldest and the newest ?1 parts. Index: the table itself.
-SELECT first_sequence, last_sequence, month, state, events, min_timestamp_us, max_timestamp_us, location, file, bytes, sha256, footer_bytes, footer_sha256,
-    verified_at_us
-FROM core_archive_part WHERE last_sequence IN (SELECT * FROM (SELECT last_sequence FROM core_archive_part ORDER BY last_sequence LIMIT ?1)
-    UNION SELECT * FROM (SELECT last_sequence FROM core_archive_part ORDER BY last_sequence DESC LIMIT ?1))
-ORDER BY last_sequence;
-
 -- name: totals
 -- Unfinished parts; the boundary; files, events and bytes up to it; when the newest was verified; the horizon, and when its event was stored.
 -- Index: the tables themselves, and the partial ones of core_archive_part.

@@ -91,9 +91,6 @@ trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t
 /* The unfinished parts and the newest finished one. */
 trilha_status trilha_archive_read_tail(trilha_archive *a, trilha_archive_records *out,
                                        trilha_error *err) TRILHA_MUST_USE;
-/* The oldest and the newest `count` parts. */
-trilha_status trilha_archive_read_ends(trilha_archive *a, int64_t count, trilha_archive_records *out,
-                                       trilha_error *err) TRILHA_MUST_USE;
 /* Calls the job's visitor. */
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
                                     const trilha_error *problem, trilha_error *err) TRILHA_MUST_USE;

@@ -58,15 +58,6 @@ trilha_status trilha_archive_read_tail(trilha_archive *a, trilha_archive_records
   return trilha_archive_sql(a, &tail, trilha_archive_soon(), err);
 }
 
-trilha_status trilha_archive_read_ends(trilha_archive *a, int64_t count, trilha_archive_records *out,
-                                       trilha_error *err) {
-  const trilha_value p[] = {trilha_value_number(count)};
-  const trilha_statement_call ends = {TRILHA_STATEMENT_archive_ends, TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_record,
-                                      .user = out};
-  out->count = 0;
-  return trilha_archive_sql(a, &ends, trilha_archive_soon(), err);
-}
-
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
                                     const trilha_error *problem, trilha_error *err) {
   char min[TRILHA_TIMESTAMP_SIZE] = "", max[TRILHA_TIMESTAMP_SIZE] = "", verified[TRILHA_TIMESTAMP_SIZE] = "";

@@ -5,8 +5,6 @@
 
 #include "archive/place.h"
 
-enum { SAMPLE_FILES = 4 }; /* at each end: lifecycle rules reach the oldest first, and a lost volume lacks the newest */
-
 static trilha_status make_manifest(const trilha_archive_record *part, char name[TRILHA_ARCHIVE_FILE_MAX],
                                    trilha_buffer *out, trilha_error *err) {
   char min[TRILHA_TIMESTAMP_SIZE], max[TRILHA_TIMESTAMP_SIZE];
@@ -185,9 +183,7 @@ trilha_status trilha_archive_check(trilha_archive *a, const trilha_archive_job *
   trilha_error first = {0};
   trilha_status status = trilha_archive_check_month(job, err);
   if (status == TRILHA_OK) status = trilha_archive_read_record(a, &place, err);
-  if (status == TRILHA_OK)
-    status = job->sample ? trilha_archive_read_ends(a, SAMPLE_FILES, &all, err)
-                         : trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &all, err);
+  if (status == TRILHA_OK) status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &all, err);
   /* An archive that is about to move is checked where it will be: the original would hide a bad copy. */
   const bool moves = strcmp(place.location, place.recorded) != 0 &&
                      (trilha_archive_is_bucket(place.location) || access(place.location, F_OK) == 0);

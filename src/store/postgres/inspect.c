@@ -60,7 +60,9 @@ trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspect
   trilha_pg_outbox *o = trilha_pg_outbox_of(store);
   if (what == TRILHA_INSPECT_DATABASE) return visit_database(o->s, visit, user, err);
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  const trilha_status status = trilha_pg_outbox_call(o, trilha_sql_postgres_inspect_aggregates, NULL, &r, err);
+  const char *sql = what == TRILHA_INSPECT_AGGREGATES ? trilha_sql_postgres_inspect_aggregates
+                                                      : trilha_sql_postgres_inspect_aggregates_sample;
+  const trilha_status status = trilha_pg_outbox_call(o, sql, NULL, &r, err);
   return status == TRILHA_OK ? visit_rows(r, visit, user) : status;
 }
 

@@ -19,7 +19,8 @@ trilha_status trilha_sqlite_inspect(trilha_outbox_store *store, trilha_inspectio
                                     void *user, trilha_error *err) {
   listener l = {visit, user};
   trilha_sqlite_reading reading = {.tell = visit_row, .user = &l};
-  reading.query =
-      what == TRILHA_INSPECT_DATABASE ? trilha_sql_sqlite_inspect_database : trilha_sql_sqlite_inspect_aggregates;
+  reading.query = what == TRILHA_INSPECT_DATABASE     ? trilha_sql_sqlite_inspect_database
+                  : what == TRILHA_INSPECT_AGGREGATES ? trilha_sql_sqlite_inspect_aggregates
+                                                      : trilha_sql_sqlite_inspect_aggregates_sample;
   return trilha_sqlite_outbox_read(store, &reading, err);
 }
