@@ -83,8 +83,10 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
   if (pg == NULL) return trilha_error_no_memory(err);
   PostgresPollingStatusType want = PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
   while (want != PGRES_POLLING_OK) {
-    if (want == PGRES_POLLING_FAILED)
+    if (want == PGRES_POLLING_FAILED) {
+      c->login_refused |= strstr(PQerrorMessage(pg), "authentication failed") != NULL;
       return trilha_pg_lost(pg, target->password, TRILHA_UNAVAILABLE, code_of_refusal(pg), err);
+    }
     struct pollfd fd = {.fd = PQsocket(pg), .events = want == PGRES_POLLING_READING ? POLLIN : POLLOUT};
     int ready = poll(&fd, 1, (int)trilha_deadline_left_ms(deadline, poll_ms_max));
     if (ready == 0 && trilha_deadline_passed(deadline)) {
@@ -172,6 +174,7 @@ trilha_status trilha_pg_connect(trilha_pg_target *target, trilha_pg_connection *
   trilha_pg_disconnect(c);
   deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(target->connect_timeout_ms));
   c->generation++;
+  c->login_refused = false;
   trilha_status status = trilha_pg_search(target, false, c, deadline, err);
   if (status == TRILHA_OK) status = set_up_session(target, c, deadline, err);
   if (status == TRILHA_OK && needs_monitor(target, c)) status = trilha_pg_monitor_add(target->monitor, c, err);

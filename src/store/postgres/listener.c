@@ -227,7 +227,7 @@ static void *run(void *user) {
   /* A process that publishes one event and ends needs no second connection: trilha_pg_listener_flush() does it. */
   if (read_orders(&g).channels == 0) pause_for(&g, TRILHA_PG_SIGNALS_DELAY_MS);
   for (orders o = read_orders(&g); !o.stopping; o = read_orders(&g)) {
-    const bool is_needed = o.channels != 0 || o.announces;
+    const bool is_needed = (o.channels != 0 || o.announces) && !atomic_load(&g.pool->starved);
     /* The mark would make every publisher send notifications that nobody waits for. */
     if (!is_needed || (g.channels & ~o.channels & TRILHA_PG_LOG_CHANNEL) != 0) hang_up(&g);
     if (is_needed)
@@ -246,6 +246,10 @@ void trilha_pg_listener_wake(trilha_pg_pool *pool) {
     (void)eventfd_write(listener->wake_fd, 1);
   else
     listener->runs = pthread_create(&listener->thread, NULL, run, pool) == 0;
+}
+
+void trilha_pg_listener_recheck(trilha_pg_pool *pool) {
+  if (pool->listener.wake_fd >= 0) (void)eventfd_write(pool->listener.wake_fd, 1);
 }
 
 void trilha_pg_listener_stop(trilha_pg_pool *pool) {

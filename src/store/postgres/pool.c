@@ -192,17 +192,24 @@ static bool any_connected(const trilha_pg_pool *pool) {
   return false;
 }
 
-/* Frees a slot that could not connect. Returns true if the server is only full, and the caller can wait for one of the
- * pool's other connections. If the server is unreachable the whole queue fails, instead of each caller in turn waiting
- * for the same timeout. */
+static void set_starved(trilha_pg_pool *pool, bool starved) {
+  if (atomic_exchange(&pool->starved, starved) != starved) trilha_pg_listener_recheck(pool);
+}
+
+/* Frees a slot that could not connect. Returns true if the server is only full or the password has changed, and the
+ * caller can wait for one of the pool's other connections. If the server is unreachable the whole queue fails, instead
+ * of each caller in turn waiting for the same timeout. */
 static bool release_unconnected(trilha_pg_pool *pool, trilha_pg_slot *slot, const trilha_error *cause,
                                 trilha_deadline deadline) {
   const bool full = strcmp(cause->code, "STORE_CONNECTIONS") == 0;
+  const bool refused = full || slot->connection.login_refused;
   pthread_mutex_lock(&pool->lock);
   release(slot);
-  const bool waits = full && count_open(pool) > 0 && slot->use != TRILHA_PG_INSPECT;
-  if (full) pool->full_until = trilha_deadline_in_ms(FULL_MS);
-  if (!full && cause->status == TRILHA_UNAVAILABLE && !any_connected(pool) && !trilha_deadline_passed(deadline))
+  const bool waits = refused && count_open(pool) > 0 && slot->use != TRILHA_PG_INSPECT;
+  if (refused) pool->full_until = trilha_deadline_in_ms(FULL_MS);
+  if (full && count_open(pool) == 0) set_starved(pool, true);
+  if (!full && !waits && cause->status == TRILHA_UNAVAILABLE && !any_connected(pool) &&
+      !trilha_deadline_passed(deadline))
     for (; pool->queue != NULL; pool->queue = pool->queue->next) {
       pool->queue->status = trilha_error_copy(pool->queue->err, cause);
       pthread_cond_signal(&pool->queue->decided);
@@ -229,6 +236,7 @@ static trilha_status connect_slot(trilha_pg_pool *pool, trilha_pg_slot *slot, tr
   if (status != TRILHA_OK) trilha_pg_disconnect(c);
   pthread_mutex_lock(&pool->lock);
   slot->connected = status == TRILHA_OK;
+  if (slot->connected) set_starved(pool, false);
   pthread_mutex_unlock(&pool->lock);
   return status;
 }

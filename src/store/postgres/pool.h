@@ -45,6 +45,7 @@ struct trilha_pg_pool {
   unsigned demand;                /* the most connections that the members can use at once */
   uint64_t epoch;                 /* a connection of an earlier one is replaced before its next use */
   trilha_deadline full_until;     /* the server refused one more connection: none is tried until then */
+  atomic_bool starved;            /* a full server left it no connection, so the listener must not hold one */
 
   pthread_mutex_t members_lock;
   trilha_pg_store *members;
@@ -67,6 +68,8 @@ trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s);
 
 /* listener.c. Starts the thread if necessary, and makes it read its orders again. Call it with `members_lock` held. */
 void trilha_pg_listener_wake(trilha_pg_pool *pool);
+/* Makes a running thread read `starved` again. Takes no lock, and never blocks. */
+void trilha_pg_listener_recheck(trilha_pg_pool *pool);
 /* Ends the thread. Call it without a lock. */
 void trilha_pg_listener_stop(trilha_pg_pool *pool);
 /* Sends the notification that the thread has not sent yet, if a connection is idle. Call it without a lock. */

@@ -149,6 +149,7 @@ struct trilha_pg_connection {
   uint64_t generation; /* raised by each connecting */
   uint64_t prepared[TRILHA_PG_QUERY_COUNT]; /* by their numbers, in this session: one bit for each variant */
   bool hung_up;                             /* the server's last words were read while it lay idle */
+  bool login_refused;     /* by a server, in the last attempt to connect; its open sessions may still work */
   bool wait_cancelled;    /* since the last exchange began, a commit stopped waiting for the standby */
   bool without_positions; /* the server refuses to report WAL positions */
   bool without_messages;  /* the server refuses the query wal_record */

@@ -17,6 +17,7 @@ typedef struct search {
   PGconn *fallback; /* the first read-only server, kept while a primary is looked for */
   trilha_pg_server fallback_server;
   bool refused_read_only;
+  bool full;     /* a server had no connection left */
   bool hopeless; /* a failure that no other host can make up for */
   size_t failures;
   trilha_error error;                 /* the last failure */
@@ -43,6 +44,7 @@ static void note_failure(search *s, const trilha_pg_host *host, const trilha_err
   }
   s->error = *error;
   s->failures++;
+  s->full |= strcmp(error->code, "STORE_CONNECTIONS") == 0;
   s->hopeless = error->status == TRILHA_NO_MEMORY || error->status == TRILHA_UNSUPPORTED;
 }
 
@@ -197,8 +199,10 @@ static bool try_standbys_first(search *s) {
 
 static trilha_status report_failure(const search *s, trilha_error *err) {
   if (s->failures == 1 || s->hopeless) return trilha_error_copy(err, &s->error);
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, s->refused_read_only ? "STORE_READ_ONLY" : "STORE_UNAVAILABLE",
-                          "%s: %.*s", s->refused_read_only ? "no host is the primary" : "no host can be used",
+  const bool no_primary = s->refused_read_only && !s->full;
+  const char *code = s->full ? "STORE_CONNECTIONS" : no_primary ? "STORE_READ_ONLY" : "STORE_UNAVAILABLE";
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, code, "%s: %.*s",
+                          no_primary ? "no host is the primary" : "no host can be used",
                           (int)trilha_utf8_boundary(s->report, strlen(s->report)), s->report);
 }
 

@@ -193,6 +193,47 @@ static void a_full_server_makes_callers_wait_for_the_connections_that_there_are(
   drop_role(f);
 }
 
+/* The other host refuses the connection, as a standby that is down or the IPv6 address of localhost does. */
+static void a_full_server_is_recognised_among_several_hosts(void **state) {
+  fixture *f = *state;
+  char url[FIXTURE_URL_SIZE];
+  part parts[CROWD] = {0};
+  make_role(f, 2, url);
+  snprintf(url, sizeof url, "postgresql://r_%s:pw@127.0.0.1:%d,%%2Fnonexistent:1/%s", f->database, fixture_port(f->url),
+           f->database);
+  for (size_t i = 0; i < CROWD; i++) parts[i].log = open_log(url);
+  trilha_pg_connection *held = take(parts[0].log, TRILHA_PG_READ), *second = take(parts[1].log, TRILHA_PG_READ), *c;
+  trilha_error err = {0};
+  assert_int_not_equal(trilha_pg_take(trilha_pg_of(parts[2].log), TRILHA_PG_INSPECT, patiently(), &c, &err), TRILHA_OK);
+  assert_string_equal(err.code, "STORE_CONNECTIONS");
+  trilha_pg_give_back(trilha_pg_of(parts[0].log), held);
+  trilha_pg_give_back(trilha_pg_of(parts[1].log), second);
+  start(parts, CROWD, 3);
+  assert_int_equal(join(parts, CROWD), 0);
+  close_parts(parts, CROWD);
+  drop_role(f);
+}
+
+/* An inspection reports the old password, because the next reconnection will fail. */
+static void the_open_connections_serve_everybody_after_the_password_has_changed(void **state) {
+  fixture *f = *state;
+  char url[FIXTURE_URL_SIZE];
+  make_role(f, -1, url);
+  trilha_store *log = open_log(url);
+  const trilha_event_row row = fixture_row(1, "a.b");
+  trilha_append_result result;
+  trilha_pg_connection *c = NULL;
+  fixture_run(f->sql, "ALTER ROLE r_%s PASSWORD 'new'", f->database);
+  assert_int_equal(fixture_append(log, &row, 1, LONGER_MS, &result, NULL), TRILHA_OK);
+  assert_int_equal(read_end(log), TRILHA_OK);
+  assert_int_equal(trilha_pg_take(trilha_pg_of(log), TRILHA_PG_INSPECT, patiently(), &c, NULL), TRILHA_UNAVAILABLE);
+  fixture_terminate_others(f);
+  fixture_await(f->sql, SESSIONS, 0);
+  assert_int_equal(read_end(log), TRILHA_UNAVAILABLE);
+  log->op->close(log);
+  drop_role(f);
+}
+
 /* --- blocked statements ------------------------------------------------------------------------------------------- */
 
 static void await_blocked(const fixture *f, int count) {
@@ -434,6 +475,25 @@ static void no_wake_up_is_lost_when_stores_come_and_go_or_the_listener_reconnect
   stock->op->close(stock);
 }
 
+/* After an outage the listener may be the first to reconnect. */
+static void the_listener_gives_up_the_only_connection_that_the_server_allows(void **state) {
+  fixture *f = *state;
+  char url[FIXTURE_URL_SIZE];
+  trilha_outbox_store *outbox = install_outbox(f->url, "billing");
+  outbox->op->close(outbox);
+  make_role(f, 1, url);
+  fixture_run(f->sql, "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO r_%s", f->database);
+  outbox = open_outbox(url, "billing");
+  await_wake_up(outbox);
+  const trilha_deadline deadline = patiently();
+  while (claim(outbox) < 0 && !trilha_deadline_passed(deadline)) trilha_clock_sleep_ms(10);
+  fixture_run(f->sql, "ALTER ROLE r_%s CONNECTION LIMIT -1", f->database);
+  assert_false(trilha_deadline_passed(deadline));
+  await_wake_up(outbox);
+  outbox->op->close(outbox);
+  drop_role(f);
+}
+
 /* --- another server, another process ------------------------------------------------------------------------------ */
 
 static void a_loss_is_found_on_a_connection_that_another_store_opened(void **state) {
@@ -479,6 +539,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       ON_MIGRATED(a_hundred_stores_work_on_eleven_connections_and_the_last_closes_them),
       ON_MIGRATED(a_full_server_makes_callers_wait_for_the_connections_that_there_are),
+      ON_MIGRATED(a_full_server_is_recognised_among_several_hosts),
+      ON_MIGRATED(the_open_connections_serve_everybody_after_the_password_has_changed),
       ON_MIGRATED(blocked_appends_and_reads_starve_no_renewal_and_no_outbox),
       ON_MIGRATED(a_locked_outbox_starves_neither_another_nor_the_log),
       ON_MIGRATED(a_renewal_and_a_read_find_a_connection_whatever_writers_hold),
@@ -487,6 +549,7 @@ int main(void) {
       ON_MIGRATED(each_outbox_runs_its_own_prepared_statements_on_a_shared_session),
       ON_MIGRATED(another_url_role_environment_or_durability_never_shares),
       ON_MIGRATED(no_wake_up_is_lost_when_stores_come_and_go_or_the_listener_reconnects),
+      ON_MIGRATED(the_listener_gives_up_the_only_connection_that_the_server_allows),
       ON_MIGRATED(a_loss_is_found_on_a_connection_that_another_store_opened),
       ON_MIGRATED(a_child_of_fork_opens_its_own_connections_and_leaves_its_parents_alone),
   };

@@ -259,7 +259,7 @@ static const trilha_cli_option worker_options[] = {
      {"lanes that one thread has in flight, at most 256; default 16, and more while a backlog lasts",
       "faixas que uma thread tem em curso, no máximo 256; padrão 16, e mais enquanto houver backlog"}},
     {"weight", 0, TRILHA_CLI_NUMBER, false, 1, "N",
-     {"worker threads, each with its own connection; default 1", "threads do worker, cada uma com sua conexão; padrão 1"}},
+     {"worker threads; default 1", "threads do worker; padrão 1"}},
     {"service", 0, TRILHA_CLI_TEXT, false, 0, "CREDENTIAL",
      {"the credential for service grants; default on PostgreSQL: the login", "a credencial para as concessões de serviço; padrão no PostgreSQL: o login"}},
     {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit when nothing is due; failed messages wait for the next run", "sair quando nada estiver pronto para envio; as mensagens que falharam esperam a próxima execução"}},
