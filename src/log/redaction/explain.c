@@ -142,8 +142,9 @@ static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer
       continue;
     }
     trilha_text named = trilha_rule_subject(o->kw[KW_ANNOTATION]);
-    uint8_t merged = r.own == TRILHA_RULE_NONE || trilha_text_compare(named, subject) == 0 ? trilha_rule_merge(r.own, rule)
-                                                                                    : TRILHA_RULE_REMOVE;
+    uint8_t merged = r.own == TRILHA_RULE_NONE || trilha_text_compare(named, subject) == 0
+                         ? trilha_rule_merge(r.own, rule)
+                         : TRILHA_RULE_REMOVE;
     if (merged == TRILHA_RULE_REMOVE && r.own != TRILHA_RULE_NONE && r.own != rule) r.removal = "conflict";
     if (merged == TRILHA_RULE_REMOVE && rule != TRILHA_RULE_REMOVE) r.removal = "conflict";
     r.own = merged;
@@ -303,7 +304,8 @@ enum { KEY_WORDS = 3 + 2 * TRILHA_ANALYSIS_SEEDS_MAX };
 /* A key that is equal for scopes and seeds that give a field the same outcomes. */
 static trilha_text key_of(explainer *e, const scope *s, const trilha_seeds *seeds, uintptr_t words[KEY_WORDS]) {
   size_t size = 0;
-  words[size++] = s->keeps | s->unlisted << 1 | s->incidental << 2 | seeds->listed << 3 | seeds->overflow << 4;
+  words[size++] =
+      (uintptr_t)(s->keeps | s->unlisted << 1 | s->incidental << 2 | seeds->listed << 3 | seeds->overflow << 4);
   words[size++] = (uintptr_t)s->subject.data;
   words[size++] = (uintptr_t)s->seal;
   for (size_t i = 0; i < seeds->count; i++) {

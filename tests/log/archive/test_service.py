@@ -109,4 +109,16 @@ def test_doctor_reports_late_unfinished_and_lost_parts():
         assert level == "problem" and str(file) in text and "archive verify" in fix
 
 
+def test_doctor_finds_one_lost_file_among_many():
+    with Scene((), today=0) as s:
+        rows = [(f"00000000-0000-4000-8000-{n:012}", "pedido.criado", "loja", "{}", *[f"2020-{n:02}-15T10:00:00.00Z"] * 2) for n in range(1, 12)]
+        s.log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em, timestamp) VALUES " + ", ".join(map(str, rows)))
+        s.log.publish(1)
+        s.log.archive()
+        assert len(s.files()) == 11
+        lost = s.files()[5]
+        lost.unlink()
+        assert [level for level, text, _ in findings(s.log, 1) if str(lost) in text] == ["problem"]
+
+
 tap.run(globals())
