@@ -7,7 +7,7 @@ import broker
 import health
 import installation
 import stores
-from model import ABSENT, BILLED, COMMITTED, LOG, OUTBOXES, PLACED, SEALED, TYPES, Item, Violation, canaries_in, require
+from model import ABSENT, BILLED, COMMITTED, LOG, OUTBOXES, PLACED, SEALED, TENANTS, TYPES, Item, Violation, canaries_in, require
 from operations.deploys import deploy
 from operations.restores import put_in_place
 from properties import require_lane_order
@@ -213,12 +213,15 @@ FLOW = ("deliver_to_kafka", "forward_to_kafka", "consume_from_kafka")
 
 
 def send(world):
+    """The publisher is never idle, so each step of the subscriber meets new records of both forwarded types."""
+    subscriber(world)
+    world.publish(*(world.model.new(name, TENANTS[0], key) for name, key in zip(FORWARDED * 2, "aabc", strict=True)))
     deliver_to_kafka(world)
     forward_to_kafka(world)
     subscriber(world).observe()
 
 
-@operation(when=is_usable, weight=3, needs=(*FLOW, "publish_many"), **OPTIONS)
+@operation(when=is_usable, weight=2, needs=FLOW, **OPTIONS)
 def consume_from_kafka(world):
     """The publisher sends what it has, and the subscriber consumes to the end of the topic."""
     send(world)
