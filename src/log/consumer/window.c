@@ -196,12 +196,15 @@ static trilha_status admit_page(turn *t, const trilha_page *page, trilha_error *
   return TRILHA_OK;
 }
 
-/* The next page is read while up to a page of events can still start. */
+/* The next page is read while up to a page of events can still start. If it may not fit, most of it would have to be
+ * read again, so then it is read only when the calls need it. */
 static void ask_for_page(turn *t) {
   const trilha_consumer *c = t->w.consumer;
   const trilha_schedule *s = &t->w.schedule;
   if (t->left_over_end || (t->caught_up && c->options.once) || !trilha_pager_is_idle(&t->pager)) return;
-  if (s->ready.count < c->concurrency.calls + TRILHA_CONSUMER_PAGE_ROWS && trilha_schedule_space(s) > 0)
+  const size_t ahead =
+      s->bytes + TRILHA_CONSUMER_PAGE_BYTES_MAX <= TRILHA_WINDOW_BYTES_MAX ? TRILHA_CONSUMER_PAGE_ROWS : 0;
+  if (s->ready.count < c->concurrency.calls + ahead && trilha_schedule_space(s) > 0)
     trilha_pager_ask(&t->pager, trilha_schedule_space(s), t->caught_up ? t->scanned_to : -1);
 }
 

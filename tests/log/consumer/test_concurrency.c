@@ -12,6 +12,8 @@
 
 #include "conformance/publishing.h"
 #include "consumer/schedule.h"
+#include "lib/handle.h"
+#include "store/delivery.h"
 #include "support/cases.h"
 #include "support/own_program.h"
 #include "trilha/retry.h"
@@ -146,6 +148,49 @@ static void so_do_handlers_with_a_time_limit(void **state) {
   expect_order_on_threads(f);
 }
 
+/* Stands between the store and the consumer, and adds 1 MiB to each event, which is cheaper than publishing that. */
+static struct {
+  const trilha_delivery_operations *store;
+  trilha_due_visit visit;
+  _Atomic int copied, handled;
+  char padding[1 << 20];
+} large;
+
+static trilha_status pad(void *user, const trilha_due_row *row, trilha_error *err) {
+  trilha_event_row event = *row->event;
+  event.tracestate = (trilha_text){large.padding, sizeof large.padding};
+  const trilha_status status = large.visit(user, &(trilha_due_row){&event, row->closed, row->attempts}, err);
+  large.copied += status == TRILHA_OK;
+  return status;
+}
+
+static trilha_status padded_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors,
+                                       size_t count, trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
+                                       trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err) {
+  large.visit = visit;
+  return large.store->events_due(store, colonia, cursors, count, mark, limit, deadline, pad, user, ret_scanned_to, err);
+}
+
+static trilha_status lag_behind(void *user, const trilha_event *event, trilha_delivery *delivery) {
+  large.handled += reaches(&large.copied, 56);
+  trilha_clock_sleep_ms(10);
+  return TRILHA_OK;
+}
+
+static void reading_ahead_takes_each_large_event_once(void **state) {
+  const trilha_fixture *f = begin(state, EVENTS);
+  memset(large.padding, 'x', sizeof large.padding);
+  large.store = f->handle->store->delivery;
+  trilha_delivery_operations padded = *large.store;
+  padded.events_due = padded_events_due;
+  f->handle->store->delivery = &padded;
+  const trilha_status status = consume(f->handle, (trilha_consumer_options){.handler = lag_behind},
+                                       (trilha_handler_options){.concurrency = 2}, NULL);
+  f->handle->store->delivery = large.store;
+  assert_true(status == TRILHA_OK && large.handled == EVENTS);
+  assert_int_equal(large.copied, EVENTS);
+}
+
 /* --- processes that die ------------------------------------------------------------------------------------------ */
 
 typedef struct child {
@@ -262,6 +307,7 @@ int main(int argc, char **argv) {
       cmocka_unit_test(the_schedule_agrees_with_a_model),
       ON_A_FRESH_STORE(handlers_run_at_once_and_in_order_per_key),
       ON_A_FRESH_STORE(so_do_handlers_with_a_time_limit),
+      ON_A_FRESH_STORE(reading_ahead_takes_each_large_event_once),
       ON_A_FRESH_STORE(an_atomic_effect_happens_once_and_in_order_through_kills_and_changes_of_concurrency),
       ON_A_FRESH_STORE(only_the_event_that_kills_its_process_becomes_a_dead_letter),
   };
