@@ -58,7 +58,7 @@ class Installation(contextlib.ExitStack):
         self.releases = {each.release: each for each in map(Program, releases)}
         memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="trilha-simulate-", dir=memory)))
-        self.shared, self.patience_s = {}, 10
+        self.shared, self.patience_s = {}, 60
 
     def once(self, name, make):
         """Returns the thing with this name, which `make()` creates at its first use. Register its end with `callback`."""

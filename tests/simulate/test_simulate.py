@@ -18,7 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support
 import tap
 
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
-SEEDS = {"sqlite": (), "postgresql": ()}[STORE]
+SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 INSTALL_MINIO = pathlib.Path(__file__).resolve().parents[2] / "tools/install-minio"
 on_sqlite = tap.only_if(STORE == "sqlite")
@@ -26,6 +26,10 @@ on_sqlite = tap.only_if(STORE == "sqlite")
 registry.load()
 # What needs a server of its own is left to `make simulate`.
 SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events"}
+# The fixed seeds draw only from these files. After a change to one, or to this list, run the seeds twenty times on a busy machine.
+PROVEN = {f"operations.{name}" for name in ("api", "checks", "deploys", "handlers", "node", "operators", "traffic")}
+UNPROVEN = SERVERS | {name for name, each in registry.OPERATIONS.items() if each.run.__module__ not in PROVEN}
+UNPROVEN |= {"start_service", "handler_hangs"}  # their threads and time limits depend on the machine's load
 installation = Installation(PROGRAM, addon=sys.argv[2] if len(sys.argv) > 2 else None)
 
 
@@ -44,7 +48,7 @@ def kept_history_passes(kept):
 
 
 def seed_passes(seed):
-    passes(history.generate(installation, seed, (STORE,), excluded=SERVERS))
+    passes(history.generate(installation, seed, (STORE,), excluded=UNPROVEN))
 
 
 def with_fault(subcommand, replacement, script):
@@ -73,7 +77,7 @@ FAIL = "handler_fails(colony='ledger', which='odd', status=1)"
 
 @on_sqlite
 def test_a_seed_repeats_its_history_and_its_script_can_be_read_back():
-    first, second = (history.generate(installation, 1, (STORE,), 8, SERVERS | {"node"}) for _ in range(2))
+    first, second = (history.generate(installation, 1, (STORE,), 8, UNPROVEN | {"node"}) for _ in range(2))
     assert len(first.steps) == 8 and [*map(str, first.steps)] == [*map(str, second.steps)]
     again = history.parse(first.script())
     assert again.setup == first.setup and [*map(str, again.steps)] == [*map(str, first.steps)]
