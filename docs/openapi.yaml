@@ -3046,6 +3046,8 @@ components:
             index_bytes: {type: [integer, 'null'], description: 'what the database keeps of archived events'}
             unfinished_parts: {type: integer}
             archived_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+            ids_expired_to: {$ref: '#/components/schemas/Sequence', description: 'the last event whose id has expired; absent if none has'}
+            ids_expired_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}], description: when that event was stored}
         layout: {type: string, enum: [plain, converting, partitioned], description: 'only a partitioned log has the next three members'}
         open_month: {type: string, pattern: '^[0-9]{4}-[0-9]{2}$'}
         room: {type: integer, description: 'events that can still be published without maintenance'}
