@@ -12,6 +12,8 @@
  * TRILHA_LAYER_FAIL   N: one in N writes and one in N syncs fails; absent: none
  * TRILHA_LAYER_CUT    N: the process is killed at the Nth of the moments before and after each sync; absent or 0: never
  *
+ * A file named fail-sync in the disk's folder makes the next sync fail, and is removed.
+ *
  * One process at a time: ranges are kept in its memory. SQLite writes with pwrite64 and syncs with fdatasync alone. */
 #undef _FILE_OFFSET_BITS
 
@@ -270,11 +272,17 @@ __attribute__((visibility("default"))) int ftruncate64(int fd, off64_t size) {
   return done;
 }
 
+static bool failure_is_requested(void) {
+  char path[PATH_MAX_HERE + 16];
+  snprintf(path, sizeof path, "%s/fail-sync", layer.disk);
+  return REAL(unlink, path_call)(path) == 0;
+}
+
 __attribute__((visibility("default"))) int fdatasync(int fd) {
   lock();
   file *f = file_of(fd);
   if (f != NULL) pass_a_moment();
-  bool fails = f != NULL && draw(layer.fail);
+  bool fails = f != NULL && (draw(layer.fail) || failure_is_requested());
   if (fails) f->count = 0; /* clean, and never written */
   if (f != NULL && !fails) sync_file(fd, f);
   if (f != NULL) pass_a_moment();

@@ -96,8 +96,45 @@ static trilha_status consume(trilha *handle, worker *w, bool once, trilha_error 
   return status;
 }
 
+typedef struct failing_sync {
+  trilha *handle;
+  int history, calls;
+} failing_sync;
+
+/* The cursor's last step is committed and not synced when the sync fails. */
+static trilha_status publish_across_a_failed_sync(void *user, const trilha_event *event, trilha_delivery *delivery) {
+  failing_sync *s = user;
+  char marker[PATH + 16];
+  trilha_error err = {0};
+  if (++s->calls < 3) return TRILHA_OK;
+  snprintf(marker, sizeof marker, "%s/fail-sync", getenv("TRILHA_LAYER_DISK"));
+  close(fault_open_history(marker));
+  const trilha_status failed = fault_publish(s->handle, s->history, 1, &err);
+  err = (trilha_error){0};
+  _exit(failed == TRILHA_OUTCOME_UNKNOWN && fault_publish(s->handle, s->history, 1, &err) == TRILHA_OK ? 0 : 5);
+}
+
+static int role_failing_sync(const worker *w) {
+  static const trilha_text type[] = {{"teste.a", 7}};
+  failing_sync s = {.handle = open_somehow(w), .history = fault_open_history(w->history)};
+  const trilha_consumer_options options = {.colonia = TRILHA_TEXT("D-4"),
+                                           .types = type,
+                                           .type_count = 1,
+                                           .handler = publish_across_a_failed_sync,
+                                           .user = &s,
+                                           .from = TRILHA_FROM_START,
+                                           .once = true};
+  trilha_consumer *consumer = NULL;
+  trilha_error err = {0};
+  if (fault_publish(s.handle, s.history, 4, &err) == TRILHA_OK &&
+      trilha_consumer_new(s.handle, &options, &consumer, &err) == TRILHA_OK)
+    (void)!trilha_consumer_run(consumer, &err);
+  _exit(6);
+}
+
 static int role_worker(const char *url, const char *keyring, const char *history, const char *seen, const char *how) {
   worker w = {url, keyring, history, seen, strcmp(how, "unsafe") == 0, fault_open_history(seen)};
+  if (strcmp(how, "failing sync") == 0) return role_failing_sync(&w);
   pthread_t publisher;
   if (pthread_create(&publisher, NULL, publish_for_ever, &w) != 0) return 8;
   trilha *handle = open_somehow(&w);
@@ -249,6 +286,14 @@ static void what_was_acknowledged_is_on_the_disk_although_writes_and_syncs_faile
   finish(&r);
 }
 
+static void a_failed_sync_after_an_unsynced_commit_loses_no_later_event(void **state) {
+  run r = begin(state);
+  const char *words[] = {r.f->url, r.f->keyring, r.history, r.seen, "failing sync", NULL};
+  assert_int_equal(fault_wait(start_on_the_layer(&r, words, 0, 0)), 0);
+  keep_only_the_disk(&r);
+  expect_all_kept(&r);
+}
+
 static trilha_status pass_over(void *user, const trilha_event *event, trilha_error *err) {
   (void)user;
   (void)event;
@@ -395,6 +440,7 @@ int main(int argc, char **argv) {
     return 0;
   }
   const struct CMUnitTest tests[] = {
+      ON_A_FRESH_STORE(a_failed_sync_after_an_unsynced_commit_loses_no_later_event),
       ON_A_FRESH_STORE(what_was_acknowledged_is_on_the_disk_when_the_power_fails),
       ON_A_FRESH_STORE(what_was_acknowledged_is_on_the_disk_although_writes_and_syncs_failed_before),
       ON_A_FRESH_STORE(control_an_acknowledgement_without_a_sync_is_caught),

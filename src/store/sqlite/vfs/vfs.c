@@ -1,6 +1,7 @@
 /* store/sqlite/vfs: the VFS and its file methods: I/O goes to the default VFS, locks to this folder's own code. */
 #include "store/sqlite/vfs/vfs.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -49,7 +50,12 @@ static int truncate_file(sqlite3_file *f, sqlite3_int64 bytes) {
 }
 
 static int sync_file(sqlite3_file *f, int flags) {
-  return inner_of(f)->pMethods->xSync(inner_of(f), flags);
+  const int rc = inner_of(f)->pMethods->xSync(inner_of(f), flags);
+  if (rc == SQLITE_OK || file_of(f)->wal_of == NULL) return rc;
+  const int cause = errno; /* SQLite reports it */
+  trilha_vfs_rewrite_wal(file_of(f)->wal_of);
+  errno = cause;
+  return rc;
 }
 
 static int file_size(sqlite3_file *f, sqlite3_int64 *ret_bytes) {

@@ -110,6 +110,8 @@ uint64_t trilha_vfs_wal_salt(const trilha_vfs_database *d);
 bool trilha_vfs_may_write(trilha_vfs_database *d);
 /* After a commit: whether the database, the WAL and its index are still at their paths. */
 bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d);
+/* After a failed sync of the WAL: writes its committed frames again, so that the next sync covers them. */
+void trilha_vfs_rewrite_wal(const trilha_vfs_database *d);
 /* Whether this connection's WAL is still the database's only history, so that copying it in is safe. */
 bool trilha_vfs_may_checkpoint(const trilha_vfs_database *d);
 

@@ -1,4 +1,4 @@
-/* store/sqlite/vfs: noticing that the database, its WAL or its WAL index was removed or replaced while open. */
+/* store/sqlite/vfs: keeps commits reachable when a file was removed or replaced while open, or a sync failed. */
 #include <string.h>
 
 #include "store/sqlite/vfs/vfs.h"
@@ -30,14 +30,34 @@ uint64_t trilha_vfs_wal_salt(const trilha_vfs_database *d) {
   return read_header(d, 0).salt;
 }
 
+static off_t committed_bytes(const index_header *header) {
+  const off_t page_bytes = header->page_bytes == 1 ? 65536 : header->page_bytes;
+  return header->frames == 0 ? 0 : WAL_HEADER_BYTES + (off_t)header->frames * (page_bytes + FRAME_HEADER_BYTES);
+}
+
+/* After a failed sync Linux marks the pages clean, and no later sync writes them. If they hold a commit that was not
+ * synced, recovery ends there and drops all later ones. Committed frames cannot change meanwhile: the caller is the
+ * writer, or a checkpoint that has not copied them yet. If the writes keep failing, so does the next commit. */
+void trilha_vfs_rewrite_wal(const trilha_vfs_database *d) {
+  enum { ATTEMPTS = 8 };
+  char data[8192];
+  const index_header header = read_header(d, 0);
+  const off_t end = committed_bytes(&header);
+  for (off_t at = 0; at < end; at += (off_t)sizeof data) {
+    const int size = end - at < (off_t)sizeof data ? (int)(end - at) : (int)sizeof data;
+    if (d->wal->pMethods->xRead(d->wal, data, size, at) != SQLITE_OK) return;
+    for (int left = ATTEMPTS; d->wal->pMethods->xWrite(d->wal, data, size, at) != SQLITE_OK;)
+      if (--left == 0) return;
+  }
+}
+
 /* False when the index describes frames that this WAL does not have: the WAL was truncated, or it was created after the
  * real one was removed. SQLite would append to it, and recovery would never reach those frames. */
 static bool wal_matches_index(const trilha_vfs_database *d, off_t wal_bytes, bool check_salt) {
   index_header header = read_header(d, 0), second = read_header(d, 1);
   uint64_t salt = 0;
   if (header.frames == 0 || memcmp(&header, &second, sizeof header) != 0) return true; /* empty, or to be rebuilt */
-  off_t page_bytes = header.page_bytes == 1 ? 65536 : header.page_bytes;
-  if (wal_bytes < WAL_HEADER_BYTES + (off_t)header.frames * (page_bytes + FRAME_HEADER_BYTES)) return false;
+  if (wal_bytes < committed_bytes(&header)) return false;
   return !check_salt ||
          (d->wal->pMethods->xRead(d->wal, &salt, sizeof salt, WAL_SALT_OFFSET) == SQLITE_OK && salt == header.salt);
 }
