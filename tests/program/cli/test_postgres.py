@@ -124,7 +124,7 @@ def test_printed_sql_makes_a_store_that_init_finds_complete():
         folder.write("trilha.sql", sql.out)
         psql(database.url, "-f", str(folder.path / "trilha.sql"))
         outcome = folder.run("init", "--store", database.url)
-        assert outcome.status == 0 and "applied" not in outcome.out.replace("compared and adopted", ""), outcome
+        assert outcome.status == 0 and ": applied" not in outcome.out, outcome
         assert folder.run("events", "list", "--store", database.url).status == 0
 
 

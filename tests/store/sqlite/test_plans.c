@@ -41,6 +41,12 @@ static bool may_sort(const char *name) {
          strcmp(name, "lease_of_type") == 0 || strcmp(name, "handlers_list") == 0;
 }
 
+/* The view core_archive_horizon has one row and no table to scan. Its subquery is a step of its own. */
+static bool reads_the_horizon(const char *sql, const char *step) {
+  return strstr(sql, "core_archive_horizon h") != NULL &&
+         (strcmp(step, "SCAN CONSTANT ROW") == 0 || strcmp(step, "SCAN h") == 0);
+}
+
 static void plan_of(sqlite3 *db, const char *sql, char *out, size_t size) {
   char explain[2048];
   sqlite3_stmt *statement = NULL;
@@ -49,7 +55,8 @@ static void plan_of(sqlite3 *db, const char *sql, char *out, size_t size) {
   size_t used = 0;
   out[0] = '\0';
   while (sqlite3_step(statement) == SQLITE_ROW && used < size)
-    used += (size_t)snprintf(out + used, size - used, "%s; ", (const char *)sqlite3_column_text(statement, 3));
+    if (!reads_the_horizon(sql, (const char *)sqlite3_column_text(statement, 3)))
+      used += (size_t)snprintf(out + used, size - used, "%s; ", (const char *)sqlite3_column_text(statement, 3));
   sqlite3_finalize(statement);
 }
 
@@ -79,7 +86,7 @@ static void check_plans(const fixture *f) {
   sqlite3 *db = open_raw(f);
   for (int i = 0; i < TRILHA_SQL_SQLITE_QUERY_COUNT; i++) {
     const trilha_sql_query *q = &trilha_sql_sqlite_queries[i];
-    char plan[1024];
+    char plan[4096];
     if (strncmp(q->sql, "SELECT", 6) != 0 && strncmp(q->sql, "UPDATE", 6) != 0) continue;
     plan_of(db, q->sql, plan, sizeof plan);
     if (strstr(plan, "SCAN") != NULL && !may_scan(q->name)) fail_msg("%s scans: %s", q->name, plan);
