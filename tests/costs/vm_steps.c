@@ -5,16 +5,16 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static _Atomic long long steps;
 
 __attribute__((visibility("default"))) int sqlite3_step(sqlite3_stmt *statement) {
-  const union {
-    void *symbol;
-    int (*function)(sqlite3_stmt *);
-  } real = {dlsym(RTLD_NEXT, "sqlite3_step")};
-  if (real.symbol == NULL) abort();
-  const int rc = real.function(statement);
+  void *symbol = dlsym(RTLD_NEXT, "sqlite3_step");
+  int (*real_step)(sqlite3_stmt *);
+  if (symbol == NULL) abort();
+  memcpy(&real_step, &symbol, sizeof symbol);
+  const int rc = real_step(statement);
   steps += sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, 1);
   return rc;
 }
