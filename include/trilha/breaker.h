@@ -2,7 +2,7 @@
  *
  * Each destination has one breaker, stored in the outbox and shared by all workers. While it is open the destination's
  * lanes are held, and workers send one message at a time as a probe. Refusals hold only the refused lanes.
- * docs/operating/outages.md has the rules.
+ * docs/guide/transports.md has the rules.
  */
 #ifndef TRILHA_BREAKER_H
 #define TRILHA_BREAKER_H

@@ -2,7 +2,7 @@
  *
  * A pause is stored in the database: it binds every process, and lasts through restarts until somebody resumes. The
  * change and its audit row are one transaction. *ret_changed (may be NULL) is false, and nothing is written, if the
- * state was already as asked. docs/operating/pausing.md has the details.
+ * state was already as asked. docs/guide/consumers.md has the details.
  */
 #ifndef TRILHA_PAUSE_H
 #define TRILHA_PAUSE_H

@@ -1,5 +1,5 @@
 /* trilha/resend.h: finding the delivered messages that a destination has lost, and sending delivered messages again
- * (docs/operating/resending.md).
+ * (docs/operating/outbox.md).
  *
  * On PostgreSQL every call needs the operator duty. None is thread-safe on one handle.
  */

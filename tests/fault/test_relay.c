@@ -98,7 +98,7 @@ static void no_fault_point_of_the_relay_is_left_out(void **state) {
   const char *root = getenv("TRILHA_SOURCE_ROOT");
   char path[PATH + 100], line[400], name[80];
   (void)state;
-  snprintf(path, sizeof path, "%s/docs/fault-points.md", root == NULL ? "." : root);
+  snprintf(path, sizeof path, "%s/tests/fault/fault-points.md", root == NULL ? "." : root);
   FILE *file = fopen(path, "r");
   assert_non_null(file);
   size_t found = 0;

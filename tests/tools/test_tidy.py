@@ -57,7 +57,7 @@ static int forward(row *r) { return names[0][0] + table[0].a + r->time; }
     "tests/log/test_append.c": "/* log: appending. */\nint main(void) { cmocka_unit_test(append_writes_one_row); }\n",
     "docs/reference/limits.md": "| `TRILHA_TEXT_SIZE_MAX` | 3 |\n",
     "docs/reference/diagnostics.md": "| `log.appended` | said after |\n",
-    "docs/fault-points.md": "| `log.append.before_commit` | where |\n",
+    "tests/fault/fault-points.md": "| `log.append.before_commit` | where |\n",
     "README.md": "# Log\n\n[limits](docs/reference/limits.md) [here](#log) [web](https://example.org/x)\n",
     "sql/queries/x.sql": "CREATE TABLE t();\n",
     "sql/sqlite/queries/log.sql": "-- name: append\n-- no lock\nSELECT 1;\n",
@@ -122,8 +122,8 @@ BROKEN = {
     "no_path_of_one_machine": [({"docs/a.md": "see /" "work/x\n"}, "one machine"), ({"docs/a.md": "`/ro" "ot/x`\n"}, "one machine"),
                                ({"docs/a.md": "cd /ho" "me/ana/x\n"}, "one machine")],
     "fault_points_are_unique_and_listed": [
-        ({"docs/fault-points.md": "nothing\n"}, "not listed"), ({"docs/fault-points.md": None}, "no docs/fault-points.md"),
-        ({"docs/fault-points.md": "| `log.append.before_commit` |\n| `log.gone.away` |\n"}, "nowhere"),
+        ({"tests/fault/fault-points.md": "nothing\n"}, "not listed"), ({"tests/fault/fault-points.md": None}, "no tests/fault/fault-points.md"),
+        ({"tests/fault/fault-points.md": "| `log.append.before_commit` |\n| `log.gone.away` |\n"}, "nowhere"),
         ({"src/log/more.c": '/* log/more: x. */\nint trilha_x(void) { return TRILHA_FAULT("log.append.before_commit"); }\n'}, "stands also"),
         ({"src/log/more.c": '/* log/more: x. */\nint trilha_x(void) { return TRILHA_FAULT("here"); }\n'}, "room.verb.moment")],
     "limits_are_listed": [({"docs/reference/limits.md": "none\n"}, "TRILHA_TEXT_SIZE_MAX"),
@@ -196,7 +196,7 @@ def test_each_rule_has_a_tree_that_breaks_it():
 
 
 def test_tap_names_the_rule_that_is_broken_and_only_that():
-    with tree({"src/log/append.c": "/* log/append: x. */\nstatic int count;\n", "docs/fault-points.md": None, "docs/reference/diagnostics.md": None}) as folder:
+    with tree({"src/log/append.c": "/* log/append: x. */\nstatic int count;\n", "tests/fault/fault-points.md": None, "docs/reference/diagnostics.md": None}) as folder:
         done = tidy(folder, "--tap")
         broken = [line for line in done.stdout.splitlines() if line.startswith("not ok")]
         assert len(broken) == 1 and broken[0].endswith("nothing_global_can_change"), done.stdout

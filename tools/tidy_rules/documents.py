@@ -2,7 +2,7 @@
 import os
 import re
 
-FAULTS = "docs/fault-points.md"
+FAULTS = "tests/fault/fault-points.md"
 LIMITS = "docs/reference/limits.md"
 DIAGNOSTICS = "docs/reference/diagnostics.md"
 

@@ -1,3 +1,24 @@
 # The same producer and consumer as in the outbox guide.
 # shellcheck source=tests/docs/before/docs-guide-outbox.md.sh
 . "$SOURCE/tests/docs/before/docs-guide-outbox.md.sh"
+# A stopped consumer with two dead letters and one waiting event.
+{
+  trilha init
+  echo '{"tipo": "order.placed", "versao": "1.0.0", "schema": {"x-redacao": "manter"}}' > type.json
+  trilha registry apply type.json
+  for _ in 1 2; do echo '{}' | trilha publish --type order.placed --origin shop; done
+  trilha consume --colony mailer --type order.placed --from start --once --each --shell 'printf "no address" >&2; exit 1'
+  trilha consumers move --colony mailer --type order.placed --after end --reason setup
+  echo '{}' | trilha publish --type order.placed --origin shop
+} >/dev/null 2>&1
+# An outbox that has delivered two messages of one aggregate.
+unset TRILHA_STORE
+{
+  trilha outbox install --schema billing
+  trilha outbox route --schema billing '*' erp
+  for n in 1 2; do
+    sqlite3 trilha.db "INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id)
+      VALUES ('acme', 'invoice', '42', 'invoice.issued', '1.0.0', '{}', 'billing', '019b5469-0000-7000-8000-00000000000$n')"
+  done
+  trilha worker run --schema billing --destination erp --stdout --once
+} >/dev/null 2>&1

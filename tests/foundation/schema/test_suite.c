@@ -1,7 +1,7 @@
 /* schema: the official test suite of draft 2020-12, required, optional and format. Skipped when ../shared is absent. */
 #include "suite.h"
 
-/* What does not pass, with the reason; docs/reference/json-schema.md tells the same. A test that begins to pass must
+/* What does not pass, with the reason; docs/reference/json.md tells the same. A test that begins to pass must
  * leave this table.
  */
 static const suite_exception not_passed[] = {

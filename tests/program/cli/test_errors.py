@@ -5,7 +5,7 @@ import re
 from program import ROOT, run, tap
 from stores import parsed
 
-DOCUMENT = ROOT / "docs/reference/http-statuses.md"
+DOCUMENT = ROOT / "docs/operating/api.md"
 HEAD = """# HTTP statuses
 
 An [error code](error-codes.md) gets the HTTP status of its exact mapping, otherwise that of its suffix, otherwise 400. Responses never include the reason given here.
@@ -57,7 +57,7 @@ def test_the_documentation_is_the_table():
                           for row in rows)
     if os.environ.get("TRILHA_UPDATE_DOCS"):
         DOCUMENT.write_text(text, encoding="utf-8")
-    assert DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 writes docs/reference/http-statuses.md anew"
+    assert DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 writes docs/operating/api.md anew"
 
 
 if __name__ == "__main__":
