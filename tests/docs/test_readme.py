@@ -44,10 +44,14 @@ def test_every_test_that_the_page_of_guarantees_names_exists():
     assert len(names) >= 10 and [name for name in names if name not in sources] == []
 
 
-def test_the_map_of_each_readme_lists_every_guide_and_operating_page():
-    expected = [page for page in pages.names() if page.startswith(("docs/guide/", "docs/operating/"))]
-    for readme in ("README.md", "LEIA-ME.md"):
-        assert [page for page in expected if f"]({page})" not in pages.read(readme)] == [], readme
+def manual():
+    return [page for page in pages.names() if page.startswith("docs/") and not page.startswith("docs/adr/")]
+
+
+def test_the_index_lists_every_page_and_both_readmes_lead_to_it():
+    index = pages.read("docs/README.md")
+    assert [page for page in manual() if f"]({page.removeprefix('docs/')})" not in index] == ["docs/README.md"]
+    assert all("](docs/README.md)" in pages.read(readme) for readme in ("README.md", "LEIA-ME.md"))
 
 
 def test_the_page_on_performance_shows_the_stored_results():
