@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "schema/pattern.h"
 
-/* Limits; reasons in docs/reference/json.md. */
+/* Limits; reasons in ADR 0003. */
 #define TRILHA_PATTERN_DEPTH_MAX            100                /* nested groups */
 #define TRILHA_PATTERN_CHECK_SIZE_MAX       ((size_t)1 << 16)  /* bytes that trilha_pattern_is_valid() looks at */
 #define TRILHA_PATTERN_JIT_WORK             20000              /* what machine code takes out of a budget */
