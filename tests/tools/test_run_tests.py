@@ -73,6 +73,19 @@ endforeach
             (folder / "b/ran").unlink()
 
 
+def test_a_resumed_run_reports_a_skip_again():
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        (folder / "meson.build").write_text("""project('x')
+test('skips', find_program('sh'), args : ['-c', 'exit 77'])
+test('late', find_program('sh'), args : ['-c', 'test -e ../late'], workdir : meson.current_build_dir())
+""", encoding="utf-8")
+        for status in (1, 0):
+            done = subprocess.run([sys.executable, ROOT / "tools/run-tests", "b", "--failed"], cwd=folder, capture_output=True, text=True, check=False)
+            assert done.returncode == status and "skipped: skips" in done.stdout.splitlines(), done
+            (folder / "late").touch()
+
+
 def test_project_that_does_not_build_has_failed():
     lines, status = run({"good": "echo 1..1; echo ok 1 - a"}, "--setup=-Dno_such_option=true")
     assert lines[-1] == "0 passed, 1 failed" and status == 1, lines
