@@ -28,7 +28,7 @@ enum { ROUND_SHARE = 40 /* a round archives this fraction of the events */, WIDE
 static const trilha_text type = {"demanda.recebida", 16};
 
 typedef struct bench {
-  const char *kind, *folder;
+  const char *kind, *location;
   trilha_options options;
   int64_t events, stored; /* wanted, and filled so far */
   bool missed;
@@ -205,7 +205,7 @@ static pid_t start_archiver(const bench *b, const char *before) {
   if (child != 0) return child;
   trilha_error error = {0};
   trilha *handle = open_log(b, false);
-  const trilha_archive_options where = {.size = sizeof where, .location = b->folder};
+  const trilha_archive_options where = {.size = sizeof where, .location = b->location};
   const trilha_archive_job job = {.size = sizeof job, .before = before};
   check(trilha_archive_configure(handle, &where, &error), &error);
   check(trilha_archive_run(handle, &job, &error), &error);
@@ -309,8 +309,8 @@ int main(int argc, char **argv) {
   static const struct option known[] = {
       {"events", required_argument, NULL, 'e'}, {"memory", no_argument, NULL, 'm'}, {0}};
   void (*run)(bench *) = measure;
-  char folder[] = "/tmp/trilha-archive-XXXXXX", sqlite[64];
-  bench b = {.folder = folder, .events = 100000, .options = {.create = true, .keyring = "env:BENCH_KEYRING"}};
+  char folder[] = "/tmp/trilha-archive-XXXXXX", sqlite[64], location[64];
+  bench b = {.location = location, .events = 100000, .options = {.create = true, .keyring = "env:BENCH_KEYRING"}};
   for (int option; (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
     if (option == '?') return 2;
     if (option == 'm') run = measure_memory;
@@ -325,6 +325,7 @@ int main(int argc, char **argv) {
   for (size_t i = 0; i < 2 && urls[i] != NULL; i++) {
     b.options.store_url = urls[i];
     b.kind = strncmp(urls[i], "sqlite:", 7) == 0 ? "SQLite" : "PostgreSQL";
+    (void)snprintf(location, sizeof location, "%s/%s", folder, b.kind); /* an archive belongs to one log */
     run(&b);
   }
   nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
