@@ -18,12 +18,3 @@
     message_id) VALUES ('acme', 'order', '7', 'order.placed', '1.0.0', '{}', 'shop', '$id', '019b5469-0000-7000-8000-000000000003')"
   trilha worker run --store sqlite:shop.db --schema billing --destination erp --stdout --once
 } >/dev/null 2>&1
-# A producer with two undelivered messages.
-{
-  trilha outbox install --store sqlite:app.db --schema billing
-  trilha outbox route --store sqlite:app.db --schema billing '*' erp
-  for n in 1 2; do
-    sqlite3 app.db "INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id)
-      VALUES ('acme', 'invoice', '42', 'invoice.issued', '1.0.0', '{}', 'billing', '019b5469-0000-7000-8000-00000000000$n')"
-  done
-} >/dev/null 2>&1
