@@ -39,9 +39,12 @@ def test_every_printed_c_sample_compiles_without_a_warning():
 
 
 def test_every_test_that_the_page_of_guarantees_names_exists():
-    names = re.findall(r"`([a-z]+(?:_[a-z0-9]+){4,})`", pages.read("docs/reference/guarantees.md"))
-    sources = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("tests/**/test_*.[cp]*") if path.suffix in (".c", ".py"))
+    page = pages.read("docs/reference/guarantees.md")
+    names = re.findall(r"`([a-z]+(?:_[a-z0-9]+){4,})`", page)
+    files = [*ROOT.glob("tests/**/test_*.[cp]*"), *ROOT.glob("tests/kafka/*.py")]
+    sources = "".join(path.read_text(encoding="utf-8") for path in files if path.suffix in (".c", ".py"))
     assert len(names) >= 10 and [name for name in names if name not in sources] == []
+    assert [path for path in re.findall(r"`((?:tests|bindings)/[^`]*)`", page) if not (ROOT / path).exists()] == []
 
 
 def manual():
