@@ -2,7 +2,7 @@
 import pathlib
 import re
 
-from .page import Page, table
+from .page import Page, merged, table
 
 CODE = r"[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)"
 LITERAL = r'"(?:[^"\\]|\\.)*"'
@@ -52,4 +52,4 @@ def codes(root: pathlib.Path) -> dict[str, list[str]]:
 
 def fill(root: pathlib.Path, page: Page) -> None:
     rows = [[f"`{code}`", *page.described(code, first)] for code, first in sorted(codes(root).items())]
-    page.replace("codes", table(["code", "meaning", "what to do"], rows))
+    page.replace("codes", table(["code", "meaning", "what to do"], merged(rows)))

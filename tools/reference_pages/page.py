@@ -10,7 +10,7 @@ class Page:
         self.undescribed: list[str] = []
         generated = "".join(re.findall(r"<!-- generated: .*?<!-- end -->", text, re.S))
         rows = ([cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]] for line in generated.splitlines() if line.startswith("| `"))
-        self.rows = {row[0].strip("`"): row[1:] for row in rows}
+        self.rows = {name: row[1:] for row in rows for name in re.findall(r"`([^`]+)`", row[0])}
 
     def described(self, name: str, from_source: Sequence[str]) -> list[str]:
         """The last cells of the entry's row on the page, or `from_source` for a new entry."""
@@ -31,6 +31,14 @@ class Page:
 
 def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in [headings, ["---"] * len(headings), *rows])
+
+
+def merged(rows: Iterable[Sequence[str]]) -> list[list[str]]:
+    """Joins the names of rows that have the same description. The joined row stands where the first one did."""
+    names: dict[tuple[str, ...], list[str]] = {}
+    for name, *description in rows:
+        names.setdefault(tuple(description), []).append(name)
+    return [[", ".join(group), *description] for description, group in names.items()]
 
 
 def first_sentence(comment: str) -> str:

@@ -5,13 +5,19 @@
 
 enum { LABEL_COLUMNS = 13 };
 
-/* The start of the second cell in the row "| `CODE` | meaning | what to do |", or NULL. */
+/* The start of the second cell in the row "| `CODE`, `OTHER` | meaning | what to do |" that names `code`, or NULL. */
 static const char *find_row(const char *code) {
-  static const char before[] = "\n| `", after[] = "` | ";
+  static const char row[] = "\n| `", next_code[] = "`, `", next_cell[] = "` | ";
   size_t size = strlen(code);
-  for (const char *at = strstr(trilha_error_page_files[0].data, before); at != NULL; at = strstr(at, before)) {
-    at += strlen(before);
-    if (strncmp(at, code, size) == 0 && strncmp(at + size, after, strlen(after)) == 0) return at + size + strlen(after);
+  for (const char *at = strstr(trilha_error_page_files[0].data, row); at != NULL; at = strstr(at, row)) {
+    bool found = false;
+    for (at += strlen(row);; at += strlen(next_code)) {
+      size_t listed = strcspn(at, "`");
+      found = found || (listed == size && strncmp(at, code, size) == 0);
+      at += listed;
+      if (strncmp(at, next_code, strlen(next_code)) != 0) break;
+    }
+    if (found && strncmp(at, next_cell, strlen(next_cell)) == 0) return at + strlen(next_cell);
   }
   return NULL;
 }
