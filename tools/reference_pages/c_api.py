@@ -2,13 +2,13 @@
 import pathlib
 import re
 
-from .page import Page, first_sentence, table
+from .page import Page, first_sentence, merged, table
 
 DECLARATION = re.compile(r"(?:/\*\*(?!<)((?:(?!\*/).)*)\*/\s*)?^TRILHA_API\s[^;(]*?(\w+)\(", re.S | re.M)
 
 
 def fill(root: pathlib.Path, page: Page) -> None:
-    sections = []
+    listed: list[list[str]] = []
     unlisted = set(re.findall(r"^trilha_\w+", (root / "src/api/lib/exports.txt").read_text(encoding="utf-8"), re.M))
     for header in sorted((root / "include/trilha").glob("*.h"), key=lambda path: (path.name != "trilha.h", path.name)):
         rows = []
@@ -16,6 +16,6 @@ def fill(root: pathlib.Path, page: Page) -> None:
             unlisted.discard(name)
             rows.append([f"`{name}`", *page.described(name, [first_sentence(re.sub(r"\n \*", " ", comment))])])
         if rows:
-            sections.append(f"## [trilha/{header.name}](../../include/trilha/{header.name})\n\n{table(['function', 'purpose'], rows)}")
+            listed += [[f"**[trilha/{header.name}](../../include/trilha/{header.name})**", ""], *merged(rows)]
     page.undescribed += sorted(unlisted)
-    page.replace("functions", "\n".join(sections))
+    page.replace("functions", table(["functions", "purpose"], listed))
