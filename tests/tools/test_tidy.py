@@ -130,6 +130,7 @@ BROKEN = {
                           ({"docs/reference/limits.md": "`TRILHA_TEXT_SIZE_MAX` `TRILHA_GONE_MAX`\n"}, "nowhere")],
     "diagnostics_are_listed": [
         ({"docs/reference/diagnostics.md": "none\n"}, "not listed"), ({"docs/reference/diagnostics.md": "| `log.appended` |\n| `log.gone` |\n"}, "nowhere"),
+        ({"docs/reference/diagnostics.md": "| `log.appended`, `log.gone` |\n"}, "nowhere"),
         ({"src/log/more.c": "/* log/more: x. */\nvoid trilha_x(int s) { trilha_emit(s, 1, name, 0, 0); }\n"}, "literal name"),
         ({"src/log/more.c": '/* log/more: x. */\nstatic const char *const lost = "log.lost";\nvoid trilha_x(int s) { trilha_emit(s, 1, lost, 0, 0); }\n'},
          "'log.lost' is not listed"),

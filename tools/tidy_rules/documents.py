@@ -80,9 +80,9 @@ def listed_in(tree, document):
     """Names in backquotes at the beginning of a table row or list item of the document: {name: line}."""
     found = {}
     for number, line in enumerate((tree.text(document) or "").split("\n"), 1):
-        match = re.match(r"\s*[|*-]\s*`([^`]+)`", line)
-        if match:
-            found.setdefault(match.group(1), number)
+        match = re.match(r"\s*[|*-]\s*`([^`]+(?:`, `[^`]+)*)`", line)
+        for name in match.group(1).split("`, `") if match else []:
+            found.setdefault(name, number)
     return found
 
 
