@@ -42,12 +42,12 @@ def test_explain_names_status_rule_and_remedy():
 def test_explain_prints_the_reference_page_s_meaning_and_advice_as_plain_text():
     page = (ROOT / "docs/reference/error-codes.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| (`.*?`) \| (.*?) \| (.*) \|$", page, re.M)
-    plain = [row for row in rows if not re.search(r"[][\\]", row[1] + row[2])]
-    most_codes = max(plain, key=lambda row: row[0].count(","))
-    assert most_codes[0].count(",") >= 2, most_codes
-    for codes, meaning, advice in [*plain[::25], plain[-1], most_codes]:
+    assert len(rows) == page.count("\n| `") and any("," in codes for codes, _, _ in rows)
+    for codes, meaning, advice in rows:
+        plain = not re.search(r"[][\\]", meaning + advice)
         for code in re.findall(r"\w+", codes):
-            assert " ".join(run("errors", "explain", code).out.split()).endswith(f"meaning: {meaning} what to do: {advice}"), code
+            shown = " ".join(run("errors", "explain", code).out.split())
+            assert shown.endswith(f"meaning: {meaning} what to do: {advice}") if plain else "what to do: " in shown, code
     linked = " ".join(run("errors", "explain", "AGGREGATE_SEQUENCE_REUSED").out.split())
     assert "restore procedure (docs/operating/backup-and-restore.md)" in linked and "[" not in linked, linked
     unknown = run("errors", "explain", "AGGREGATE_SEQUENCE")
