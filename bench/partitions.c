@@ -171,9 +171,10 @@ int main(int argc, char **argv) {
   PGconn *server = PQconnectdb(url);
   event_log logs[LOGS] = {0};
   for (int i = 0; i < LOGS; i++) {
-    (void)snprintf(logs[i].database, sizeof logs[i].database, "partitions_%ld_%d", (long)getpid(), i);
-    (void)snprintf(logs[i].url, sizeof logs[i].url, "%.900s%cdbname=%.63s", url, strchr(url, '?') ? '&' : '?',
-                   logs[i].database);
+    char name[sizeof logs[i].database] = "";
+    (void)snprintf(name, sizeof name, "partitions_%ld_%d", (long)getpid(), i);
+    memcpy(logs[i].database, name, sizeof name);
+    (void)snprintf(logs[i].url, sizeof logs[i].url, "%.900s%cdbname=%.63s", url, strchr(url, '?') ? '&' : '?', name);
     on_database(server, "CREATE", &logs[i]);
     fill(&logs[i], i == MANY ? months : i, events);
   }

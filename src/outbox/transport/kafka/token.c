@@ -21,8 +21,8 @@ enum { ASSUMED_LIFE_MS = 300000, LIFE_MOST_S = 366 * 86400 };
 #define CODE "KAFKA_TOKEN_UNAVAILABLE"
 
 typedef struct token {
-  char text[TOKEN_BYTES_MOST + 1];
   int64_t expires_ms, renew_ms; /* wall clock, as the issuer and librdkafka count */
+  char text[TOKEN_BYTES_MOST + 1];
 } token;
 
 struct trilha_kafka_token_cache {
