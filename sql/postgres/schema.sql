@@ -412,7 +412,7 @@ BEGIN
     PERFORM set_config('trilha.archiving', '', true);
 END
 $$;
-CREATE FUNCTION core.archive_return_keys(p_rows json) RETURNS bigint
+CREATE FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -424,7 +424,7 @@ DECLARE
     lowest CONSTANT bigint := (SELECT min(e.sequence_number) FROM unnest(given) e);
     part_end bigint;
 BEGIN
-    UPDATE core.archive_part p SET keys_swept_to = least(p.keys_swept_to, lowest - 1)
+    UPDATE core.archive_part p SET keys_swept_to = least(p.keys_swept_to, CASE WHEN p_sweep THEN lowest - 1 END)
     WHERE p.last_sequence = (SELECT min(o.last_sequence) FROM core.archive_part o WHERE o.last_sequence >= lowest) AND p.keys_swept_to IS NOT NULL
     RETURNING p.last_sequence INTO part_end;
     WITH back AS (INSERT INTO core.archived_event
@@ -3321,6 +3321,7 @@ CREATE FUNCTION core.require_dead_letter_event() RETURNS trigger
     SET enable_seqscan TO 'off'
     AS $$
 BEGIN
+    IF NEW.sequence_number <= core.archive_horizon() THEN LOCK TABLE core.archive_part IN ROW EXCLUSIVE MODE; END IF;
     IF EXISTS (SELECT FROM core.event_position e WHERE e.event_id = NEW.event_id) THEN RETURN NULL; END IF;
     RAISE EXCEPTION 'insert or update on table "dead_letter_queue" violates foreign key constraint "dead_letter_queue_event_id_fkey"'
         USING ERRCODE = 'foreign_key_violation', SCHEMA = 'core', TABLE = 'dead_letter_queue', CONSTRAINT = 'dead_letter_queue_event_id_fkey';
@@ -3615,9 +3616,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_forward_holds_store(jsonb)', 'writer', 'EXECUTE', ''),
     ('table', 'archive_fingerprint', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'archive_horizon()', 'reader,writer,operator', 'EXECUTE', ''),
-    ('function', 'archive_return_keys(json)', 'writer', 'EXECUTE', ''),
+    ('function', 'archive_return_keys(json, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'archive_first_awaited()', 'reader,writer,operator', 'EXECUTE', ''),
-    ('function', 'archive_expiry_obstacles()', '', 'EXECUTE', ''),
+    ('function', 'archive_expiry_obstacles()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'archive_add_totals()', '', 'EXECUTE', ''),
     ('function', 'archive_sweep_keys(bigint)', '', 'EXECUTE', ''),
     ('function', 'archive_end_expiry(bigint)', '', 'EXECUTE', ''),
@@ -4569,6 +4570,9 @@ REVOKE ALL ON FUNCTION core.archive_begin_step(p_operation text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_confirm_claim(p_token text, p_from text, p_moved jsonb, p_action text, p_user text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_end_expiry(p_last bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_expiry_obstacles() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_expiry_obstacles() TO trilha_operator;
+GRANT ALL ON FUNCTION core.archive_expiry_obstacles() TO trilha_reader;
+GRANT ALL ON FUNCTION core.archive_expiry_obstacles() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_first_awaited() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.archive_first_awaited() TO trilha_operator;
 GRANT ALL ON FUNCTION core.archive_first_awaited() TO trilha_reader;
@@ -4597,8 +4601,8 @@ GRANT SELECT ON TABLE core.archive_part TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_require_whole(p_part core.archive_part) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_begin(p_first bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FROM PUBLIC;
-REVOKE ALL ON FUNCTION core.archive_return_keys(p_rows json) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.archive_return_keys(p_rows json) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_sweep_keys(p_limit bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) TO trilha_operator;

@@ -40,6 +40,24 @@ def test_a_colony_gets_the_same_events_from_kafka_as_from_the_log():
         assert service.sql("SELECT count(*) FROM core.event_log") == [("0",)]
 
 
+def test_events_whose_ids_have_expired_are_forwarded_and_become_dead_letters():
+    """The second file is dense enough for a range scan, and the key of its last order is gone."""
+    names = [*map(str, range(250)), "FAIL"]
+    rows = [(TYPE, json.dumps({"pedido": name}), "2024-01" if n < 125 else "2024-02") for n, name in enumerate(names)] + [("conta.paga", "{}", "2024-02")] * 2
+    values = [(str(uuid.uuid4()), kind, "loja", payload, *[f"{month}-15T10:00:00.00Z"] * 2) for kind, payload, month in rows]
+    for postgres in STORES:
+        with Service(Topic(1).settings(consume={}, **FORWARD), postgres) as s:
+            s.sql("INSERT INTO core.event_log (event_id, tipo, origem, payload, criado_em, timestamp) VALUES " + ", ".join(map(str, values)))
+            expire = ("archive", "run", "--to", "cold", "--ids", "30d", "--yes")
+            s.ok(*expire)
+            s.ok("kafka", "forward", "--once")
+            s.ok(*expire)
+            s.ok(*ONCE)
+            s.ok(*expire)
+            assert s.orders() == names and [row["sequence_number"] for row in s.rows("dlq", "list")] == ["251"]
+            assert s.sql("SELECT sequence_number FROM core.event_position ORDER BY 1") == [("1",), ("125",), ("251",), ("252",), ("253",)]
+
+
 def test_a_failure_is_a_dead_letter_that_is_reprocessed_and_never_forwarded_back():
     for postgres in STORES:
         topic = Topic(1)

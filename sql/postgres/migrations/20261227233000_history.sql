@@ -79,6 +79,9 @@ BEGIN
         -- The key that an anchor below the horizon names may have left, and one may have come back in its place.
         ['core.cursors_check(text, text[])', 'AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id FROM',
             'AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id OR c.anchored <= core.archive_horizon() FROM'],
+        -- Waits for a sweep that may be deleting the key, and makes the next sweep wait until it can see the dead letter.
+        ['core.require_dead_letter_event()', 'IF EXISTS (', E'IF NEW.sequence_number <= core.archive_horizon() THEN '
+            'LOCK TABLE core.archive_part IN ROW EXCLUSIVE MODE; END IF;\n    IF EXISTS ('],
         -- The event that has the number may be known only to the files, which the caller then reads.
         ['core.outbox_sequence_reused(bigint, uuid, text, text, text, text, bigint)', 'RETURN core.aggregate_sequence_taken(',
             'RETURN (core.archive_horizon() > 0 AND NOT EXISTS (SELECT FROM core.event_position_of(p_event))) OR core.aggregate_sequence_taken(']]
@@ -122,9 +125,9 @@ BEGIN
 END
 $$;
 
--- Puts back the keys of events of one expired part, for a consumer or a restore. p_rows is as for core.archive_restore_rows(). Returns the first of them
--- whose id the log has given to another event, or NULL. Waits for a sweep, which deletes the keys again once no consumer awaits them.
-CREATE FUNCTION core.archive_return_keys(p_rows json) RETURNS bigint
+-- Puts back the keys of events of one expired part, for a consumer, a dead letter or a restore. p_rows is as for core.archive_restore_rows(). Returns the
+-- first of them whose id the log has given to another event, or NULL. Waits for a sweep. With p_sweep, the next one deletes the keys that no consumer awaits.
+CREATE FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     given CONSTANT core.event_row[] := ARRAY(SELECT e FROM json_array_elements(p_rows) r
@@ -132,7 +135,7 @@ DECLARE
     lowest CONSTANT bigint := (SELECT min(e.sequence_number) FROM unnest(given) e);
     part_end bigint;
 BEGIN
-    UPDATE core.archive_part p SET keys_swept_to = least(p.keys_swept_to, lowest - 1)
+    UPDATE core.archive_part p SET keys_swept_to = least(p.keys_swept_to, CASE WHEN p_sweep THEN lowest - 1 END)
     WHERE p.last_sequence = (SELECT min(o.last_sequence) FROM core.archive_part o WHERE o.last_sequence >= lowest) AND p.keys_swept_to IS NOT NULL
     RETURNING p.last_sequence INTO part_end;
     WITH back AS (INSERT INTO core.archived_event

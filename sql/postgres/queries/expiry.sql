@@ -58,8 +58,8 @@ WHERE NOT EXISTS (SELECT FROM core.archive_first_awaited() w WHERE w.sequence_nu
 SELECT core.archive_sweep_keys($1::int8)::int4::int8;
 
 -- name: expiry_return_keys
--- $1 rows as JSON. Returns the first event whose id another one has. Locks the part's row.
-SELECT core.archive_return_keys($1::text::json);
+-- $1 rows as JSON, $2 1 if the next sweep is to examine them. Returns the first event whose id another one has. Locks the part's row.
+SELECT core.archive_return_keys($1::text::json, $2::int8 = 1);
 
 -- name: expiry_end
 -- $1 the part's end. Returns 1 if it has all its keys and is not expired. Locks core.archive_part.

@@ -77,7 +77,7 @@ RETURNING 1;
 -- name: expiry_return_keys
 -- Index: both tables' event_id.
 UPDATE core_archive_part SET keys_swept_to = min(keys_swept_to, json_extract(?1, '$[0].sequence_number') - 1)
-WHERE last_sequence = (SELECT min(last_sequence) FROM core_archive_part WHERE last_sequence >= json_extract(?1, '$[0].sequence_number'));
+WHERE ?2 AND last_sequence = (SELECT min(last_sequence) FROM core_archive_part WHERE last_sequence >= json_extract(?1, '$[0].sequence_number'));
 INSERT OR IGNORE INTO core_archived_event
 SELECT json_extract(r.value, '$.sequence_number'), json_extract(r.value, '$.criado_em'), iif(json_extract(r.value, '$.aggregate_sequence') IS NULL, NULL,
         json_array(json_extract(r.value, '$.origem'), json_extract(r.value, '$.tenant_id'), json_extract(r.value, '$.aggregate_type'),

@@ -42,6 +42,9 @@ void trilha_doctor_attachments(trilha_doctor *d) {
   inspection i = {d, .configured = d->options->declared.archives};
   trilha_archive_job job = {
       .size = sizeof job, .before = d->options->declared.archive_before, .notice = report_notice, .user = &i};
+  const trilha_doctor_declared *declared = &d->options->declared;
+  if (declared->is_set != NULL && declared->is_set(declared->user, "archive", NULL, "ids_days"))
+    job.ids_ms = TRILHA_ARCHIVE_IDS_MS_MIN; /* the obstacles are the same for any age */
   trilha_status status = trilha_log_get_status(d->log, &log, &error);
   i.in_use = i.configured || log.archive_parts + log.unfinished_parts > 0;
   if (!i.in_use || job.before == NULL) job.before = "now"; /* only a time in the future is worth a warning then */

@@ -150,6 +150,10 @@ static trilha_status report_behind(void *user, const trilha_cell *row, trilha_er
   return trilha_archive_notify(((const findings *)user)->job, "behind", row[0].text, err);
 }
 
+static trilha_status report_expiry_obstacle(void *user, const trilha_cell *row, trilha_error *err) {
+  return trilha_archive_notify(((const findings *)user)->job, "obstacle", row[0].text, err);
+}
+
 trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archive_job *job, trilha_error *err) {
   findings f = {.job = job};
   trilha_error problem = {0};
@@ -157,6 +161,9 @@ trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archiv
   trilha_status status = trilha_archive_read_before(job, &before_us, err);
   if (status == TRILHA_OK) status = find(a, "read", &f, err);
   if (status == TRILHA_OK) status = find(a, "remove", &f, err);
+  const trilha_statement_call expiry = {TRILHA_STATEMENT_archive_expiry_obstacles, .visit = report_expiry_obstacle,
+                                        .user = &f};
+  if (status == TRILHA_OK && job->ids_ms != 0) status = trilha_archive_sql(a, &expiry, trilha_archive_soon(), err);
   const trilha_statement_call behind = {TRILHA_STATEMENT_archive_expiry_behind, .visit = report_behind, .user = &f};
   if (status == TRILHA_OK && atomic_load(&a->watch.horizon) > 0)
     status = trilha_archive_sql(a, &behind, trilha_archive_soon(), err);

@@ -1,4 +1,5 @@
-/* archive/expire: lets the ids of old parts expire, and puts their keys back for a consumer or a restore.
+/* archive/expire: lets the ids of old parts expire, and puts their keys back for a consumer, a dead letter or a
+ * restore.
  *
  * A part's fingerprints are stored first, then the horizon moves, and only then are keys deleted. Every snapshot that
  * lacks a key therefore has a horizon that covers it. Each step may be repeated, also by several archivers. */
@@ -155,8 +156,8 @@ trilha_status trilha_archive_expire(trilha_archive *a, const trilha_archive_job 
 
 /* --- putting keys back -------------------------------------------------------------------------------------------- */
 
-trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_row *rows, size_t count,
-                                         size_t *ret_count, trilha_error *err) {
+static trilha_status return_keys(trilha_archive *a, const trilha_event_row *rows, size_t count, bool sweep_again,
+                                 size_t *ret_count, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json = {0};
   char id[TRILHA_UUID_TEXT_SIZE];
   int64_t reused = 0;
@@ -167,7 +168,7 @@ trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_r
     trilha_archive_add_row(&json, &key);
   }
   trilha_buffer_add_char(&json, ']');
-  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(&json))};
+  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(&json)), trilha_value_number(sweep_again)};
   const trilha_statement_call insert = {TRILHA_STATEMENT_archive_expiry_return_keys, TRILHA_ARCHIVE_PARAMETERS(p)};
   trilha_status status = trilha_buffer_check(&json, err);
   if (status == TRILHA_OK) status = run_for_number(a, insert, &reused, err);
@@ -180,6 +181,43 @@ trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_r
                           "queries return both events, but this one cannot be restored, and a consumer must skip it: "
                           "move its cursor to %lld with `trilha consumers move`",
                           id, (long long)reused, (long long)reused);
+}
+
+trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_row *rows, size_t count,
+                                         size_t *ret_count, trilha_error *err) {
+  return return_keys(a, rows, count, true, ret_count, err);
+}
+
+/* A running sweep must not come back for this key before the dead letter is stored. The dead letter's purge frees it.
+ */
+static trilha_status keep_key(void *user, const trilha_event_row *row, trilha_error *err) {
+  size_t returned = 0;
+  return return_keys(user, row, 1, false, &returned, err);
+}
+
+/* The database refuses the dead letter of an event without a key. A consumer of the log has put the key back before it
+ * called its handler, but a consumer of Kafka and a redelivery have not. */
+trilha_status trilha_archive_dead_letter_fail(trilha_store *store, const trilha_failure *failure, int64_t max_attempts,
+                                              trilha_deadline deadline, int64_t *ret_attempts, trilha_error *err) {
+  trilha_archive *a = trilha_archive_of(store);
+  trilha_archive_reader r = {.archive = a, .deadline = deadline, .strict = true, .visit = keep_key, .user = a};
+  trilha_event_row wanted = {0};
+  trilha_error refusal = {0};
+  int64_t sequence = 0;
+  trilha_status status =
+      a->database_delivery->dead_letter_fail(store, failure, max_attempts, deadline, ret_attempts, &refusal);
+  if (status != TRILHA_INVALID) return status == TRILHA_OK ? status : trilha_error_copy(err, &refusal);
+  status = trilha_archive_refresh(a, deadline, err);
+  if (status != TRILHA_OK) return status;
+  memcpy(wanted.event_id, failure->event_id, sizeof wanted.event_id);
+  do {
+    trilha_archive_reader_begin(&r);
+    status = trilha_archive_locate_expired(&r, &wanted, 1, false, &sequence);
+    if (status == TRILHA_OK && sequence != 0) status = trilha_archive_deliver_one(&r, sequence);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  if (status != TRILHA_OK) return status;
+  if (sequence == 0) return trilha_error_copy(err, &refusal);
+  return a->database_delivery->dead_letter_fail(store, failure, max_attempts, deadline, ret_attempts, err);
 }
 
 static trilha_status return_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {

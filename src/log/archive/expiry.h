@@ -56,6 +56,10 @@ trilha_status trilha_archive_expire(trilha_archive *a, const trilha_archive_job 
  * the log has given to another event; *ret_count is the number of events before it. */
 trilha_status trilha_archive_return_keys(trilha_archive *a, const trilha_event_row *rows, size_t count,
                                          size_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
+/* The store's dead_letter_fail, also for an event whose id has expired. */
+trilha_status trilha_archive_dead_letter_fail(trilha_store *store, const trilha_failure *failure, int64_t max_attempts,
+                                              trilha_deadline deadline, int64_t *ret_attempts,
+                                              trilha_error *err) TRILHA_MUST_USE;
 /* Puts back all keys of the newest part, if its ids have expired. */
 trilha_status trilha_archive_end_expiry(trilha_archive *a, const trilha_archive_record *part,
                                         const trilha_archive_job *job, trilha_error *err) TRILHA_MUST_USE;

@@ -309,6 +309,7 @@ trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_op
   a->op.events_after = events_after;
   if (a->op.events_ask != NULL) a->op.events_ask = events_ask;
   a->delivery.events_due = events_due;
+  a->delivery.dead_letter_fail = trilha_archive_dead_letter_fail;
   port->watch(store, &a->watch);
   store->op = &a->op;
   store->delivery = &a->delivery;

@@ -79,18 +79,18 @@ static trilha_status has_expired_id(trilha_archive_reader *r, const trilha_event
 static trilha_status refuse_expired(trilha_archive *a, const trilha_event_row *rows, size_t count,
                                     trilha_deadline deadline, trilha_error *err) {
   const int64_t old_us = trilha_clock_wall_us() - (int64_t)TRILHA_ARCHIVE_IDS_MS_MIN * 1000;
-  bool old_time = false, old_id_only = false, expired = false;
+  bool old_time = false, old_id = false, expired = false;
   for (size_t i = 0; i < count; i++) {
     old_time |= rows[i].timestamp_us < old_us;
-    old_id_only |= rows[i].timestamp_us >= old_us && time_in_id(rows[i].event_id) < old_us;
+    old_id |= time_in_id(rows[i].event_id) < old_us;
   }
-  if (!old_time && !old_id_only) return TRILHA_OK;
+  if (!old_time && !old_id) return TRILHA_OK;
   trilha_archive_reader r = {.archive = a, .deadline = deadline, .strict = true};
   trilha_status status = trilha_archive_refresh(a, deadline, err);
   if (status != TRILHA_OK) return status;
   do {
     trilha_archive_reader_begin(&r);
-    status = has_expired_id(&r, rows, count, !old_id_only, &expired);
+    status = has_expired_id(&r, rows, count, !old_id, &expired);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
   const bool unreadable = status != TRILHA_OK && strncmp(r.error.code, "ARCHIVE_", strlen("ARCHIVE_")) == 0;
   if (unreadable && count == 1) trilha_error_while(err, "checking whether this id is that of an archived event");

@@ -1,11 +1,12 @@
 # archive: ids that expire, and resolved dead letters that are purged.
 """test_expiry.py PROGRAM TWIN"""
 import json
+import signal
 import subprocess
 import sys
 import uuid
 
-from rig import KIND, TYPES, Scene, on_postgresql, parsed, program, tap
+from rig import KIND, TYPES, Scene, on_postgresql, parsed, paused, program, tap, wait_until
 from stores import order
 
 ALL_TYPES = [word for name in TYPES for word in ("--type", name)]
@@ -129,6 +130,7 @@ def test_a_repeated_id_is_recognised_by_its_age_and_otherwise_stops_a_consumer()
         assert keys(s.log) == [1, 4]
         answers = publish(s.log, {**order(1), "timestamp": OLD}, {**order(2), "event_id": random, "timestamp": OLD}, {**order(3), "event_id": timed})
         assert [answer["sequence_number"] for answer in answers[1:]] == ["2", "3"] and count(s.log) == 6, answers
+        assert publish(s.log, {**order(3), "event_id": timed, "timestamp": "2024-06-01T10:00:00Z"})[0]["sequence_number"] == "3"
 
         [answer] = publish(s.log, {**order(4), "event_id": random})
         assert count(s.log) == 7 and json.loads(s.log.run("events", "show", random, "--json").out)["sequence_number"] == answer["sequence_number"]
@@ -175,6 +177,9 @@ def test_a_foreign_key_to_the_keys_is_an_obstacle():
         s.log.sql(f"CREATE TABLE note (event_id {'TEXT' if KIND == 'sqlite' else 'uuid'} REFERENCES {target} (event_id) ON DELETE CASCADE)",
                   f"INSERT INTO note VALUES ('{uuid.UUID(int=2)}')")
         assert "ARCHIVE_OBSTACLE" in s.log.archive(*EXPIRE, status=1).err and len(keys(s.log)) == 4 and s.log.number("SELECT count(*) FROM note") == 1
+        assert "archiving is refused" not in s.log.folder.run("doctor", TRILHA_STORE=s.log.url).out
+        s.folder.write("trilha.yaml", "archive: {to: cold, ids_days: 30}\n")
+        assert "archiving is refused" in s.log.run("doctor", status=1).out
 
 
 @on_postgresql
@@ -183,6 +188,21 @@ def test_a_file_without_fingerprints_is_read():
         s.log.archive(*EXPIRE)
         s.log.sql("DELETE FROM core.archive_fingerprint")
         s.log.run("events", "show", str(uuid.UUID(int=2)))
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_sweep_keeps_the_key_of_a_dead_letter_that_is_being_stored():
+    with Scene((4, 4)) as s:
+        sweep = paused(s, "archive.expire.swept_some", "archive", "run", "--to", "cold", "--yes", *EXPIRE)
+        [(number,)] = s.log.sql(f"SELECT sequence_number FROM core.archived_event WHERE event_id = '{uuid.UUID(int=6)}'")
+        s.log.sql("BEGIN", f"SELECT core.dead_letter_fail('{uuid.UUID(int=6)}', {number}, 'billing', 'h', 'failed', NULL, 5, NULL, NULL)")
+        sweep.send_signal(signal.SIGCONT)
+        waits = "SELECT 1 FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
+        wait_until(lambda: sweep.poll() is not None or s.log.sql(waits), "the sweep waits or ends")
+        s.log.sql("COMMIT")
+        sweep.wait(program.TIMEOUT_S)
+        s.log.archive(*EXPIRE)
+        assert keys(s.log) == sorted([int(number), *ends(s.log)])
 
 
 def test_only_old_resolved_dead_letters_that_the_cursor_has_passed_are_purged():

@@ -5,12 +5,13 @@
 #include "consumer/kafka/log_reader.h"
 
 #include "base/error.h"
+#include "store/operator.h"
 
 enum { BACKLOG_ROWS = 100 }; /* after a shorter page, a thread would cost more than it saves */
 enum { READ_ROWS = 1000 };
 
 void trilha_kafka_log_reader_init(trilha_kafka_log_reader *r, trilha_consumer *c) {
-  *r = (trilha_kafka_log_reader){.c = c, .mark = c->mark};
+  *r = (trilha_kafka_log_reader){.c = c, .mark = c->mark, .horizon = -1};
   memcpy(r->after, c->positions, c->options.type_count * sizeof *r->after);
 }
 
@@ -76,6 +77,21 @@ static trilha_status read_types(trilha_kafka_log_reader *r, const trilha_cursor 
   return TRILHA_OK;
 }
 
+static trilha_status keep_horizon(void *user, const trilha_cell *totals, trilha_error *err) {
+  enum { HORIZON = 6 };
+  *(int64_t *)user = totals[HORIZON].number;
+  return TRILHA_OK;
+}
+
+/* A cursor moves only to an event whose key the database has, and only a read by type puts back an expired one. Asking
+ * once is enough, because the keys that a cursor has yet to pass are not deleted. */
+static bool has_keys_after(trilha_kafka_log_reader *r, int64_t after) {
+  const trilha_statement_call totals = {TRILHA_STATEMENT_archive_totals, .visit = keep_horizon, .user = &r->horizon};
+  trilha_error ignored = {0}; /* the read by type reports a store that fails */
+  if (r->horizon < 0 && trilha_statement_on_log(r->c->store, &totals, &ignored) != TRILHA_OK) return false;
+  return after >= r->horizon;
+}
+
 /* Adds up to READ_ROWS to the page. Returns whether more may be read at once. */
 static bool read_more(trilha_kafka_log_reader *r) {
   const trilha_consumer *c = r->c;
@@ -91,7 +107,7 @@ static bool read_more(trilha_kafka_log_reader *r) {
   }
   if (count == 0) return false;
   const size_t before = r->page->count;
-  const bool scans = r->dense && r->mark.sequence_number - lowest >= BACKLOG_ROWS;
+  const bool scans = r->dense && r->mark.sequence_number - lowest >= BACKLOG_ROWS && has_keys_after(r, lowest);
   r->read_to = lowest;
   const trilha_status status = scans ? scan_range(r, lowest, deadline) : read_types(r, from, count, deadline);
   /* Rows come in the order of the log, so no type has another up to the last one. */

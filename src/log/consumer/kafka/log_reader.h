@@ -26,6 +26,7 @@ typedef struct trilha_kafka_log_reader {
   trilha_log_mark mark;
   trilha_kafka_log_page *page; /* that is being filled */
   int64_t read_to, read_most;  /* the last sequence number that a read has passed, and that it may pass */
+  int64_t horizon;             /* the last sequence number whose id has expired; -1: not read yet */
   bool dense;                  /* at least half of the last read's range was forwarded */
   trilha_error error;
   pthread_t thread;
