@@ -6,14 +6,6 @@ from program import ROOT, run, tap
 from stores import parsed
 
 DOCUMENT = ROOT / "docs/operating/api.md"
-HEAD = """# HTTP statuses
-
-An [error code](error-codes.md) gets the HTTP status of its exact mapping, otherwise that of its suffix, otherwise 400. Responses never include the reason given here.
-A C program can add mappings with `trilha_error_map_add()` ([trilha/errors.h](../../include/trilha/errors.h)). `trilha errors list` prints this table.
-
-| code | status | because |
-| --- | --- | --- |
-"""
 
 
 def test_list_has_exact_mappings_with_reasons_then_ten_suffixes_then_400():
@@ -55,12 +47,14 @@ def test_explain_prints_the_reference_page_s_meaning_and_advice_as_plain_text():
 
 
 def test_the_documentation_is_the_table():
-    rows = parsed(run("errors", "list", "--json").out)
-    text = HEAD + "".join(f"| `{'…' if row['rule'] == 'suffix' else ''}{row['code']}` | {row['status']} | {row['because'] or ''} |\n"
-                          for row in rows)
+    codes = {}
+    for row in parsed(run("errors", "list", "--json").out)[:-1]:
+        codes.setdefault(row["status"], []).append(f"`{'…' if row['rule'] == 'suffix' else ''}{row['code']}`")
+    table = "| status | codes |\n| --- | --- |\n" + "".join(f"| {status} | {', '.join(codes[status])} |\n" for status in sorted(codes))
+    text, blocks = re.subn(r"(<!-- generated: statuses -->\n).*?(<!-- end -->)", rf"\1\n{table}\n\2", DOCUMENT.read_text(encoding="utf-8"), flags=re.S)
     if os.environ.get("TRILHA_UPDATE_DOCS"):
         DOCUMENT.write_text(text, encoding="utf-8")
-    assert DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 writes docs/operating/api.md anew"
+    assert blocks == 1 and DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 updates the table in docs/operating/api.md"
 
 
 if __name__ == "__main__":
