@@ -5,6 +5,8 @@ import re
 FAULTS = "tests/fault/fault-points.md"
 LIMITS = "docs/reference/limits.md"
 DIAGNOSTICS = "docs/reference/diagnostics.md"
+MANUAL_PAGES_MAX = 45
+MANUAL_WORDS_BELOW = 77_000
 
 # Data of others, and the texts that must name what they forbid.
 EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus/")
@@ -185,6 +187,15 @@ def links_of_documents_resolve(tree):
                     yield path, number, f"the link to {target} names no heading there"
 
 
+def manual_is_short(tree):
+    """The manual is the Markdown in docs/, without the design decisions. Words are counted as by `wc -w`."""
+    words = [len(text.split()) for path, text in tree.texts() if re.match(r"docs/(?!adr/).*\.md$", path)]
+    if len(words) > MANUAL_PAGES_MAX:
+        yield "docs/README.md", 1, f"the manual has {len(words)} pages, and may have {MANUAL_PAGES_MAX}: join two topics"
+    if sum(words) >= MANUAL_WORDS_BELOW:
+        yield "docs/README.md", 1, f"the manual has {sum(words):,} words, and must stay below {MANUAL_WORDS_BELOW:,}: shorten a page"
+
+
 def sql_queries_say_their_locks_and_index(tree):
     for path, text in tree.texts():
         if not re.match(r"sql/.*/queries/.*\.sql$", path):
@@ -205,4 +216,5 @@ def programs_can_be_run(tree):
 
 RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents,
          users_read_no_name_of_an_absent_file, fault_points_are_unique_and_listed,
-         limits_are_listed, diagnostics_are_listed, links_of_documents_resolve, sql_queries_say_their_locks_and_index, programs_can_be_run]
+         limits_are_listed, diagnostics_are_listed, links_of_documents_resolve, manual_is_short,
+         sql_queries_say_their_locks_and_index, programs_can_be_run]
