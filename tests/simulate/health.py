@@ -15,6 +15,7 @@ def findings(world):
     """Problems, warnings and checks that could not run."""
     configuration = ("--config", world.services[-1].file) if world.services else ()
     result = world.run("doctor", "--json", *configuration, may_fail=True, quiet=True)
+    properties.require_nothing_erased(world, "doctor", result)
     found = [row for row in result.rows if row["level"] != "ok"]
     require(result.rows and result.returncode == any(row["level"] == "problem" for row in found), 6,
             "the exit status of `trilha doctor` does not match its findings", result.text[-1500:])
@@ -55,8 +56,8 @@ def check_honest(world):
         idle = [name for name in world.model.destinations() if name not in routes and not any(name in item.destinations for item in world.model.items)]
         advised = [row for row in found if row["check"] == "workers" and row["subject"] == f"outbox {outbox}" and set(idle) & set((row["fix"] or "").split())]
         require(not advised, 6, "`trilha doctor` asks for a worker of a destination without routes and messages", describe(advised))
-    if unexplained:
-        raise Violation(6, f"`trilha doctor` has a problem of the check '{unexplained[0]['check']}', and nothing is wrong", describe(unexplained))
+    for row in unexplained:
+        require(False, 6, f"`trilha doctor` has a problem of the check '{row['check']}', and nothing is wrong", describe(unexplained))
     return problems
 
 

@@ -2,12 +2,12 @@
 import ast
 import contextlib
 import dataclasses
-import hashlib
-import math
 import traceback
 
 import health
 import properties
+from aim import Aim
+from chance import chance, pick, pick_weighted
 from model import Violation
 from registry import HOOKS, OPERATIONS
 from world import Refused, Setup, World
@@ -54,43 +54,32 @@ def parse(script):
     return History(Setup(**setup.arguments), steps)
 
 
-def chance(*words):
-    """A number in (0, 1) that depends only on the words. So a new operation changes only the histories that draw it."""
-    return (int.from_bytes(hashlib.sha256(repr(words).encode()).digest()[:6]) + 0.5) / 2**48
-
-
-def pick(choices, *words):
-    return choices[int(chance(*words) * len(choices))]
-
-
-def draw_swarm(seed, store, excluded, included):
-    """A small subset of the operations, with those that they need."""
-    usable = {name: each for name, each in OPERATIONS.items() if store in each.stores and not excluded & {name, *each.options}}
+def draw_swarm(seed, usable, included, aim):
+    """The names of a small subset of the operations, with those that they need."""
     options = {option for name, each in usable.items() for option in each.options
-               if included & {name, option} or chance(seed, "option", option) < OPTION_SHARE}
+               if included & {name, option} or (name in aim.pair if aim else chance(seed, "option", option) < OPTION_SHARE)}
     usable = {name: each for name, each in usable.items() if options.issuperset(each.options)}
-    waiting = [name for name, each in usable.items()
-               if each.always or name in included or chance(seed, "swarm", name) < (SHARE_WITH_OPTION if each.options else SWARM_SHARE)]
+    drawn = aim.choose_targets(usable) if aim else {name for name, each in usable.items()
+                                                    if chance(seed, "swarm", name) < (SHARE_WITH_OPTION if each.options else SWARM_SHARE)}
+    waiting = [name for name, each in usable.items() if each.always or name in included or name in drawn]
     swarm = set()
     while waiting:
         name = waiting.pop()
         if name in usable and name not in swarm:
             swarm.add(name)
             waiting += usable[name].needs
-    return [usable[name] for name in sorted(swarm)]
+    return sorted(swarm)
 
 
-def draw_steps(world, seed, swarm, count):
+def draw_steps(world, seed, swarm, count, aim):
     """Each step is a weighted draw among the operations that apply. Some arguments keep one value, so that steps meet on it."""
     for index in range(count):
-        def rank(each, index=index):
-            return -math.log(chance(seed, index, each.name)) / each.weight
-        usable = [each for each in swarm if each.applies(world)]
+        usable = {name: OPERATIONS[name].weight for name in swarm if OPERATIONS[name].applies(world)}
         if not usable:
             return
-        chosen = min(usable, key=rank)
-        yield Step(chosen.name, {name: pick(values, seed, name) if chance(seed, "fixed", name) < 0.5 else pick(values, seed, index, name)
-                                 for name, values in chosen.choices.items()})
+        chosen = pick_weighted((aim and aim.weights(world, index, swarm, usable)) or usable, seed, index)
+        yield Step(chosen, {name: pick(values, seed, name) if chance(seed, "fixed", name) < 0.5 else pick(values, seed, index, name)
+                            for name, values in OPERATIONS[chosen].choices.items()})
 
 
 def perform(world, step):
@@ -133,10 +122,16 @@ def repeat(installation, history):
     return run(installation, history.setup, lambda _: history.steps)
 
 
-def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset()):
-    """`excluded` has names of operations and options that must not be drawn."""
-    store = pick(stores, seed, "store")
-    release = pick(sorted(installation.releases), seed, "release") if installation.releases and chance(seed, "upgrade") < 0.25 else None
-    swarm = draw_swarm(seed, store, excluded if installation.addon else excluded | {"node"}, included)
-    setup = Setup(store, release, tuple(sorted({option for each in swarm for option in each.options})))
-    return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count))
+def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset(), wanted=()):
+    """`excluded` has names of operations and options that must not be drawn. With `wanted` pairs, the history aims at some of them."""
+    excluded |= {name for name, is_there in (("node", installation.addon), ("upgrade", installation.releases)) if not is_there}
+    usable = {name: each for name, each in OPERATIONS.items() if set(stores) & set(each.stores) and not excluded & {name, *each.options}}
+    wanted = [pair for pair in wanted if usable.keys() >= set(pair)]
+    aim = Aim(seed, wanted) if wanted else None
+    pair = aim.pair if aim else ()
+    store = pick([each for each in stores if all(each in usable[name].stores for name in pair)], seed, "store")
+    upgrades = "upgrade" in usable and ("upgrade" in pair if aim else chance(seed, "upgrade") < 0.25)
+    swarm = draw_swarm(seed, {name: each for name, each in usable.items() if store in each.stores and (upgrades or name != "upgrade")}, included, aim)
+    setup = Setup(store, pick(sorted(installation.releases), seed, "release") if upgrades else None,
+                  tuple(sorted({option for name in swarm for option in usable[name].options})))
+    return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count, aim))

@@ -23,6 +23,7 @@ COMMITTED, DELAYED, ABSENT, LOST = "committed", "delayed", "absent", "lost"
 PROPERTIES = {0: "a command works", 1: "nothing is lost in silence", 2: "order holds and effects happen once",
               3: "maintenance changes no read", 4: "erasure reaches one person and nobody else",
               5: "the application's rows and tenants are untouched", 6: "the health report is honest", 7: "the advice works"}
+KNOWN = set()  # violations that `--known` lets a history go past
 
 
 class Violation(Exception):
@@ -30,12 +31,12 @@ class Violation(Exception):
 
     def __init__(self, number, summary, detail=""):
         super().__init__(f"property {number} ({PROPERTIES[number]}): {summary}")
-        self.detail = str(detail)
+        self.number, self.detail = number, str(detail)
 
 
 def require(condition, number, summary, detail=""):
-    if not condition:
-        raise Violation(number, summary, detail)
+    if not condition and str(violation := Violation(number, summary, detail)) not in KNOWN:
+        raise violation
 
 
 def new_id(milliseconds=None):

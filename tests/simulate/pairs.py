@@ -1,7 +1,6 @@
 """Counts the ordered pairs of operations that have occurred: the second anywhere after the first, in one history that passed."""
 import collections
 import itertools
-import json
 
 from registry import IMPOSSIBLE, OPERATIONS
 
@@ -18,25 +17,37 @@ def why_impossible(first, second):
 
 
 class Pairs:
-    """With a file, the count goes on from earlier runs."""
+    """The file has a line for each history that passed: its label, its store and its operations. Several runs may append to it at once."""
 
     def __init__(self, file=None):
-        self.file = file
-        self.covered = {tuple(pair) for pair in json.loads(file.read_text())} if file and file.exists() else set()
+        self.file, self.stores, self.covered = file, collections.Counter(), set()
 
-    def add(self, history):
-        self.covered.update(itertools.combinations([step.name for step in history.steps], 2))
-        if self.file:
-            self.file.write_text(json.dumps(sorted(self.covered)))
+    def count(self, line):
+        _, store, *names = line.split()
+        self.stores[store] += 1
+        self.covered.update(itertools.combinations(names, 2))
+
+    def add(self, label, history):
+        line = " ".join([label, history.setup.store, *(step.name for step in history.steps)])
+        if not self.file:
+            self.count(line)
+            return
+        with open(self.file, "a", encoding="utf-8") as file:
+            file.write(line + "\n")
+
+    def missing(self):
+        for line in self.file.read_text().split("\n")[self.stores.total():-1] if self.file and self.file.exists() else ():
+            self.count(line)
+        return [pair for pair in itertools.product(OPERATIONS, repeat=2) if pair not in self.covered and not why_impossible(*pair)]
 
     def report(self, detailed=False):
-        by_reason = collections.defaultdict(list)
+        missing, by_reason = self.missing(), collections.defaultdict(list)
         for pair in itertools.product(OPERATIONS, repeat=2):
             by_reason[why_impossible(*pair)].append(pair)
         possible = by_reason.pop(None)
-        missing = [pair for pair in possible if pair not in self.covered]
         lines = [f"ordered pairs of {len(OPERATIONS)} operations: {len(possible) - len(missing)} of {len(possible)} covered, "
-                 f"{sum(map(len, by_reason.values()))} impossible"]
+                 f"{sum(map(len, by_reason.values()))} impossible; passed histories: "
+                 + (", ".join(f"{count} on {store}" for store, count in sorted(self.stores.items())) or "none")]
         lines += [f"declared impossible, but occurred: {first}, {second}" for pairs in by_reason.values() for first, second in pairs
                   if (first, second) in self.covered]
         for reason, pairs in [*by_reason.items(), ("not covered", missing)] if detailed else ():

@@ -4,7 +4,7 @@ import contextlib
 import difflib
 import json
 
-from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEALED, TENANTS, Violation, canaries_in, require
+from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEALED, TENANTS, canaries_in, require
 from registry import HOOKS
 from world import Refused
 
@@ -43,18 +43,20 @@ def require_lane_order(items, where):
 
 
 def note_dead_letters(world):
-    world.model.failed.update((row["colonia"], row["event_id"]) for row in world.read("dlq", "list", "--limit", "500"))
-    return world.model.failed
+    """Adds the listed dead letters to `model.failed`, and returns them."""
+    rows = world.read("dlq", "list", "--limit", "500")
+    world.model.failed.update((row["colonia"], row["event_id"]) for row in rows)
+    return rows
 
 
-def check_order(world, logged):
+def check_order(world, logged, calls):
     effects = world.outside.effects()
     repeated = [item for item, count in collections.Counter(effects).items() if count > 1]
     require(not repeated, 2, "an inbox let an effect happen twice", repeated)
     require_lane_order(effects, "the receiver")
     started = collections.defaultdict(set)
-    failed = note_dead_letters(world)
-    for call in (each for each in world.model.calls if each.types and each.item in logged):
+    failed = world.model.failed
+    for call in (each for each in calls if each.types and each.item in logged):
         if call.item not in started[call.sink]:
             overtaken = [item for item in logged[:logged.index(call.item)]
                          if item.type in call.types and item not in started[call.sink] and call.sink not in item.excused and (call.sink, item.id) not in failed
@@ -63,14 +65,17 @@ def check_order(world, logged):
         started[call.sink].add(call.item)
 
 
-def check_named(world):
+def check_named(world, dead_letters):
     """Whatever has not arrived after a drain is a dead letter, is in a listed lane, or waits for a reason that the model knows."""
     model = world.model
-    named = {(row["colonia"], row["event_id"]) for row in world.dead_letters()}
+    named = {(row["colonia"], row["event_id"]) for row in dead_letters if row["status"] != "resolved"}
     for colony in model.colonies:
         silent = [item for item in model.owed(colony) if (colony, item.id) not in named]
         require(not silent or colony in model.paused or world.is_halted(), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
     for outbox in OUTBOXES:
+        if delayed := [item for item in model.having(DELAYED) if item.outbox == outbox]:
+            listed = world.run("outbox", "delayed", "--source", outbox, "--json", quiet=True).stdout
+            require(all(item.id in listed for item in delayed), 1, "a delayed message is gone before its time", (delayed, listed))
         owed = [(destination, item) for destination in model.destinations() for item in model.owed(destination) if item.outbox == outbox]
         lanes = {(lane["destination"], lane["tenant_id"], lane["aggregate_key"]): lane for lane in world.lanes(outbox)} if owed else {}
         for destination, item in owed:
@@ -80,14 +85,24 @@ def check_named(world):
                     f"a message waits although {destination} would accept it", (item, lane))
 
 
+def erased_items(world):
+    return [item for item in world.model.having(COMMITTED, DELAYED) if item.erased]
+
+
+def require_nothing_erased(world, command, result):
+    found = canaries_in(result.text) & {item.number for item in erased_items(world)}
+    require(not found, 4, f"`trilha {command}` shows an erased value", f"items {sorted(found)}")
+
+
 def check_erasure(world):
-    """Reads whatever could still quote an erased person."""
-    erased = [item for item in world.model.having(COMMITTED, DELAYED) if item.erased]
-    if not erased:
+    """Reads whatever could still quote an erased person. health.py does so for `trilha doctor`."""
+    if not (erased := erased_items(world)):
         return
+    listed = world.run("dlq", "list", "--limit", "500", "--json", quiet=True)
+    require_nothing_erased(world, "dlq list", listed)
     reveal = ("--reveal", "--reason", "audit")
-    commands = [("events", "list", "--limit", "500"), ("dlq", "list", "--limit", "500"), ("audit", "list"), ("doctor",)]
-    commands += [("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ())) for row in world.read("dlq", "list", "--limit", "500")
+    commands = [("events", "list", "--limit", "500"), ("audit", "list")]
+    commands += [("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ())) for row in listed.rows
                  if world.model.by_id.get(row["event_id"]) in erased][:4]
     commands += [("subject", "export", person, "--tenant", tenant, "--reason", "audit") for person, tenant in sorted({(e.person, e.tenant) for e in erased})]
     for item in [each for each in erased if each.outbox][:4]:
@@ -95,8 +110,10 @@ def check_erasure(world):
         commands += [(*show, *reveal), ("outbox", "lanes", "--source", item.outbox)]
         commands += [(*show, "--answers", "--reason", "audit")] if world.has("0.3.0") else []
     for words in dict.fromkeys(commands):
-        found = canaries_in(world.run(*words, "--json", may_fail=True, quiet=True).text) & {item.number for item in erased}
-        require(not found, 4, f"`trilha {' '.join(words[:2])}` shows an erased value", f"items {sorted(found)}")
+        result = world.run(*words, *["--json"] * (words[0] != "subject"), may_fail=True, quiet=True)
+        require(not result.returncode or world.commands_may_fail() or "NOT_FOUND" in result.code, 0,
+                f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
+        require_nothing_erased(world, " ".join(words[:2]), result)
 
 
 def check_application(world, logged):
@@ -116,8 +133,10 @@ def check_quiet(world):
     """Call it after a drain."""
     with contextlib.suppress(Refused):
         logged = replay(world)
-        check_order(world, logged)
-        check_named(world)
+        calls = list(world.model.calls)  # first: a running consumer may add a dead letter and pass it
+        dead_letters = note_dead_letters(world)
+        check_order(world, logged, calls)
+        check_named(world, dead_letters)
         check_application(world, logged)
     for each in (check_erasure, *HOOKS["check"]):
         with contextlib.suppress(Refused):
@@ -130,8 +149,11 @@ def reads(world):
                 ("events", "list", "--newest-first", "--limit", "3", "--type", SEALED), ("events", "list", "--where", "n=2")]
     commands += [] if world.services else [("dlq", "list", "--limit", "500")]  # a consumer that starts tries its last dead letters again
     commands += [("events", "show", item.id) for item in world.model.having(COMMITTED)[:1] if item in world.model.done[LOG]]
-    answers = {"trilha " + " ".join(words[:2] if words[1] == "show" else words): world.run(*words, "--json", quiet=True, may_fail=True).stdout
-               for words in commands}
+    answers = {}
+    for words in commands:
+        result = world.run(*words, "--json", quiet=True, may_fail=world.commands_may_fail() or not world.has("0.2.0"))
+        require(GRANTED in words or not canaries_in(result.text), 4, f"`trilha {' '.join(words[:2])}` shows a sealed value without a grant", result.text)
+        answers["trilha " + " ".join(words[:2] if words[1] == "show" else words)] = result.stdout
     for each in HOOKS["reads"]:
         answers.update(each(world))
     return answers
@@ -140,4 +162,4 @@ def reads(world):
 def require_same_reads(before, after):
     for name in (each for each in before if before[each] != after.get(each)):
         difference = difflib.unified_diff(str(before[name]).splitlines(), str(after.get(name)).splitlines(), "before", "after", n=0, lineterm="")
-        raise Violation(3, f"`{name}` gives another answer", "\n".join(list(difference)[:12]))
+        require(False, 3, f"`{name}` gives another answer", "\n".join(list(difference)[:12]))

@@ -11,6 +11,7 @@ import sys
 import history
 import registry
 from installation import PACKAGE, Installation
+from model import KNOWN
 from pairs import Pairs
 from shrink import shrink
 
@@ -38,7 +39,11 @@ def parse_arguments():
     add("--without", type=names, default="", metavar="NAMES", help="operations and options that are not drawn, separated by commas")
     add("--no-shrink", action="store_true")
     add("--keep", type=pathlib.Path, metavar="FOLDER", help="also write each failure there, as SEED.history")
-    add("--pairs", type=pathlib.Path, metavar="FILE", help="count the covered pairs over several runs in this file")
+    add = parser.add_mutually_exclusive_group().add_argument
+    add("--pairs", type=pathlib.Path, metavar="FILE", help="record the histories that pass there, and aim at the pairs that they lack; "
+        "an aimed history is repeated by its script, not by its seed")
+    add("--known", type=pathlib.Path, metavar="FILE", help="for a release with faults: add each violation to this file, and go on past those in it")
+    add = parser.add_argument
     add("--list", action="store_true", help="print the operations, and the pairs that are impossible or not covered")
     add("--verbose", action="store_true", help="also print the histories that pass")
     arguments = parser.parse_intermixed_args()
@@ -47,14 +52,31 @@ def parse_arguments():
     return arguments
 
 
-def histories(installation, arguments):
+def histories(installation, arguments, pairs):
     """Yields a label and a finished history."""
     for path in arguments.scripts:
         yield path.stem, history.repeat(installation, history.parse(path.read_text()))
     first = random.randrange(10**9) if arguments.seed is None else arguments.seed
     stores = (arguments.store,) if arguments.store else registry.STORES
     for seed in range(first, first + (arguments.histories or (20 if arguments.seed is None else 1))) if not arguments.scripts else ():
-        yield str(seed), history.generate(installation, seed, stores, arguments.steps, arguments.without, arguments.included)
+        wanted = pairs.missing() if arguments.pairs else ()
+        result = history.generate(installation, seed, stores, arguments.steps, arguments.without, arguments.included, wanted)
+        yield f"aimed-{seed}" if wanted else str(seed), result
+
+
+def shrunk(installation, failure):
+    """Candidates wait less for a service, so the result must fail again with the full time limit."""
+    patience_s, installation.patience_s = installation.patience_s, 7
+    result = shrink(failure, functools.partial(history.repeat, installation))
+    installation.patience_s = patience_s
+    again = history.repeat(installation, result)
+    return again if str(again.violation) == str(failure.violation) else failure
+
+
+def keep(arguments, label, failure):
+    if arguments.keep:
+        arguments.keep.mkdir(parents=True, exist_ok=True)
+        (arguments.keep / f"{label}.history").write_text(failure.script())
 
 
 def main():
@@ -67,25 +89,28 @@ def main():
         print(pairs.report(detailed=True))
         return 0
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    if arguments.known and arguments.known.exists():
+        KNOWN.update(arguments.known.read_text().splitlines())
     seen, count, failed = set(), 0, 0
     with Installation(arguments.program, arguments.release, arguments.addon, arguments.package) as installation:
-        for label, result in histories(installation, arguments):
-            count, failed = count + 1, failed + bool(result.violation)
-            print(f"{label}: {result.setup.store}, {len(result.steps)} steps: {result.violation or 'ok'}", flush=True)
-            if not result.violation:
-                pairs.add(result)
-            elif str(result.violation) in seen and not arguments.scripts:
-                continue
-            elif not arguments.no_shrink:
-                patience_s, installation.patience_s = installation.patience_s, 7
-                result = shrink(result, functools.partial(history.repeat, installation))
-                installation.patience_s = patience_s
-            if result.violation or arguments.verbose:
-                seen.add(str(result.violation))
+        for label, result in histories(installation, arguments, pairs):
+            violation = result.violation and str(result.violation)
+            count, failed = count + 1, failed + bool(violation)
+            print(f"{label}: {result.setup.store}, {len(result.steps)} steps: {violation or 'ok'}", flush=True)
+            if not violation:
+                pairs.add(label, result)
+            else:
+                keep(arguments, label, result)  # before shrinking, which may be interrupted; and another fault may have the same summary
+                if violation in seen and not arguments.scripts:
+                    continue
+                seen.add(violation)
+                if not arguments.no_shrink:
+                    keep(arguments, label, result := shrunk(installation, result))
+                if arguments.known:
+                    KNOWN.add(violation)
+                    arguments.known.write_text("".join(f"{each}\n" for each in sorted(KNOWN)))
+            if violation or arguments.verbose:
                 print(f"\n{result.script()}", flush=True)
-            if result.violation and arguments.keep:
-                arguments.keep.mkdir(parents=True, exist_ok=True)
-                (arguments.keep / f"{label}.history").write_text(result.script())
     print(f"{count - failed} of {count} histories passed\n{pairs.report()}")
     return 1 if failed else 0
 

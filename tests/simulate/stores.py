@@ -1,5 +1,8 @@
 """The application's database. In SQL, `{core}` and an outbox's name in braces stand for its schema or table prefix."""
+import base64
 import contextlib
+import hashlib
+import hmac
 import os
 import pathlib
 import re
@@ -60,7 +63,15 @@ class Server:
 
     def __init__(self, admin_url):
         self.admin_url, self.owner, self.password, self.count = admin_url, f"sim_{secrets.token_hex(4)}", secrets.token_hex(8), 0
-        self.admin(f"CREATE ROLE {self.owner} LOGIN PASSWORD '{self.password}'")
+        self.create_role(self.owner)
+
+    def create_role(self, name):
+        """With one round of SCRAM's hashing. The usual 4,096 take longer than most commands."""
+        salt = secrets.token_bytes(16)
+        key = hashlib.pbkdf2_hmac("sha256", self.password.encode(), salt, 1)
+        parts = salt, hashlib.sha256(hmac.digest(key, b"Client Key", "sha256")).digest(), hmac.digest(key, b"Server Key", "sha256")
+        verifier = "SCRAM-SHA-256$1:{}${}:{}".format(*(base64.b64encode(part).decode() for part in parts))
+        self.admin(f"CREATE ROLE {name} LOGIN PASSWORD '{verifier}'")
 
     def admin(self, statement):
         return postgres.query(self.admin_url, statement)

@@ -2,6 +2,7 @@
 
     test_simulate.py PROGRAM [ADDON]      on the store of TRILHA_TEST_STORE"""
 import functools
+import itertools
 import os
 import pathlib
 import subprocess
@@ -92,6 +93,19 @@ def test_each_property_catches_a_program_that_breaks_it():
     assert violation_with("events list", 'real "${@/beta/acme}"', PUBLISH).startswith("property 5")
     assert violation_with("doctor", 'real "$@" | grep -v problem', FAIL, PUBLISH).startswith("property 6")
     assert violation_with("dlq reprocess", "true", FAIL, PUBLISH, PUBLISH).startswith("property 7")
+
+
+@on_sqlite
+def test_an_export_that_fails_is_not_taken_for_one_without_erased_values():
+    assert "subject export` failed" in violation_with("subject export", "false", PUBLISH, "erase(person='ana', tenant='acme')")
+
+
+@on_sqlite
+def test_an_aimed_history_has_the_pair_that_is_wanted():
+    pair = ("pause_destination", "roll_back")
+    result = history.generate(installation, 1, (STORE,), 8, UNPROVEN | {"check"}, wanted=[pair])
+    passes(result)
+    assert pair in itertools.combinations([step.name for step in result.steps], 2), result.script()
 
 
 @on_sqlite

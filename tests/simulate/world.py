@@ -94,13 +94,13 @@ class World(contextlib.ExitStack):
         return self.commands_may_fail() or (lane["destination"] == WEBHOOK and any(not head or cause.blocks(head) for cause in self.causes.values()))
 
     def eventually(self, check):
-        """Calls `check()` until it raises no violation, if a service is running that can still change the result."""
+        """Calls `check()` until it raises no violation, if a service is running that can still change the result. Waiting excuses no disorder and no leak."""
         end, pause_s = time.monotonic() + self.installation.patience_s, 0.03
         while True:
             try:
                 return check()
-            except Violation:
-                if not self.services or self.outside.errors or time.monotonic() > end:
+            except Violation as violation:
+                if violation.number in (2, 4) or not self.services or self.outside.errors or time.monotonic() > end:
                     raise
             time.sleep(pause_s)
             pause_s = min(pause_s * 1.5, 1)

@@ -142,6 +142,11 @@ def verify(world):
         run_or_meet_obstacle(world, "archive", "verify")
 
 
+def wait(world):
+    """For locks. A long snapshot never releases its own."""
+    return "--wait", 1 if "a long snapshot" in world.causes else 100
+
+
 def is_partitioned(world):
     return world.model.stored.get("partitioned")
 
@@ -149,11 +154,11 @@ def is_partitioned(world):
 @operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True)
 def partition(world):
     """Converts the log to monthly partitions."""
-    world.model.stored["partitioned"] = run_or_meet_obstacle(world, "log", "partition", "--yes", "--wait", 1 if "a long snapshot" in world.causes else 100)
+    world.model.stored["partitioned"] = run_or_meet_obstacle(world, "log", "partition", "--yes", *wait(world))
 
 
 @operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True)
 def next_month(world):
     """A month begins, and maintenance opens its partition."""
     clock.pass_month(world)
-    run_or_meet_obstacle(world, "log", "maintain")
+    run_or_meet_obstacle(world, "log", "maintain", *wait(world))

@@ -95,9 +95,12 @@ def dismiss(world, colony):
 
 @operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
 def rewind_consumer(world, colony, type):
-    """Moves a cursor to the start of the log."""
+    """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
     world.state.setdefault("rewound", set()).add(colony)
-    world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "start", *REASON, may_fail=True)
+    properties.note_dead_letters(world)
+    with world.outside.lock:
+        if not world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "start", *REASON, may_fail=True).returncode:
+            world.model.done[colony] -= {item for item in world.model.items if item.type == type and (colony, item.id) not in world.model.failed}
 
 
 @operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
@@ -150,6 +153,7 @@ def purge_aggregates(world, outbox):
 def purge_inbox(world):
     """Deletes the rows of the receiver's inbox, whose order must still stop repeats."""
     with world.outside.lock:
+        world.state.setdefault("purged from the inbox", set()).update(world.outside.effects())
         world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", *NO_RETENTION)
 
 
@@ -160,10 +164,11 @@ def purge_inbox_marks(world):
     if not any(world.lanes(outbox) for outbox in OUTBOXES):
         for outbox in OUTBOXES:
             purge_aggregates(world, outbox)
+        world.state.setdefault("purged from the inbox", set()).update(world.outside.effects())
         world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", "--inbox-marks", "0s", *NO_RETENTION)
 
 
-impossible(BACKUPS, "purge_inbox_marks", "an inbox must keep its marks for as long as a backup may be restored")
+impossible(f"{BACKUPS} restore restore_receiver", "purge_inbox_marks", "an inbox must keep its marks for as long as a backup may be restored")
 
 
 def has_sealed(world):

@@ -110,7 +110,7 @@ def role(world, name):
     """Returns the name and URL of a login. The histories of a run share it, but each has its own database."""
     server = world.store.server
     login = f"{server.owner}_{name}"
-    world.installation.once(login, lambda: server.admin(f"CREATE ROLE {login} LOGIN PASSWORD '{server.password}'"))
+    world.installation.once(login, lambda: server.create_role(login))
     url = server.url(world.store.name, login)
     world.callback(stores.postgres.disconnect, url)
     return login, url

@@ -222,8 +222,9 @@ def reconcile(world, outbox, destination, *since):
     if result.returncode:
         return None
     listed = result.stdout
-    if destination == WEBHOOK and world.model.held and "purge_inbox" not in world.performed:
-        silent = [item for item in world.outside.effects() if item.outbox == outbox and item.state == LOST and f"{item.id} Missing" not in listed]
+    if destination == WEBHOOK and world.model.held:
+        silent = [item for item in world.outside.effects() if item.outbox == outbox and item.state == LOST and f"{item.id} Missing" not in listed
+                  and item not in world.state.get("purged from the inbox", ())]
         require(not silent, 1, "`trilha restore reconcile` does not list an effect whose transaction is gone", (silent, listed))
     return listed
 
