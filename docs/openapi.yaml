@@ -2772,6 +2772,7 @@ components:
         dead: {type: integer, minimum: 0, description: 'lanes whose dead letter gets new attempts'}
         leased: {type: integer, minimum: 0, description: 'lanes that start when a lease has ended'}
         purged: {type: integer, minimum: 0, description: 'aggregates with selected messages that were purged'}
+        incomplete: {type: boolean, description: 'present if since reaches back to deleted aggregates, which purged cannot count'}
     OutboxAnswer:
       type: object
       required: [destination, at, error_code, status, duration_ms, body]

@@ -190,6 +190,7 @@ export interface OutboxResent {
   dead: number;
   leased: number;
   purged: number;
+  incomplete?: boolean;
 }
 export interface OutboxAnswer {
   destination: string;

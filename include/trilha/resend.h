@@ -34,6 +34,7 @@ typedef struct trilha_outbox_resend_counts {
   int64_t dead;      /**< lanes whose dead letter gets new attempts */
   int64_t leased;    /**< lanes that a worker holds; they start when its lease has run out */
   int64_t purged;    /**< aggregates with selected messages that were purged, and cannot be sent */
+  bool incomplete;   /**< `since` reaches back to aggregates that a purge has deleted, which `purged` cannot count */
 } trilha_outbox_resend_counts;
 
 /** Sends delivered messages to a destination again, under their ids and in order within each aggregate.
@@ -91,6 +92,8 @@ typedef struct trilha_receiver_history {
   bool unanswered;        /**< a restore is in progress, or its identity has changed */
   char went_back_at[32];  /**< it lost nothing from before this, in such a change or in one of the last seven days */
   char purged_before[32]; /**< an inbox may have forgotten the ids that it accepted before this */
+  /** The outbox of the inbox's schema has purged aggregates, so it cannot tell what it delivered before this. */
+  char aggregates_purged_before[32];
 } trilha_receiver_history;
 /** Reads from when on a log or an inbox has to be compared with its producers. Exactly one of the two is set. */
 TRILHA_API trilha_status trilha_receiver_history_read(trilha *log, trilha_outbox *inbox,

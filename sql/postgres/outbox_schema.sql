@@ -1399,6 +1399,12 @@ BEGIN
     END IF;
 END
 $$;
+CREATE FUNCTION billing.outbox_forgotten_before() RETURNS timestamp with time zone
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT max(u.older_than) FROM "billing".outbox_upkeep u WHERE u.action = 'trilha.outbox-aggregate.purged'
+$$;
 CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, value bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2575,6 +2581,16 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_purge_queue_all() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    DELETE FROM "billing".outbox_purge_queue;
+    INSERT INTO "billing".outbox_purge_queue SELECT 'aggregate', a.last_created_at, a.aggregate_id, 0 FROM "billing".outbox_aggregate a;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION billing.outbox_purge_receipts(p_older_ms bigint, p_major bigint, p_batch bigint, p_messages_ms bigint, p_user text, p_reason text) RETURNS billing.outbox_purge_batch
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3326,6 +3342,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_purge_schedule', '', 'SELECT', ''),
     ('table', 'outbox_message_settled', '', 'SELECT', ''),
     ('function', 'outbox_purge_queue_add()', '', 'EXECUTE', ''),
+    ('function', 'outbox_purge_queue_all()', '', 'EXECUTE', ''),
+    ('function', 'outbox_forgotten_before()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_to_us(timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_prefixes(bigint[], timestamptz, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_claim(bigint, text)', 'operator', 'EXECUTE', ''),
@@ -4880,6 +4898,7 @@ CREATE TRIGGER outbox_breaker_hides_error_text BEFORE INSERT OR UPDATE OF error_
 CREATE CONSTRAINT TRIGGER outbox_counter_catches_up AFTER INSERT ON billing.outbox_deferred_counter DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION billing.outbox_counter_catch_up();
 ALTER TABLE billing.outbox_deferred_counter ENABLE ALWAYS TRIGGER outbox_counter_catches_up;
 CREATE TRIGGER outbox_delivery_dates_purged AFTER DELETE ON billing.outbox_delivery REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_purged_date();
+CREATE TRIGGER outbox_detach_queues_purge AFTER INSERT ON billing.outbox_restore_step FOR EACH ROW WHEN ((new.action = 'detached'::text)) EXECUTE FUNCTION billing.outbox_purge_queue_all();
 CREATE TRIGGER outbox_discard_undoes_renumbering AFTER INSERT ON billing.outbox_operation FOR EACH ROW WHEN ((new.action = 'trilha.outbox-message.discarded'::text)) EXECUTE FUNCTION billing.outbox_renumber_undo();
 CREATE TRIGGER outbox_import_follows_minimum BEFORE INSERT OR UPDATE ON billing.outbox_import_aggregate FOR EACH ROW EXECUTE FUNCTION billing.outbox_import_follow_minimum();
 CREATE TRIGGER outbox_lane_hides_error_text AFTER UPDATE OF error_text ON billing.outbox_lane FOR EACH ROW WHEN ((new.error_text IS NOT NULL)) EXECUTE FUNCTION billing.outbox_hide_error_text();

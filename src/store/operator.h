@@ -91,8 +91,8 @@ enum {
   X(lost_set, true, "") /* answers as JSON, user */ \
   X(losses, false, "tnn") /* no parameters */ \
   X(inbox_position, false, "n") /* tenant, consumer, aggregate type, key */ \
-  X(inbox_history, false, "wnw") /* no parameters */ \
-  X(log_history, false, "wnw") /* on the log */ \
+  X(inbox_history, false, "wnww") /* no parameters */ \
+  X(log_history, false, "wnww") /* on the log */ \
   /* Repairs, in queries/repair.sql. The first five run on the log. `chosen` is a JSON array of [group, type]. */ \
   X(letters_dismiss, true, "n") /* colony, ids as JSON, reason, audit: how many */ \
   X(letter_dismissals, false, "nwtt") /* ids as JSON */ \

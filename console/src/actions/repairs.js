@@ -98,6 +98,14 @@ function resendPreview(r) {
               `Já expurgadas, e não enviadas: mensagens de ${aggregates}. Um inbox ordenado que não as tenha espera por elas.`,
             ),
           ),
+        r.incomplete === true &&
+          e(
+            'li.failure',
+            t(
+              'This period reaches back to aggregates that a purge has deleted. Their messages can be neither sent nor counted.',
+              'Este período alcança agregados que um expurgo removeu. Suas mensagens não podem ser enviadas nem contadas.',
+            ),
+          ),
       ),
       r.messages > 0 &&
         e(

@@ -56,6 +56,22 @@ CREATE TRIGGER outbox_operation_queues_purge AFTER INSERT ON {{p}}outbox_operati
 INSERT INTO {{p}}outbox_purge_queue SELECT DISTINCT s.stage, o.at, o.aggregate_id, o.aggregate_sequence
 FROM {{p}}outbox_operation o, (VALUES ('message'), ('aggregate')) s (stage) WHERE o.action IN ('trilha.outbox-message.discarded', 'trilha.outbox-message.abandoned');
 
+-- Detaching a copy deletes the marks, and the messages that would have left new ones.
+CREATE FUNCTION {{p}}outbox_purge_queue_all() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    DELETE FROM {{p}}outbox_purge_queue;
+    INSERT INTO {{p}}outbox_purge_queue SELECT 'aggregate', a.last_created_at, a.aggregate_id, 0 FROM {{p}}outbox_aggregate a;
+    RETURN NULL;
+END
+$$;
+CREATE TRIGGER outbox_detach_queues_purge AFTER INSERT ON {{p}}outbox_restore_step FOR EACH ROW WHEN (NEW.action = 'detached')
+    EXECUTE FUNCTION {{p}}outbox_purge_queue_all();
+
+-- Deliveries before this time may have left no trace, not even a mark. NULL: no purge has deleted a mark or an aggregate. Index: outbox_upkeep_purges.
+CREATE FUNCTION {{p}}outbox_forgotten_before() RETURNS timestamptz LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT max(u.older_than) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.outbox-aggregate.purged'
+$$;
+
 -- When a scheduled purge last worked, and with which retention periods. No row: one is due.
 CREATE TABLE {{p}}outbox_purge_schedule (
     id       smallint    NOT NULL PRIMARY KEY CHECK (id = 1),

@@ -37,8 +37,8 @@ SELECT {{p}}inbox_position($1::text, $2::text, $3::text, $4::text);
 
 -- name: inbox_history
 -- The function's migration names its locks and index.
-SELECT f.went_back_at, f.receives::int::int8, f.purged_before FROM {{p}}inbox_history() f;
+SELECT f.went_back_at, f.receives::int::int8, f.purged_before, {{p}}outbox_forgotten_before() FROM {{p}}inbox_history() f;
 
 -- name: log_history
 -- The function's migration names its locks and index.
-SELECT f.went_back_at, f.receives::int::int8, NULL::timestamptz FROM core.receiver_history() f;
+SELECT f.went_back_at, f.receives::int::int8, NULL::timestamptz, NULL::timestamptz FROM core.receiver_history() f;

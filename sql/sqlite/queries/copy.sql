@@ -40,7 +40,7 @@ SELECT action = 'jumped' OR coalesce((SELECT d.written_us FROM {{p}}outbox_delay
 FROM {{p}}outbox_restore_step WHERE action IN ('copied', 'jumped') ORDER BY id DESC LIMIT 1;
 
 -- name: outbox_detach
--- Needs the write transaction. Reads every message. Aggregates keep their counters, and the audit trail stays.
+-- Needs the write transaction. Reads every message. Aggregates keep their counters until a purge, and the audit trail stays.
 WITH counted (unsettled) AS (SELECT (SELECT count(*) FROM {{p}}outbox_delayed) + count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
     AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
 INSERT INTO {{p}}outbox_restore_step (at_us, action, unsettled, user_name, reason) SELECT ?20, 'detached', unsettled, ?2, ?3 FROM counted WHERE NOT ?1;
@@ -54,6 +54,8 @@ DELETE FROM {{p}}outbox_delivery WHERE NOT ?1;
 DELETE FROM {{p}}outbox_attempt WHERE NOT ?1;
 DELETE FROM {{p}}outbox_message WHERE NOT ?1;
 DELETE FROM {{p}}outbox_lost WHERE NOT ?1;
+DELETE FROM {{p}}outbox_purge_queue WHERE NOT ?1;
+INSERT INTO {{p}}outbox_purge_queue SELECT 'aggregate', last_created_us, aggregate_id, 0 FROM {{p}}outbox_aggregate WHERE NOT ?1;
 DELETE FROM {{p}}outbox_worker WHERE NOT ?1;
 UPDATE {{p}}outbox_revision SET payload = NULL WHERE NOT ?1 AND payload IS NOT NULL;
 UPDATE {{p}}outbox_breaker SET probe_us = min(probe_us, ?20), retry_us = NULL, version = version + 1 WHERE NOT ?1 AND probe_us IS NOT NULL;

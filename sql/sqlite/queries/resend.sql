@@ -118,11 +118,12 @@ SELECT (SELECT min(coalesce((SELECT min(s.newest_us) FROM {{p}}outbox_restore_st
     FROM (SELECT s.id, s.at_us, lag(s.id, 1, 0) OVER w AS previous_id, lag(s.at_us, 1, 0) OVER w AS previous_us FROM {{p}}outbox_restore_step s
         WHERE s.action IN ('finished', 'acknowledged') WINDOW w AS (ORDER BY s.id)) a WHERE a.at_us > ?20 - 7 * 86400000000),
     EXISTS (SELECT 1 FROM {{p}}inbox_message) OR EXISTS (SELECT 1 FROM {{p}}inbox_order),
-    (SELECT max(u.older_than_us) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.inbox-message.purged');
+    (SELECT max(u.older_than_us) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.inbox-message.purged'),
+    (SELECT max(u.older_than_us) FROM {{p}}outbox_upkeep u WHERE u.action = 'trilha.outbox-aggregate.purged');
 
 -- name: log_history
 -- No locks. Reads core_restore_step, and one entry of the index on aggregate sequences.
 SELECT (SELECT min(coalesce((SELECT min(s.newest_us) FROM core_restore_step s WHERE s.id > a.previous_id AND s.id < a.id), a.previous_us))
     FROM (SELECT s.id, s.at_us, lag(s.id, 1, 0) OVER w AS previous_id, lag(s.at_us, 1, 0) OVER w AS previous_us FROM core_restore_step s
         WHERE s.action IN ('finished', 'acknowledged') WINDOW w AS (ORDER BY s.id)) a WHERE a.at_us > ?20 - 7 * 86400000000),
-    EXISTS (SELECT 1 FROM core_event_log e WHERE e.aggregate_sequence IS NOT NULL), NULL;
+    EXISTS (SELECT 1 FROM core_event_log e WHERE e.aggregate_sequence IS NOT NULL), NULL, NULL;

@@ -13,6 +13,8 @@ static trilha_status keep_history(void *user, const trilha_cell *row, trilha_err
   if (!row[0].is_null) (void)snprintf(h->went_back_at, sizeof h->went_back_at, "%s", row[0].text.data);
   h->receives = row[1].number != 0;
   if (!row[2].is_null) (void)snprintf(h->purged_before, sizeof h->purged_before, "%s", row[2].text.data);
+  if (!row[3].is_null)
+    (void)snprintf(h->aggregates_purged_before, sizeof h->aggregates_purged_before, "%s", row[3].text.data);
   return TRILHA_OK;
 }
 

@@ -12,6 +12,7 @@ void trilha_view_resend(trilha_buffer *out, const trilha_outbox_resend_options *
   trilha_view_number(out, "dead", counts->dead);
   trilha_view_number(out, "leased", counts->leased);
   trilha_view_number(out, "purged", counts->purged);
+  if (counts->incomplete) trilha_view_bool(out, "incomplete", true);
 }
 
 static bool starts_with(trilha_text text, const char *start) {

@@ -219,12 +219,27 @@ static trilha_status probe(resend *r, trilha_error *err) {
   return TRILHA_RESEND_RUN(r->outbox, destination_probe, values, trilha_cells_first_number, &was_failing, err);
 }
 
+static trilha_status keep_incomplete(void *user, const trilha_cell *row, trilha_error *err) {
+  resend *r = user;
+  int64_t purged_us = 0;
+  r->counts.incomplete = !row[3].is_null && trilha_timestamp_parse(row[3].text, &purged_us) && r->since_us < purged_us;
+  return TRILHA_OK;
+}
+
+/* A purge keeps the aggregates of lost messages, so only a selection by time can reach deleted ones. */
+static trilha_status check_complete(resend *r, trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_inbox_history, NULL, 0, keep_incomplete, r};
+  if (r->options.since.data == NULL || r->options.lost) return TRILHA_OK;
+  return trilha_statement_on_outbox(r->outbox->store, &call, err);
+}
+
 static trilha_status run(resend *r, trilha_error *err) {
   trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
   while (status == TRILHA_OK && !r->range.ended) {
     status = resend_range(r, err);
     if (status == TRILHA_OK) status = trilha_aggregate_range_next(r->outbox, &r->range, err);
   }
+  if (status == TRILHA_OK) status = check_complete(r, err);
   if (status != TRILHA_OK) return status;
   if (r->range.message_id.data != NULL && r->counts.lanes == 0) return explain_message(r, err);
   const bool changed = r->counts.lanes > 0 || (r->options.abandon_purged && r->counts.purged > 0);

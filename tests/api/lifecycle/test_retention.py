@@ -197,6 +197,44 @@ def test_a_delayed_message_and_a_restored_producer_reuse_no_sequence():
         assert "restore finish" in restored.run(*PURGE, *AGGREGATES, status=1).err
 
 
+def test_a_resend_and_a_comparison_report_that_aggregates_were_deleted():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("a1")
+        deliver(app, *receiver.worker)
+        long_ago, resend = ("--since", "2020-01-01T00:00:00Z"), ("outbox", "resend", *BILLING, "--destination", "erp")
+        forget(app, "--messages", "0s")
+        counts = json.loads(app.run(*resend, *long_ago, "--json").out)
+        assert counts["purged"] == 1 and "incomplete" not in counts
+        age(receiver.database)
+        assert purge(app, "--messages", "0s", "--aggregates", "1h")["aggregates"] == 1
+        assert json.loads(app.run(*resend, *long_ago, "--json").out)["incomplete"]
+        assert "neither sent nor counted" in app.run(*resend, *long_ago).out and "neither" not in app.run(*resend, "--since", "1m").out
+        assert "aggregates were purged up to" in app.run("restore", "reconcile", *receiver.inbox, *long_ago).err
+
+        restored = scene.snapshot()
+        app.enqueue("a2")
+        deliver(app, *receiver.worker)
+        restored.restore("begin")
+        missing = [line for line in restored.run("restore", "reconcile", *receiver.inbox).out.splitlines() if line.endswith("Missing")]
+        assert missing == [message_id(app, "a2") + " Missing"], "the transaction of a purged message was not undone"
+
+
+def test_the_aggregates_of_a_detached_copy_can_leave():
+    with Scene() as scene:
+        app = scene.app
+        app.install()
+        app.enqueue("a1", "a2", key="delivered")
+        consume(app)
+        app.enqueue("b1", key="pending")
+        copy = scene.backup()
+        name = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+        copy.run("restore", "detach", "--confirm", name, *WHY)
+        assert purge(copy, "--messages", "1h", "--aggregates", "1h")["aggregates"] == 0
+        assert forget(copy)["aggregates"] == 2 and count(copy, "outbox_aggregate", "outbox_purge_queue") == [0, 0]
+
+
 def test_an_import_follows_the_first_sequence():
     with Scene() as scene:
         app = scene.app

@@ -18,6 +18,8 @@
 #define SAY_PURGED    "  aggregates whose purged messages cannot be sent: %lld; an ordered inbox waits for them until --abandon-purged\n", \
                       "  agregados cujas mensagens removidas não podem ser enviadas: %lld; um inbox ordenado as espera até --abandon-purged\n"
 #define SAY_ABANDONED "  aggregates whose purged messages are abandoned: %lld\n", "  agregados cujas mensagens removidas são abandonadas: %lld\n"
+#define SAY_INCOMPLETE "  --since reaches back to aggregates that a purge has deleted; their messages can be neither sent nor counted\n", \
+                      "  --since alcança agregados que uma limpeza removeu; suas mensagens não podem ser enviadas nem contadas\n"
 #define SAY_INBOX     "  the messages keep their ids: an inbox handles those that it lacks, and answers the others as duplicates\n" \
                       "  a receiver without an inbox, or whose inbox has purged these ids, may repeat their effects\n", \
                       "  as mensagens mantêm seus ids: um inbox trata as que lhe faltam e responde às outras como duplicatas\n" \
@@ -37,6 +39,7 @@ static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o,
   if (c->leased > 0) trilha_cli_tell(cli, SAY_LEASED, (long long)c->leased);
   if (c->purged > 0 && o->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, (long long)c->purged);
   if (c->purged > 0 && !o->abandon_purged) trilha_cli_tell(cli, SAY_PURGED, (long long)c->purged);
+  if (c->incomplete) trilha_cli_tell(cli, SAY_INCOMPLETE);
   if (o->dry_run && c->messages > 0) trilha_cli_tell(cli, SAY_INBOX);
 }
 

@@ -24,6 +24,8 @@
                       "é tardio e mensagens passam despercebidas: indique o horário do backup em --since"
 #define SAY_FORGOTTEN "the inbox was purged up to %s, so earlier deliveries are not compared", \
                       "o inbox foi limpo até %s, então entregas anteriores não são comparadas"
+#define SAY_DELETED   "the outbox's aggregates were purged up to %s, so earlier deliveries may be lost without being listed", \
+                      "os agregados do outbox foram removidos até %s, então entregas anteriores podem estar perdidas sem constar da lista"
 #define SAY_RESEND    "send the lost messages again with `trilha outbox resend --lost --destination %s`", \
                       "reenvie as mensagens perdidas com `trilha outbox resend --lost --destination %s`"
 #define SAY_ABANDON   "Purged names a tenant, an aggregate and its last purged sequence. The destination may lack those messages, and they cannot be " \
@@ -37,6 +39,7 @@ static const int64_t NEVER = INT64_MAX;
 typedef struct reconciler {
   trilha_cli_receiver receiver;
   trilha_restore_reconciliation found;
+  int64_t aggregates_purged_us; /* the outbox cannot tell what it delivered before this; 0: it can */
   bool restoring;           /* the producer's restore takes the answers about its unsettled messages */
   int64_t missing_since_us; /* NEVER: the producer did not go back in time */
   int64_t lost_since_us;
@@ -58,13 +61,15 @@ static trilha_status choose_start(reconciler *r, const trilha_restore_state *pro
   const trilha_cli_receiver *receiver = &r->receiver;
   char text[TRILHA_TIMESTAMP_SIZE];
   int64_t us = 0;
+  trilha_receiver_history own = {.size = sizeof own};
+  trilha_status status = trilha_receiver_history_read(NULL, receiver->outbox, &own, error);
+  if (status != TRILHA_OK) return status;
+  if (trilha_timestamp_parse(trilha_text_of(own.aggregates_purged_before), &us)) r->aggregates_purged_us = us;
   if (trilha_timestamp_parse(trilha_cli_text(receiver->args, "since"), &us)) {
     r->lost_since_us = us;
     /* Otherwise purged messages, and those of other producers, would be reported as undone transactions. */
-    trilha_receiver_history own = {.size = sizeof own};
-    trilha_status status = trilha_receiver_history_read(NULL, receiver->outbox, &own, error);
     r->missing_since_us = own.went_back_at[0] != '\0' ? us : NEVER;
-    return status;
+    return TRILHA_OK;
   }
   r->missing_since_us = r->lost_since_us = NEVER;
   if (trilha_timestamp_parse(trilha_text_of(producer->newest_at), &us)) {
@@ -74,6 +79,9 @@ static trilha_status choose_start(reconciler *r, const trilha_restore_state *pro
   } else if (producer->in_progress) { /* it went back to before its first message */
     r->missing_since_us = r->lost_since_us = 0;
   }
+  /* The last write is read from the aggregates, and a purge may have deleted the one that had it. */
+  if (r->missing_since_us < r->aggregates_purged_us) r->missing_since_us = r->aggregates_purged_us;
+  if (r->lost_since_us < r->aggregates_purged_us) r->lost_since_us = r->aggregates_purged_us;
   if (trilha_timestamp_parse(trilha_text_of(receiver->history.went_back_at), &us) &&
       us - TRILHA_CLI_CLOCK_SKEW_US < r->lost_since_us)
     r->lost_since_us = us > TRILHA_CLI_CLOCK_SKEW_US ? us - TRILHA_CLI_CLOCK_SKEW_US : 0;
@@ -151,6 +159,9 @@ static trilha_status compare_delivered(reconciler *r, trilha_error *error) {
   int64_t purged_us = 0;
   const bool forgotten = trilha_timestamp_parse(trilha_text_of(r->receiver.history.purged_before), &purged_us) &&
                          purged_us > r->lost_since_us;
+  trilha_timestamp_format(r->aggregates_purged_us, since);
+  if (r->aggregates_purged_us > (forgotten ? purged_us : r->lost_since_us))
+    trilha_cli_hint(r->receiver.cli, SAY_DELETED, since);
   trilha_timestamp_format(forgotten ? purged_us : r->lost_since_us, since);
   if (forgotten) trilha_cli_hint(r->receiver.cli, SAY_FORGOTTEN, since);
   return trilha_outbox_find_lost(r->receiver.outbox, r->found.destination, trilha_text_of(since), r->found.user,
