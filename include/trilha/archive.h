@@ -96,6 +96,10 @@ typedef struct trilha_archive_job {
   bool allow_missing; /**< adopt: a file that is not at the location keeps its recorded one */
   int64_t ids_ms; /**< run: the ids of archived events expire this long after they were stored, so that only their files
                        know them; at least TRILHA_ARCHIVE_IDS_MS_MIN; 0: none expires */
+  /** run: the log stops checking an aggregate for reused sequences this long after an outbox last relayed one of its
+   * messages. It must exceed the age of any backup from which an outbox may be restored. At least
+   * TRILHA_ARCHIVE_IDS_MS_MIN; 0: it never stops. */
+  int64_t sequences_ms;
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.

@@ -2560,6 +2560,24 @@ CREATE FUNCTION core.newest_write() RETURNS timestamp with time zone
     AS $$
     SELECT e.criado_em FROM core.event_position e ORDER BY e.sequence_number DESC LIMIT 1
 $$;
+CREATE FUNCTION core.outbox_progress_expire(p_age_ms bigint, p_limit bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    before CONSTANT date := ((clock_timestamp() - p_age_ms * interval '1 millisecond') AT TIME ZONE 'UTC')::date;
+    deleted bigint;
+BEGIN
+    DELETE FROM core.outbox_progress p WHERE p.aggregate_hash = ANY (ARRAY(SELECT o.aggregate_hash FROM core.outbox_progress o
+        WHERE o.relayed_on < before AND o.aggregate_hash <> (SELECT n.aggregate_hash FROM core.outbox_progress n ORDER BY n.relayed_on DESC LIMIT 1)
+        ORDER BY o.relayed_on LIMIT p_limit FOR UPDATE SKIP LOCKED));
+    GET DIAGNOSTICS deleted = ROW_COUNT;
+    RETURN deleted;
+END
+$$;
 CREATE FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2567,7 +2585,8 @@ CREATE FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_ori
 BEGIN
     INSERT INTO core.outbox_progress AS p
     VALUES (hashtextextended(p_key, hashtextextended(p_type, hashtextextended(p_tenant, p_outbox))), p_sequence, p_event)
-    ON CONFLICT (aggregate_hash) DO UPDATE SET aggregate_sequence = p_sequence, event_id = p_event WHERE p.aggregate_sequence < p_sequence OR p.event_id = p_event;
+    ON CONFLICT (aggregate_hash) DO UPDATE SET aggregate_sequence = p_sequence, event_id = p_event, relayed_on = greatest(p.relayed_on, excluded.relayed_on)
+    WHERE p.aggregate_sequence < p_sequence OR p.event_id = p_event;
     IF FOUND THEN RETURN false; END IF;
     RETURN (core.archive_horizon() > 0 AND NOT EXISTS (SELECT FROM core.event_position_of(p_event))) OR core.aggregate_sequence_taken(p_event, p_origin, p_tenant, p_type, p_key, p_sequence);
 END
@@ -3762,6 +3781,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'event_log_jump(bigint)', '', 'EXECUTE', ''),
     ('table', 'outbox_progress', '', 'SELECT', ''),
     ('function', 'outbox_sequence_reused(bigint, uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'outbox_progress_expire(bigint, bigint)', '', 'EXECUTE', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'sealed'),
     ('function', 'event_append_sealed(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_append_one_sealed(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
@@ -4288,7 +4308,8 @@ CREATE TABLE core.kafka_window (
 CREATE TABLE core.outbox_progress (
     aggregate_hash bigint NOT NULL,
     aggregate_sequence bigint NOT NULL,
-    event_id uuid NOT NULL
+    event_id uuid NOT NULL,
+    relayed_on date DEFAULT ((now() AT TIME ZONE 'UTC'::text))::date NOT NULL
 )
 WITH (fillfactor='70');
 CREATE TABLE core.registry_applied (
@@ -4514,6 +4535,7 @@ CREATE INDEX kafka_handled_at_idx ON core.kafka_handled USING btree (colonia, ha
 CREATE INDEX kafka_inbox_handled_idx ON core.kafka_inbox USING btree (handled_at);
 CREATE INDEX kafka_pending_key_idx ON core.kafka_pending USING btree (key_hash, colonia, grupo, topic, part, record_offset);
 CREATE INDEX kafka_set_aside_at_idx ON core.kafka_set_aside USING btree (at);
+CREATE INDEX outbox_progress_relayed_idx ON core.outbox_progress USING btree (relayed_on);
 CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree (request);
 CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING btree (colonia, grupo) WHERE ((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying])::text[]));
 CREATE UNIQUE INDEX subject_key_live_idx ON core.subject_key USING btree (subject_id) WHERE (erased_at IS NULL);
@@ -4865,6 +4887,7 @@ GRANT ALL ON FUNCTION core.newest_event() TO trilha_operator;
 GRANT ALL ON FUNCTION core.newest_event() TO trilha_reader;
 GRANT ALL ON FUNCTION core.newest_event() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.newest_write() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.outbox_progress_expire(p_age_ms bigint, p_limit bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_adapt_routines() FROM PUBLIC;

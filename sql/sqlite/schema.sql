@@ -667,9 +667,11 @@ CREATE TABLE core_outbox_progress (
     aggregate_key      TEXT    NOT NULL,
     aggregate_type     TEXT    NOT NULL,
     tenant_id          TEXT    NOT NULL,
-    aggregate_sequence INTEGER NOT NULL, -- the highest that the log has stored
+    aggregate_sequence INTEGER NOT NULL, relayed_day INTEGER NOT NULL DEFAULT 0, -- the highest that the log has stored
     CONSTRAINT core_outbox_progress_pkey PRIMARY KEY (outbox_id, aggregate_key, aggregate_type, tenant_id)
 ) STRICT, WITHOUT ROWID;
+
+CREATE INDEX core_outbox_progress_relayed_idx ON core_outbox_progress (relayed_day);
 
 CREATE TABLE core_registry_revision (
     id       INTEGER PRIMARY KEY CONSTRAINT core_registry_revision_single CHECK (id = 1),

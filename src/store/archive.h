@@ -23,7 +23,7 @@
   X(tail, false) X(totals, false) X(expired_files, false) X(expiry_due, false) \
   X(expiry_obstacles, false) X(expiry_types, false) X(expiry_unswept, false) X(expiry_behind, false) \
   X(expiry_fingerprints, TRILHA_WRITES_UNSYNCED) X(expiry_mark, true) X(expiry_sweep, TRILHA_WRITES_UNSYNCED) \
-  X(expiry_return_keys, TRILHA_WRITES_UNSYNCED) X(expiry_end, true)
+  X(expiry_return_keys, TRILHA_WRITES_UNSYNCED) X(expiry_end, true) X(expiry_progress, TRILHA_WRITES_UNSYNCED)
 #define TRILHA_POSTGRES_ARCHIVE_STATEMENTS(X) \
   X(exclude_older, TRILHA_ALTERS) X(partition_obstacles, false) X(partition_kept, false) \
   X(partition_estimate, false) X(partition_convert, TRILHA_ALTERS) X(partition_maintain, TRILHA_ALTERS) \

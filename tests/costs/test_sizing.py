@@ -21,6 +21,12 @@ def test_the_page_names_every_table():
     assert len(tables) > 80 and not (missing := sorted(tables - set(re.findall(r"`(\w+)`", PAGE)))), missing
 
 
+def test_a_year_leaves_only_the_tables_without_a_bound():
+    unbounded = re.findall(r"^\| `(\w+)` \|.*\| nothing[^|]*\| ([\d.]+) \|$", PAGE, re.MULTILINE)
+    stated = float(re.search(r"a year leaves ([\d.]+) GB", PAGE)[1])
+    assert round(sum(float(gb) for _, gb in unbounded), 1) == stated <= 15, unbounded
+
+
 def size(log, table):
     if log.is_sqlite:
         return log.number(f"SELECT sum(pgsize) FROM dbstat WHERE name IN (SELECT name FROM sqlite_master WHERE tbl_name = 'core_{table}')")
@@ -39,7 +45,7 @@ def fill(log):
             for n in range(EVENTS)]
     log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em, timestamp, correlacao_id, tenant_id, aggregate_type, aggregate_key, "
             "aggregate_sequence) VALUES " + ", ".join(map(str, rows)))
-    progress = "1, aggregate_key, aggregate_type, tenant_id, 5" if log.is_sqlite else "hashtextextended(aggregate_key, 1), 5, event_id"
+    progress = "1, aggregate_key, aggregate_type, tenant_id, 5, 20000" if log.is_sqlite else "hashtextextended(aggregate_key, 1), 5, event_id"
     log.sql(f"INSERT INTO {{core}}outbox_progress SELECT {progress} FROM {{core}}event_log WHERE aggregate_sequence = 5 ORDER BY sequence_number",
             "INSERT INTO {core}dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, pilha_erro, status) SELECT event_id, sequence_number, "
             f"'billing', '{'e' * 80}', '{'s' * 500}', 'resolved' FROM {{core}}event_log WHERE aggregate_sequence = 5",

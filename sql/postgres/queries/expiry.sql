@@ -57,6 +57,10 @@ WHERE NOT EXISTS (SELECT FROM core.archive_first_awaited() w WHERE w.sequence_nu
 -- $1 limit. Returns 1 if it got further. Locks core.archive_part.
 SELECT core.archive_sweep_keys($1::int8)::int4::int8;
 
+-- name: expiry_progress
+-- $1 age in ms, $2 limit. Returns the number of deleted rows of core.outbox_progress. Locks only those.
+SELECT core.outbox_progress_expire($1::int8, $2::int8);
+
 -- name: expiry_return_keys
 -- $1 rows as JSON, $2 1 if the next sweep is to examine them. Returns the first event whose id another one has. Locks the part's row.
 SELECT core.archive_return_keys($1::text::json, $2::int8 = 1);

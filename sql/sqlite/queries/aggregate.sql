@@ -18,5 +18,6 @@ SELECT 1 FROM core_outbox_progress WHERE outbox_id = ?7 AND aggregate_key = ?5 A
 
 -- name: outbox_progress_store
 -- The same parameters. In the transaction that stores the event.
-INSERT INTO core_outbox_progress (outbox_id, aggregate_key, aggregate_type, tenant_id, aggregate_sequence)
-VALUES (?7, ?5, ?4, ?3, ?6) ON CONFLICT DO UPDATE SET aggregate_sequence = max(aggregate_sequence, ?6);
+INSERT INTO core_outbox_progress (outbox_id, aggregate_key, aggregate_type, tenant_id, aggregate_sequence, relayed_day)
+VALUES (?7, ?5, ?4, ?3, ?6, strftime('%s', 'now') / 86400)
+ON CONFLICT DO UPDATE SET aggregate_sequence = max(aggregate_sequence, ?6), relayed_day = max(relayed_day, excluded.relayed_day);

@@ -74,6 +74,15 @@ WHERE changes() < ?1 AND last_sequence = (SELECT min(last_sequence) FROM core_ar
         AND (finding LIKE '% refers to core_archived_event,%' OR finding LIKE '% on core_archived_event %'))
 RETURNING 1;
 
+-- name: expiry_progress
+-- The newest row stays, as evidence that an outbox has relayed to this log. Index: core_outbox_progress_relayed_idx.
+DELETE FROM core_outbox_progress WHERE (outbox_id, aggregate_key, aggregate_type, tenant_id) IN (
+    SELECT o.outbox_id, o.aggregate_key, o.aggregate_type, o.tenant_id FROM core_outbox_progress o INDEXED BY core_outbox_progress_relayed_idx
+    WHERE o.relayed_day < (strftime('%s', 'now') - ?1 / 1000) / 86400 AND (o.outbox_id, o.aggregate_key, o.aggregate_type, o.tenant_id) <> (
+        SELECT n.outbox_id, n.aggregate_key, n.aggregate_type, n.tenant_id FROM core_outbox_progress n ORDER BY n.relayed_day DESC LIMIT 1)
+    ORDER BY o.relayed_day LIMIT ?2);
+SELECT changes();
+
 -- name: expiry_return_keys
 -- Index: both tables' event_id.
 UPDATE core_archive_part SET keys_swept_to = min(keys_swept_to, json_extract(?1, '$[0].sequence_number') - 1)

@@ -15,6 +15,7 @@ typedef struct bound {
 static const bound bounds[] = {{"event_log", "archive", "to"},
                                {"archived_event", "archive", "ids_days"},
                                {"event_key", "archive", "ids_days"},
+                               {"outbox_progress", "archive", "sequences_days"},
                                {"dead_letter_queue", "dead_letters", "resolved_days"},
                                {"outbox_message", NULL, "purge_interval_s"},
                                {"inbox_message", NULL, "purge_interval_s"},

@@ -143,12 +143,26 @@ static trilha_status sweep(expiry *e, trilha_error *err) {
   return status;
 }
 
+/* Deletes the log's record of how far an outbox has got with aggregates that have long been idle. */
+static trilha_status expire_progress(expiry *e, trilha_error *err) {
+  const int64_t few = e->archive->port->remove_rows_beside_publishers * KEYS_PER_EVENT_ROW;
+  trilha_value p[] = {trilha_value_number(e->job->sequences_ms), trilha_value_number(0)};
+  const trilha_statement_call step = {TRILHA_STATEMENT_archive_expiry_progress, TRILHA_ARCHIVE_PARAMETERS(p)};
+  trilha_status status = TRILHA_OK;
+  for (int64_t deleted = 0; status == TRILHA_OK && deleted == p[1].number;) {
+    status = trilha_archive_wait_turn(e->archive, &e->pace, e->job, err);
+    p[1].number = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
+    if (status == TRILHA_OK) status = run_for_number(e->archive, step, &deleted, err);
+  }
+  return status;
+}
+
 trilha_status trilha_archive_expire(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                     trilha_error *err) {
   expiry e = {.archive = a, .job = job, .user = user, .before_us = trilha_clock_wall_us() - job->ids_ms * 1000};
-  trilha_status status = TRILHA_OK;
+  trilha_status status = job->sequences_ms == 0 || job->dry_run ? TRILHA_OK : expire_progress(&e, err);
   int64_t after = 0;
-  if (job->ids_ms == 0) return TRILHA_OK;
+  if (status != TRILHA_OK || job->ids_ms == 0) return status;
   do status = expire_next(&e, &after, err);
   while (status == TRILHA_OK && after != 0);
   return status == TRILHA_OK && !job->dry_run ? sweep(&e, err) : status;

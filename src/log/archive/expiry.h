@@ -49,7 +49,7 @@ trilha_status trilha_archive_refresh(trilha_archive *a, trilha_deadline deadline
 
 /* --- expire.c: writing -------------------------------------------------------------------------------------------- */
 
-/* Lets the ids expire that the job's `ids_ms` names, and deletes their keys. */
+/* Lets the ids expire that the job's `ids_ms` names, and deletes their keys. Also applies `sequences_ms`. */
 trilha_status trilha_archive_expire(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                     trilha_error *err) TRILHA_MUST_USE;
 /* Puts back the keys of events of one expired part, given in order. Fails with ARCHIVE_ID_REUSED at the first whose id

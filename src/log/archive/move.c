@@ -308,6 +308,8 @@ static trilha_status preview(run *r, int64_t upto, trilha_error *err) {
   return status == TRILHA_OK ? trilha_archive_name_blocker(r->archive, r->job, after, r->before_us, err) : status;
 }
 
+static const int64_t SEQUENCES_MS_MAX = INT64_C(36500) * 86400000;
+
 static trilha_status read_options(run *r, trilha_error *err) {
   const trilha_archive_job *job = r->job;
   const trilha_status status = trilha_archive_read_before(job, &r->before_us, err);
@@ -317,6 +319,9 @@ static trilha_status read_options(run *r, trilha_error *err) {
   if (job->ids_ms != 0 && (job->ids_ms < TRILHA_ARCHIVE_IDS_MS_MIN || job->ids_ms > INT64_MAX / 2000))
     return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
                             "ids must be kept for at least 7 days, or for ever");
+  if (job->sequences_ms != 0 && (job->sequences_ms < TRILHA_ARCHIVE_IDS_MS_MIN || job->sequences_ms > SEQUENCES_MS_MAX))
+    return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
+                            "aggregate sequences must be kept for 7 to 36500 days, or for ever");
   r->part_bytes = job->part_bytes == 0 ? TRILHA_ARCHIVE_PART_BYTES : (size_t)job->part_bytes;
   trilha_archive_configured_location(r->archive, r->location);
   return *r->location != '\0' ? TRILHA_OK : trilha_archive_refuse_no_location("--to", err);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/error.h"
 
 const trilha_config_node *trilha_archive_section(const trilha_config *config) {
   return config == NULL ? NULL : trilha_config_section(config, "archive");
@@ -33,6 +34,18 @@ trilha_status trilha_archive_apply_settings(trilha *handle, const trilha_config 
   return trilha_archive_configure(handle, &options, error);
 }
 
+trilha_status trilha_archive_check_sequences(int64_t sequences_ms, const trilha_config *config, trilha_error *error) {
+  size_t count = 0;
+  const trilha_config_source *sources = sequences_ms == 0 ? NULL : trilha_config_outboxes(config, &count);
+  for (size_t i = 0; i < count; i++)
+    if (sequences_ms < sources[i].restore_days * 86400000)
+      return trilha_error_set(error, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
+                              "archive.sequences_days must be at least restore_days of the source %s (%lld), or 0; "
+                              "otherwise a restored outbox could reuse a sequence unnoticed",
+                              sources[i].name.data, (long long)sources[i].restore_days);
+  return TRILHA_OK;
+}
+
 trilha_archive_job trilha_archive_configured_job(const trilha_config *config, char before[TRILHA_TIMESTAMP_SIZE]) {
   const trilha_config_node *archive = trilha_archive_section(config);
   trilha_timestamp_format(trilha_clock_wall_us(), before);
@@ -42,5 +55,6 @@ trilha_archive_job trilha_archive_configured_job(const trilha_config *config, ch
   return (trilha_archive_job){.size = sizeof(trilha_archive_job),
                               .before = before,
                               .part_bytes = trilha_node_number(archive, "file_mib") << 20,
-                              .ids_ms = trilha_node_number(archive, "ids_days") * 86400000};
+                              .ids_ms = trilha_node_number(archive, "ids_days") * 86400000,
+                              .sequences_ms = trilha_node_number(archive, "sequences_days") * 86400000};
 }

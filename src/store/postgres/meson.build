@@ -63,6 +63,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227230000_replay_finished.sql',
     '../../../sql/postgres/migrations/20261227230100_kafka_server.sql',
+    '../../../sql/postgres/migrations/20261227232300_outbox_progress_expires.sql',
     '../../../sql/postgres/migrations/20261227233000_history.sql',
     '../../../sql/postgres/migrations/20261227234000_registry_applied.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',

@@ -58,6 +58,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227190000_service_instances.sql',
     '../../../sql/sqlite/migrations/20261227200000_repairs.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
+    '../../../sql/sqlite/migrations/20261227232300_outbox_progress_expires.sql',
     '../../../sql/sqlite/migrations/20261227233000_history.sql',
     '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',

@@ -161,6 +161,48 @@ def test_an_outbox_cannot_reuse_an_expired_aggregate_sequence():
         assert count(s.log) == 7
 
 
+def test_the_log_forgets_the_sequences_of_idle_aggregates_only_on_request():
+    def age(days):
+        column = "relayed_day" if s.log.is_sqlite else "relayed_on"
+        s.log.sql(f"UPDATE {{core}}outbox_progress SET {column} = {column} - {days}")
+
+    def kept(settings):
+        s.folder.write("trilha.yaml", settings + "\n")
+        s.log.archive(to=None)
+        return sorted(int(n) for n, in s.log.sql("SELECT aggregate_sequence FROM {core}outbox_progress"))
+
+    with Scene((2,), today=0) as s:
+        s.log.install("log")
+        relay = ("worker", "run", "--schema", "billing", "--destination", "log", "--bus", "--once")
+        s.log.enqueue("a1", key="idle")
+        s.log.enqueue("b1", key="42")
+        s.log.run(*relay)
+        age(100)
+        s.log.enqueue("b2", key="42")
+        s.log.run(*relay)
+        assert kept("archive: {to: cold, ids_days: 30}") == [1, 2]
+        source = "\nsources: [{name: billing, store: '%s', schema: billing, restore_days: 31, messages_days: 31, inbox_days: 90}]"
+        s.folder.write("trilha.yaml", "archive: {to: cold, sequences_days: 30}" + source % s.log.url)
+        assert "restore_days of the source billing" in s.log.archive(to=None, status=2).err
+        checked = s.folder.run("config", "check", TRILHA_STORE=s.log.url)
+        assert checked.status != 0 and "restore_days of the source billing" in checked.out + checked.err, checked
+        assert kept("archive: {to: cold, sequences_days: 101}") == [1, 2]
+        assert kept("archive: {to: cold, sequences_days: 31}" + source % "${UNSET_HERE}") == [2]
+
+        s.log.enqueue("a2", key="idle")
+        s.log.run(*relay)
+        s.log.sql("UPDATE {p}outbox_aggregate SET last_sequence = 1", "DELETE FROM {p}outbox_message WHERE aggregate_sequence = 2",
+                  "DELETE FROM {p}outbox_delivery")  # as in a backup that is younger than the period
+        s.log.enqueue("reuses 2", key="idle")
+        s.log.enqueue("reuses 2 too", key="42")
+        s.log.folder.run(*relay, TRILHA_STORE=s.log.url)
+        assert s.log.sql("SELECT error_code FROM {p}outbox_lane") == [("AGGREGATE_SEQUENCE_REUSED",)] * 2
+        age(100)
+        assert kept("archive: {to: cold, sequences_days: 30}") == [2], "one row shows that an outbox has relayed to this log"
+        s.folder.write("trilha.yaml", "archive: {to: cold, sequences_days: 6}\n")
+        assert "7 to 36500 days" in s.log.archive(to=None, status=2).err
+
+
 def test_a_tombstone_keeps_its_key():
     with Scene((), today=0) as s:
         for tipo in (TYPES[0], TYPES[0], "trilha.titular_apagado", TYPES[0]):

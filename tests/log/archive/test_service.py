@@ -91,6 +91,12 @@ def test_doctor_says_what_grows_and_what_bounds_it():
         assert "archived_event grows" in (text := growth()) and "archive.ids_days bounds it" in text and "event_log" not in text
         s.folder.write("trilha.yaml", "archive: {to: cold, ids_days: 90}\n")
         assert growth() == ""
+        progress = "n, 'key', 'order', 'acme', 1, 0" if s.log.is_sqlite else "n, 1, gen_random_uuid()"
+        s.log.sql("WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 1100) "
+                  f"INSERT INTO {{core}}outbox_progress SELECT {progress} FROM r", "ANALYZE")
+        assert "outbox_progress grows" in (text := growth()) and "archive.sequences_days bounds it" in text
+        s.folder.write("trilha.yaml", "archive: {to: cold, ids_days: 90, sequences_days: 90}\n")
+        assert growth() == ""
 
 
 def test_doctor_reports_late_unfinished_and_lost_parts():

@@ -171,6 +171,8 @@ static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
   if (code != TRILHA_EXIT_OK) return close_command(&c, code);
   trilha_archive_job job = job_of(&c, args, before);
   if (ids_ms != 0) job.ids_ms = ids_ms;
+  if (trilha_cli_archive_check_sequences(cli, job.sequences_ms, &error) != TRILHA_OK)
+    return close_command(&c, trilha_cli_fail(cli, &error));
   trilha_archive_location place;
   if (!cli->json) show_location(&c, &place);
   if (trilha_archive_run(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));

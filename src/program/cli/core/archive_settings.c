@@ -16,6 +16,24 @@ trilha_status trilha_cli_archive_load(const trilha_cli *cli, trilha_config **ret
   return trilha_config_load(&sources, ret_config, error);
 }
 
+trilha_status trilha_cli_archive_check_sequences(const trilha_cli *cli, int64_t sequences_ms, trilha_error *error) {
+  if (sequences_ms == 0) return TRILHA_OK;
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  trilha_config *config = NULL;
+  trilha_status status = trilha_cli_read_file(cli->config_path, FILE_MAX, &yaml, error);
+  const trilha_text no_source = TRILHA_TEXT(""); /* none is opened, so their variables may be unset */
+  const trilha_config_sources sources = {.yaml = trilha_buffer_text(&yaml),
+                                         .path = cli->config_path,
+                                         .environment = getenv,
+                                         .part = "sources",
+                                         .source_names = &no_source,
+                                         .source_name_count = 1};
+  if (status == TRILHA_OK) status = trilha_config_load(&sources, &config, error);
+  if (status == TRILHA_OK) status = trilha_archive_check_sequences(sequences_ms, config, error);
+  trilha_config_free(config);
+  return status;
+}
+
 void trilha_cli_archive_offer(const trilha_cli *cli, trilha *handle) {
   trilha_config *config = NULL;
   trilha_error error = {0};

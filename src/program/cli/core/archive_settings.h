@@ -8,6 +8,9 @@
 /* Loads only this section; *ret_config stays NULL without a file. */
 trilha_status trilha_cli_archive_load(const trilha_cli *cli, trilha_config **ret_config,
                                       trilha_error *error) TRILHA_MUST_USE;
+/* Checks the section's period for sequences against the file's sources. */
+trilha_status trilha_cli_archive_check_sequences(const trilha_cli *cli, int64_t sequences_ms,
+                                                 trilha_error *error) TRILHA_MUST_USE;
 /* Loads and applies it for a command that may never read the archive. A fault is left to the read that needs it. */
 void trilha_cli_archive_offer(const trilha_cli *cli, trilha *handle);
 

@@ -40,8 +40,8 @@ typedef struct reconciler {
   trilha_cli_receiver receiver;
   trilha_restore_reconciliation found;
   int64_t aggregates_purged_us; /* the outbox cannot tell what it delivered before this; 0: it can */
-  bool restoring;           /* the producer's restore takes the answers about its unsettled messages */
-  int64_t missing_since_us; /* NEVER: the producer did not go back in time */
+  bool restoring;               /* the producer's restore takes the answers about its unsettled messages */
+  int64_t missing_since_us;     /* NEVER: the producer did not go back in time */
   int64_t lost_since_us;
   int64_t lost, purged;
 } reconciler;

@@ -9,11 +9,16 @@ static trilha_status plan_archive(trilha_plan *plan, const trilha_config *config
   const trilha_part_spec spec = {
       .name = "log", .settings = archive, .interval_ms = trilha_node_number(archive, "interval_s") * 1000};
   if (trilha_node_text(archive, "to") == NULL || spec.interval_ms == 0) return TRILHA_OK;
-  const int64_t ids_ms = trilha_node_number(archive, "ids_days") * 86400000;
-  if (ids_ms != 0 && ids_ms < TRILHA_ARCHIVE_IDS_MS_MIN)
-    return trilha_error_set(error, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
-                            "archive.ids_days must be at least 7, or 0");
-  return trilha_plan_add(plan, &spec, error);
+  static const char *const periods[] = {"ids_days", "sequences_days"};
+  for (size_t i = 0; i < sizeof periods / sizeof periods[0]; i++) {
+    const int64_t ms = trilha_node_number(archive, periods[i]) * 86400000;
+    if (ms != 0 && ms < TRILHA_ARCHIVE_IDS_MS_MIN)
+      return trilha_error_set(error, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "archive.%s must be at least 7, or 0",
+                              periods[i]);
+  }
+  const trilha_status status =
+      trilha_archive_check_sequences(trilha_node_number(archive, "sequences_days") * 86400000, config, error);
+  return status == TRILHA_OK ? trilha_plan_add(plan, &spec, error) : status;
 }
 
 static bool should_stop(void *user) {
