@@ -21,12 +21,14 @@ SEALED = {"tipo": "pessoa.vista", "versao": "1.0.0", "descricao": "Seen.",
 CONFIG = "keyring: file:keys\narchive: {to: cold, ids_days: 30}\n"
 WORK = {"doctor": ("doctor",), "status": ("status",), "idle archive": ("archive", "run", "--yes"),
         "idle purge": ("dlq", "purge", "--resolved", "30d", "--yes"), "publish": ("publish", "--ndjson"),
-        "consumer": ("consume", "--colony", "billing", "--type", "pedido.criado", "--once", "--shell", "cat >/dev/null")}
+        "consumer": ("consume", "--colony", "billing", "--type", "pedido.criado", "--type", "pedido.raro", "--once", "--shell", "cat >/dev/null")}
 
 
 def fill(log, scale):
+    """The type pedido.raro has only the first event, so its cursor stays below every later file."""
     months = [f"{2010 + n // 12}-{n % 12 + 1:02}-15T10:00:00.00Z" for n in range(FILES * scale)]
-    rows = [(str(uuid.UUID(int=1 + i * EVENTS_A_FILE + n)), "pedido.criado", "loja", "{}", at, at) for i, at in enumerate(months) for n in range(EVENTS_A_FILE)]
+    rows = [(str(uuid.UUID(int=1 + i * EVENTS_A_FILE + n)), "pedido.criado" if i + n else "pedido.raro", "loja", "{}", at, at)
+            for i, at in enumerate(months) for n in range(EVENTS_A_FILE)]
     log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em, timestamp) VALUES " + ", ".join(map(str, rows)),
             "INSERT INTO {core}audit_log (entity, entity_id, change_type, user_name) SELECT 'order', tipo, 'Created', 'ana' FROM {core}event_log",
             "INSERT INTO {core}dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, status) "
@@ -40,6 +42,7 @@ def fill(log, scale):
     log.run("subject", "erase", "--list", log.folder.write("people", "\n".join(people)), "--reason", "test", "--yes")
     log.publish(1)
     log.run(*WORK["consumer"])
+    log.run("consumers", "move", "--colony", "billing", "--type", "pedido.raro", "--after", "1", "--reason", "test")
     log.run(*WORK["idle archive"], "--before", "now")
     if not log.is_sqlite:
         for table, in log.sql("SELECT oid::regclass FROM pg_class WHERE relnamespace = 'core'::regnamespace AND relkind = 'r'"):
@@ -80,6 +83,8 @@ def test_routine_work_costs_what_is_due():
     for name, unit in small:
         print(f"# {KIND}, {name}: {small[name, unit]} and {large[name, unit]} {unit}")
     assert all(small.values()) and not [key for key in small if large[key] > 1.5 * small[key]]
+    # Only doctor examines every file. Elsewhere the fixed cost would hide a few dozen steps for each file.
+    assert not [(name, unit) for name, unit in small if name != "doctor" and unit == "steps" and large[name, unit] > 1.05 * small[name, unit]]
 
 
 tap.run(globals())

@@ -2,7 +2,7 @@
 
 -- keys_swept_to  NULL: core.archived_event has all keys of the part. Otherwise its ids have expired, and the keys up to this number were deleted,
 --                except those that something still needs. The expired parts are a prefix of the archive, and their end is the horizon.
--- types          of an expired part: {"type": [events, last sequence number], ...}
+-- types          of an expired part: {"type": [events, last sequence number], ...}. It lists the types of earlier parts too, with 0 events.
 -- total_*        sums over this part and all earlier ones
 ALTER TABLE core.archive_part ADD keys_swept_to BIGINT, ADD types JSONB, ADD total_parts BIGINT, ADD total_events BIGINT, ADD total_bytes BIGINT,
     ADD CONSTRAINT archive_part_restore_needs_keys CHECK (keys_swept_to IS NULL OR state = 'archived');

@@ -9,6 +9,8 @@ FROM core.archive_part p CROSS JOIN LATERAL (SELECT sum((p.types -> w.key ->> 0)
     FROM pg_catalog.jsonb_each_text($6::text::jsonb) w WHERE (p.types -> w.key ->> 1)::int8 > w.value::int8) t
 WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence >= $1::int8 AND p.first_sequence <= $2::int8 AND p.max_timestamp_us >= $4::int8
     AND p.min_timestamp_us <= $5::int8 AND ($6::text IS NULL OR t.events > 0)
+    AND p.last_sequence > (SELECT CASE WHEN $6::text IS NULL THEN 0 ELSE min(w.value::int8) END FROM pg_catalog.jsonb_each_text($6::text::jsonb) w
+        WHERE ((SELECT h.types FROM core.archive_part h WHERE h.keys_swept_to IS NOT NULL ORDER BY h.last_sequence DESC LIMIT 1) -> w.key ->> 1)::int8 > w.value::int8)
     AND ($7::text IS NULL OR (SELECT true FROM pg_catalog.jsonb_array_elements($7::text::jsonb) v
         WHERE coalesce((SELECT pg_catalog.strpos(f.fingerprints, v ->> 1) > 0 FROM core.archive_fingerprint f
             WHERE f.last_sequence = p.last_sequence AND f.first_bucket <= (v ->> 0)::int8 ORDER BY f.first_bucket DESC LIMIT 1), true) LIMIT 1))
@@ -26,7 +28,7 @@ WHERE p.state = 'archived' AND (SELECT a.criado_em FROM core.archived_event a WH
 SELECT o FROM core.archive_expiry_obstacles() o ORDER BY 1;
 
 -- name: expiry_types
--- The column `types` of the part from $1 to $2. No locks. Index: archived_event_pkey.
+-- The types that the part from $1 to $2 has, as in the column `types`. No locks. Index: archived_event_pkey.
 SELECT pg_catalog.jsonb_object_agg(t.tipo, t.counts)::text FROM (SELECT a.tipo, pg_catalog.jsonb_build_array(count(*), max(a.sequence_number)) AS counts
     FROM core.archived_event a WHERE a.sequence_number BETWEEN $1::int8 AND $2::int8 GROUP BY a.tipo) t;
 
@@ -38,7 +40,9 @@ WHERE p.last_sequence = $1::int8 AND p.sha256 = $2::text ON CONFLICT DO NOTHING;
 -- name: expiry_mark
 -- Moves the horizon to the end $1 of the next part, if it has the SHA-256 $2, the $3 rows of fingerprints, and the events that the types $4 count.
 -- $5 user. Returns a row if it did. Locks the part's row.
-WITH marked AS (UPDATE core.archive_part p SET keys_swept_to = p.first_sequence - 1, types = $4::text::jsonb
+WITH marked AS (UPDATE core.archive_part p SET keys_swept_to = p.first_sequence - 1,
+        types = (SELECT coalesce(pg_catalog.jsonb_object_agg(e.key, pg_catalog.jsonb_build_array(0, e.value -> 1)), '{}') FROM pg_catalog.jsonb_each(
+            (SELECT o.types FROM core.archive_part o WHERE o.last_sequence < $1::int8 ORDER BY o.last_sequence DESC LIMIT 1)) e) || $4::text::jsonb
     WHERE p.last_sequence = $1::int8 AND p.sha256 = $2::text AND p.state = 'archived' AND p.keys_swept_to IS NULL
         AND (SELECT count(*) FROM core.archive_fingerprint f WHERE f.last_sequence = $1::int8) = $3::int8
         AND (SELECT sum((t.value ->> 0)::int8) FROM pg_catalog.jsonb_each($4::text::jsonb) t) = p.events
@@ -70,11 +74,10 @@ SELECT core.archive_return_keys($1::text::json, $2::int8 = 1);
 SELECT core.archive_end_expiry($1::int8)::int4::int8;
 
 -- name: expiry_behind
--- The colonies that have yet to handle events whose ids have expired. No locks. Index: archive_part_expired_idx, for each cursor below the horizon.
+-- The colonies that have yet to handle events whose ids have expired. No locks. Index: archive_part_expired_idx, one entry.
 SELECT DISTINCT c.colonia::text COLLATE "C" FROM core.cursor_anchor c WHERE c.last_sequence < (SELECT core.archive_horizon())
     AND NOT EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo))
-    AND EXISTS (SELECT FROM core.archive_part p WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence > c.last_sequence
-        AND (p.types -> c.tipo::text ->> 1)::int8 > c.last_sequence)
+    AND ((SELECT h.types FROM core.archive_part h WHERE h.keys_swept_to IS NOT NULL ORDER BY h.last_sequence DESC LIMIT 1) -> c.tipo::text ->> 1)::int8 > c.last_sequence
 ORDER BY 1;
 
 -- name: exclude_key_readers

@@ -9,7 +9,10 @@ SELECT * FROM (SELECT p.first_sequence, p.last_sequence, p.events, p.min_timesta
         WHERE json_extract(t.value, '$[1]') > w.value) AS of_types,
     (SELECT min(w.value) FROM json_each(iif(?6 IS NULL, NULL, p.types)) t JOIN wanted w ON w.key = t.key WHERE json_extract(t.value, '$[1]') > w.value)
     FROM core_archive_part p
-    WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence >= ?1 AND p.first_sequence <= ?2 AND p.max_timestamp_us >= ?4 AND p.min_timestamp_us <= ?5
+    WHERE p.last_sequence >= max(?1, iif(?6 IS NULL, 0, (SELECT min(w.value) + 1
+            FROM json_each((SELECT types FROM core_archive_part WHERE last_sequence = (SELECT h.last_sequence FROM core_archive_horizon h))) t
+            JOIN wanted w ON w.key = t.key WHERE json_extract(t.value, '$[1]') > w.value)))
+        AND p.keys_swept_to IS NOT NULL AND p.first_sequence <= ?2 AND p.max_timestamp_us >= ?4 AND p.min_timestamp_us <= ?5
         AND (?7 IS NULL OR EXISTS (SELECT 1 FROM probe v WHERE coalesce((SELECT instr(f.fingerprints, v.fingerprint) > 0 FROM core_archive_fingerprint f
             WHERE f.last_sequence = p.last_sequence AND f.first_bucket <= v.bucket ORDER BY f.first_bucket DESC LIMIT 1), 1))))
 WHERE ?6 IS NULL OR of_types > 0 ORDER BY last_sequence LIMIT ?3;
@@ -38,7 +41,9 @@ FROM core_archive_part p, json_each(?3) v WHERE p.last_sequence = ?1 AND p.sha25
 
 -- name: expiry_mark
 -- Index: the tables themselves.
-UPDATE core_archive_part SET keys_swept_to = first_sequence - 1, types = ?4
+UPDATE core_archive_part SET keys_swept_to = first_sequence - 1,
+    types = json_patch((SELECT json_group_object(e.key, json_array(0, json_extract(e.value, '$[1]'))) FROM json_each((SELECT o.types FROM core_archive_part o
+        WHERE o.last_sequence = (SELECT h.last_sequence FROM core_archive_horizon h))) e), ?4)
 WHERE last_sequence = ?1 AND sha256 = ?2 AND state = 'archived' AND keys_swept_to IS NULL
     AND (SELECT count(*) FROM core_archive_fingerprint f WHERE f.last_sequence = ?1) = ?3
     AND (SELECT sum(json_extract(t.value, '$[0]')) FROM json_each(?4) t) = events
@@ -107,10 +112,10 @@ WHERE changes() > 0 AND c.last_sequence BETWEEN (SELECT p.first_sequence FROM co
 SELECT last_sequence < ?1 FROM core_archive_horizon;
 
 -- name: expiry_behind
--- Index: the table itself, for each cursor below the horizon.
+-- Index: the table itself, one row for each cursor below the horizon.
 SELECT DISTINCT c.colonia FROM core_cursor_anchor c WHERE c.last_sequence < (SELECT h.last_sequence FROM core_archive_horizon h)
     AND NOT EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo))
-    AND EXISTS (SELECT 1 FROM core_archive_part p, json_each(p.types) t WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence > c.last_sequence
+    AND EXISTS (SELECT 1 FROM core_archive_part p, json_each(p.types) t WHERE p.last_sequence = (SELECT h.last_sequence FROM core_archive_horizon h)
         AND t.key = c.tipo AND json_extract(t.value, '$[1]') > c.last_sequence)
 ORDER BY 1;
 

@@ -120,6 +120,23 @@ def test_consumers_get_every_event_once_and_dead_letters_keep_theirs():
         assert "diverged" not in s.log.run("consumers", "list", "--json").out and s.log.consume("new", "--type", TYPES[1])
 
 
+def test_a_type_that_later_files_lack_is_still_found():
+    with Scene((), today=0) as s:
+        for month, types in (("01", (0, 2, 0)), ("02", (0, 1, 0)), ("03", (0, 0, 0))):
+            for each in types:
+                store_long_ago(s.log, event_id=str(uuid.uuid4()), tipo=TYPES[each], criado_em=OLD.replace("-05-", f"-{month}-"))
+        s.log.publish(1)
+        s.log.archive(*EXPIRE)
+        rare = ("--type", TYPES[1], "--type", TYPES[2])
+        assert keys(s.log) == [1, 3, 6, 9] and s.log.consume("rare", *rare) == [2, 5]
+        s.log.archive(*EXPIRE)
+        assert "yet to handle" not in s.log.folder.run("doctor", TRILHA_STORE=s.log.url).out
+        s.log.run("consumers", "move", "--colony", "rare", "--type", TYPES[2], "--after", "1", "--reason", "test")
+        assert "rare has yet to handle archived events" in s.log.folder.run("doctor", TRILHA_STORE=s.log.url).out
+        s.log.run("archive", "restore", "--month", "2024-03", "--yes")
+        assert s.log.consume("rare", *rare) == [2]
+
+
 def test_a_repeated_id_is_recognised_by_its_age_and_otherwise_stops_a_consumer():
     with Scene((), today=0) as s:
         random, timed, last = str(uuid.uuid4()), "018f3400-0000-7000-8000-000000000001", str(uuid.uuid4())
