@@ -164,9 +164,13 @@ typedef struct trilha_store_operations {
   /* All versions, ordered by type then by insertion; tipo absent: all types. */
   trilha_status (*types_list)(trilha_store *store, trilha_text tipo, trilha_deadline deadline, trilha_type_visit visit,
                               void *user, trilha_error *err);
+  /* Visits one version, if it is registered. */
+  trilha_status (*type_read)(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
+                             trilha_type_visit visit, void *user, trilha_error *err);
   /* One transaction: inserts the absent versions, updates descricao and status of present ones (never the schema),
-   * raises the registry revision and writes the audit rows. CONFLICT when a present version has another schema text. */
-  trilha_status (*types_apply)(trilha_store *store, const trilha_type_row *rows, size_t count,
+   * raises the registry revision and writes the audit rows. CONFLICT when the registry is no longer at `revision`
+   * (negative: any), or a present version has another schema text. */
+  trilha_status (*types_apply)(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
                                const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
                                trilha_error *err);
   /* Call it before reporting success for a change that a read found already made: waits until a synchronous standby

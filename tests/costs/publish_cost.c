@@ -72,9 +72,9 @@ static trilha_status registry_revision(trilha_store *store, trilha_deadline dead
   return TRILHA_OK;
 }
 
-static trilha_status types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
-                                trilha_type_visit visit, void *user, trilha_error *err) {
-  (void)tipo, (void)deadline;
+static trilha_status type_read(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
+                               trilha_type_visit visit, void *user, trilha_error *err) {
+  (void)tipo, (void)versao, (void)deadline;
   const trilha_type_row row = {.tipo = TRILHA_TEXT("demanda.recebida"),
                                .versao = TRILHA_TEXT("1.0.0"),
                                .status = TRILHA_TEXT("ativo"),
@@ -83,7 +83,7 @@ static trilha_status types_list(trilha_store *store, trilha_text tipo, trilha_de
 }
 
 static const trilha_store_operations operations = {
-    .append = append, .registry_revision = registry_revision, .types_list = types_list};
+    .append = append, .registry_revision = registry_revision, .type_read = type_read};
 
 /* --- the message ------------------------------------------------------------------------------------------------- */
 

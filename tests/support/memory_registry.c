@@ -43,10 +43,22 @@ static trilha_status types_list(trilha_store *store, trilha_text tipo, trilha_de
   (void)deadline;
   memory_registry *m = of(store);
   pthread_mutex_lock(&m->lock);
-  m->list_calls++;
   trilha_status status = failing(m, err);
   for (size_t i = 0; i < m->row_count && status == TRILHA_OK; i++)
     if (tipo.data == NULL || trilha_text_equal(tipo, m->rows[i].tipo)) status = visit(user, &m->rows[i], err);
+  pthread_mutex_unlock(&m->lock);
+  return status;
+}
+
+static trilha_status type_read(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
+                               trilha_type_visit visit, void *user, trilha_error *err) {
+  (void)deadline;
+  memory_registry *m = of(store);
+  pthread_mutex_lock(&m->lock);
+  m->read_calls++;
+  trilha_status status = failing(m, err);
+  const trilha_type_row *row = find(m, tipo, versao);
+  if (status == TRILHA_OK && row != NULL) status = visit(user, row, err);
   pthread_mutex_unlock(&m->lock);
   return status;
 }
@@ -62,11 +74,13 @@ static void write_row(memory_registry *m, const trilha_type_row *row) {
   present->status = keep(m, row->status);
 }
 
-static trilha_status apply_locked(memory_registry *m, const trilha_type_row *rows, size_t count,
+static trilha_status apply_locked(memory_registry *m, int64_t revision, const trilha_type_row *rows, size_t count,
                                   const trilha_audit_row *audit, size_t audit_count, trilha_error *err) {
   m->apply_calls++;
   trilha_status status = failing(m, err);
   if (status != TRILHA_OK) return status;
+  if (revision != m->revision)
+    return trilha_error_set(err, TRILHA_CONFLICT, "EVENT_TYPE_VERSION_CONFLICT", "it has changed");
   for (size_t i = 0; i < count; i++) {
     const trilha_type_row *present = find(m, rows[i].tipo, rows[i].versao);
     if (present != NULL && !trilha_text_equal(present->schema, rows[i].schema))
@@ -81,7 +95,7 @@ static trilha_status apply_locked(memory_registry *m, const trilha_type_row *row
   return TRILHA_OK;
 }
 
-static trilha_status types_apply(trilha_store *store, const trilha_type_row *rows, size_t count,
+static trilha_status types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
                                  const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
                                  trilha_error *err) {
   (void)deadline;
@@ -90,13 +104,15 @@ static trilha_status types_apply(trilha_store *store, const trilha_type_row *row
   m->before_apply = NULL;
   if (before != NULL) before(m);
   pthread_mutex_lock(&m->lock);
-  trilha_status status = apply_locked(m, rows, count, audit, audit_count, err);
+  trilha_status status = apply_locked(m, revision, rows, count, audit, audit_count, err);
   pthread_mutex_unlock(&m->lock);
   return status;
 }
 
-static const trilha_store_operations OPERATIONS = {
-    .registry_revision = registry_revision, .types_list = types_list, .types_apply = types_apply};
+static const trilha_store_operations OPERATIONS = {.registry_revision = registry_revision,
+                                                   .types_list = types_list,
+                                                   .type_read = type_read,
+                                                   .types_apply = types_apply};
 
 void memory_registry_init(memory_registry *memory) {
   memset(memory, 0, sizeof *memory);

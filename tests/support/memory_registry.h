@@ -18,7 +18,7 @@ typedef struct memory_registry {
   size_t row_count, audit_count;
   trilha_type_row rows[MEMORY_ROWS_MAX];
   trilha_audit_row audits[MEMORY_AUDITS_MAX];
-  unsigned revision_calls, list_calls, apply_calls;
+  unsigned revision_calls, read_calls, apply_calls;
   trilha_status fail_next;                              /* the next look at the store fails so; OK: none */
   void (*before_apply)(struct memory_registry *memory); /* called once before the next application, without the lock */
 } memory_registry;

@@ -6,12 +6,17 @@ SELECT r.revision FROM core.registry_revision r;
 
 -- name: registry_revision_raise
 -- Locks the one row until commit: changes of the registry queue here, so a version and its revision become visible together.
-UPDATE core.registry_revision SET revision = revision + 1;
+UPDATE core.registry_revision SET revision = revision + 1 RETURNING revision;
 
 -- name: types_list
 -- $1 tipo, NULL: all. Byte order, so that both stores list alike. Index: event_type_version_pkey.
 SELECT t.tipo, t.versao, t.descricao, t.status, t.schema, t.criado_em, t.deprecated_at FROM core.event_type_version t
 WHERE $1::text IS NULL OR t.tipo = $1 ORDER BY t.tipo COLLATE "C", t.seq;
+
+-- name: type_read
+-- $1 tipo, $2 versao. No locks. Index: event_type_version_pkey.
+SELECT t.tipo, t.versao, t.descricao, t.status, t.schema, t.criado_em, t.deprecated_at FROM core.event_type_version t
+WHERE t.tipo = $1::text AND t.versao = $2::text;
 
 -- name: types_conflicting
 -- $1 tipos, $2 versoes, $3 schemas. The versions that stand there with another schema: a published version is immutable.

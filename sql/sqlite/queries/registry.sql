@@ -28,6 +28,10 @@ SELECT tipo, versao, descricao, status, schema, criado_em, deprecated_at FROM co
 -- Index: core_event_type_version_tipo_versao_key; the versions of one type are sorted by insertion.
 SELECT tipo, versao, descricao, status, schema, criado_em, deprecated_at FROM core_event_type_version WHERE tipo = ?1 ORDER BY id;
 
+-- name: type_read
+-- Index: core_event_type_version_tipo_versao_key.
+SELECT tipo, versao, descricao, status, schema, criado_em, deprecated_at FROM core_event_type_version WHERE tipo = ?1 AND versao = ?2;
+
 -- name: audit_insert
 -- Needs the write transaction.
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)

@@ -6,12 +6,12 @@
 #include "registry/applied.h"
 #include "registry/plan.h"
 
-static trilha_status write_plan(trilha_registry *registry, const trilha_registry_plan *plan, trilha_deadline deadline,
-                                trilha_error *err) {
+static trilha_status write_plan(trilha_registry *registry, const trilha_registry_plan *plan, int64_t revision,
+                                trilha_deadline deadline, trilha_error *err) {
   trilha_store *store = registry->store;
   if (plan->write_count == 0) return trilha_store_confirm(store, deadline, err);
-  trilha_status status =
-      store->op->types_apply(store, plan->writes, plan->write_count, plan->audits, plan->audit_count, deadline, err);
+  trilha_status status = store->op->types_apply(store, revision, plan->writes, plan->write_count, plan->audits,
+                                                plan->audit_count, deadline, err);
   /* After a failure too: an unknown outcome may have changed it. */
   trilha_registry_expire(registry);
   return status;
@@ -23,33 +23,55 @@ static trilha_status make_room(trilha_registry_plan *plan, size_t writes, trilha
   return plan->writes == NULL || plan->audits == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-/* --- registering ------------------------------------------------------------------------------------------- */
+/* Fills the plan's writes from the rows that it has read. */
+typedef trilha_status (*planner)(trilha_registry_plan *plan, const void *user, trilha_error *err);
 
-/* One attempt: read, judge, write. *ret_raced: the store found that somebody registered one of them meanwhile. */
-static trilha_status attempt(trilha_registry *registry, trilha_registry_plan *plan, bool dry_run, bool *ret_raced,
+typedef struct change {
+  trilha_text tipo; /* of the rows that it depends on; absent: all */
+  planner make;
+  const void *user;
+  bool dry_run;
+} change;
+
+/* Reads, plans and writes. *ret_raced: somebody changed the registry after the read, so nothing was written. */
+static trilha_status attempt(trilha_registry *registry, trilha_registry_plan *plan, const change *c, bool *ret_raced,
                              trilha_error *err) {
-  trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS);
-  trilha_text every = {NULL, 0};
-  trilha_status status = trilha_registry_plan_read(plan, registry->store, every, deadline, err);
-  if (status == TRILHA_OK) status = trilha_registry_plan_make(plan, err);
-  if (status != TRILHA_OK) return status;
-  for (size_t i = 0; i < plan->count; i++)
-    if (plan->results[i].change == TRILHA_REGISTRY_REFUSED) return trilha_error_copy(err, &plan->results[i].error);
-  if (dry_run) return TRILHA_OK;
-  status = write_plan(registry, plan, deadline, err);
+  trilha_store *store = registry->store;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS);
+  int64_t revision = 0;
+  trilha_status status = store->op->registry_revision(store, deadline, &revision, err);
+  if (status == TRILHA_OK) status = trilha_registry_plan_read(plan, store, c->tipo, deadline, err);
+  if (status == TRILHA_OK) status = c->make(plan, c->user, err);
+  if (status != TRILHA_OK || c->dry_run) return status;
+  status = write_plan(registry, plan, revision, deadline, err);
   *ret_raced = status == TRILHA_CONFLICT;
   return status;
 }
 
-static trilha_status apply(trilha_registry *registry, trilha_registry_plan *plan, bool dry_run, trilha_error *err) {
-  trilha_status status = make_room(plan, plan->count, err);
-  for (int n = 1; status == TRILHA_OK; n++) {
+/* Two versions that each pass against the stored ones may not pass against each other, and a write of a row would undo
+ * a change of its status or description. So a plan is only written to the registry that it was made for. */
+static trilha_status make_change(trilha_registry *registry, trilha_registry_plan *plan, const change *c,
+                                 trilha_error *err) {
+  for (int n = 1;; n++) {
+    TRILHA_ARENA_SCOPED arena = {0};
+    trilha_registry_plan fresh = *plan;
     bool raced = false;
     trilha_error failure = {0};
-    status = attempt(registry, plan, dry_run, &raced, &failure);
-    if (status == TRILHA_OK || !raced || n == TRILHA_REGISTRY_APPLY_ATTEMPTS) return trilha_error_copy(err, &failure);
-    status = TRILHA_OK; /* the next look tells what the other one registered */
+    fresh.arena = &arena;
+    const trilha_status status = attempt(registry, &fresh, c, &raced, &failure);
+    plan->write_count = fresh.write_count;
+    if (status == TRILHA_OK) return status;
+    if (!raced || n == TRILHA_REGISTRY_APPLY_ATTEMPTS) return trilha_error_copy(err, &failure);
   }
+}
+
+/* --- registering ------------------------------------------------------------------------------------------- */
+
+static trilha_status plan_versions(trilha_registry_plan *plan, const void *user, trilha_error *err) {
+  trilha_status status = make_room(plan, plan->count, err);
+  if (status == TRILHA_OK) status = trilha_registry_plan_make(plan, err);
+  for (size_t i = 0; status == TRILHA_OK && i < plan->count; i++)
+    if (plan->results[i].change == TRILHA_REGISTRY_REFUSED) return trilha_error_copy(err, &plan->results[i].error);
   return status;
 }
 
@@ -63,7 +85,7 @@ static trilha_status apply_unless_applied(trilha_registry *registry, trilha_regi
     for (size_t i = 0; i < plan->count; i++) plan->results[i].change = TRILHA_REGISTRY_UNCHANGED;
     return dry_run ? TRILHA_OK : trilha_store_confirm(registry->store, deadline, err);
   }
-  status = apply(registry, plan, dry_run, err);
+  status = make_change(registry, plan, &(change){.make = plan_versions, .dry_run = dry_run}, err);
   if (status == TRILHA_OK && !dry_run) trilha_applied_record(registry->store, &applied, plan->write_count != 0);
   return status;
 }
@@ -81,8 +103,7 @@ trilha_status trilha_registry_apply_versions(trilha_registry *registry, const tr
                                              size_t count, bool dry_run, trilha_text user,
                                              trilha_registry_result *ret_results, trilha_error *err) {
   if (count == 0) return TRILHA_OK;
-  TRILHA_ARENA_SCOPED arena = {0};
-  trilha_registry_plan plan = {.arena = &arena, .versions = versions, .count = count, .user = user};
+  trilha_registry_plan plan = {.versions = versions, .count = count, .user = user};
   trilha_error failure = {0};
   /* Results are large: a caller that wants none still needs them while we judge. */
   trilha_registry_result *own = ret_results == NULL ? calloc(count, sizeof *own) : NULL;
@@ -97,7 +118,10 @@ trilha_status trilha_registry_apply_versions(trilha_registry *registry, const tr
 
 /* --- deprecating --------------------------------------------------------------------------------------------- */
 
-static trilha_status plan_deprecation(trilha_registry_plan *plan, trilha_text versao, trilha_error *err) {
+static trilha_status plan_deprecation(trilha_registry_plan *plan, const void *user, trilha_error *err) {
+  const trilha_text versao = *(const trilha_text *)user;
+  trilha_status status = make_room(plan, plan->stored_count + 1, err);
+  if (status != TRILHA_OK) return status;
   bool any = false;
   for (size_t i = 0; i < plan->stored_count; i++) {
     trilha_type_row row = plan->stored[i];
@@ -105,7 +129,7 @@ static trilha_status plan_deprecation(trilha_registry_plan *plan, trilha_text ve
     any = true;
     if (trilha_text_is(row.status, "deprecated")) continue;
     row.status = TRILHA_TEXT("deprecated");
-    trilha_status status = trilha_registry_plan_write(plan, &row, "trilha.event-type.deprecated", err);
+    status = trilha_registry_plan_write(plan, &row, "trilha.event-type.deprecated", err);
     if (status != TRILHA_OK) return status;
   }
   if (any) return TRILHA_OK;
@@ -117,14 +141,8 @@ trilha_status trilha_registry_deprecate_versions(trilha_registry *registry, tril
   trilha_status status = trilha_registry_check_tipo(tipo, err);
   if (status == TRILHA_OK && versao.data != NULL) status = trilha_registry_check_versao(versao, err);
   if (status != TRILHA_OK) return status;
-  TRILHA_ARENA_SCOPED arena = {0};
-  trilha_registry_plan plan = {.arena = &arena, .user = user};
-  trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS);
-  status = trilha_registry_plan_read(&plan, registry->store, tipo, deadline, err);
-  if (status == TRILHA_OK) status = make_room(&plan, plan.stored_count + 1, err);
-  if (status == TRILHA_OK) status = plan_deprecation(&plan, versao, err);
-  if (status == TRILHA_OK && !dry_run) status = write_plan(registry, &plan, deadline, err);
-  return status;
+  trilha_registry_plan plan = {.user = user};
+  return make_change(registry, &plan, &(change){tipo, plan_deprecation, &versao, dry_run}, err);
 }
 
 /* --- listing --------------------------------------------------------------------------------------------------- */

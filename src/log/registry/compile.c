@@ -16,7 +16,7 @@ typedef struct references {
   size_t count;
   trilha_json_document *documents[TRILHA_REGISTRY_REFERENCES_MAX];
   trilha_text uris[TRILHA_REGISTRY_REFERENCES_MAX]; /* copies */
-  bool needs_key;
+  bool needs_key, no_memory;
 } references;
 
 static void references_done(references *r) {
@@ -55,8 +55,12 @@ static const trilha_json_document *resolve(void *user, trilha_text uri) {
   trilha_text text = r->lookup(r->user, tipo, versao);
   trilha_json_document *document = NULL;
   bool needs_key = false;
-  if (text.data == NULL || trilha_registry_parse(text, &document, NULL) != TRILHA_OK) return NULL;
-  if (trilha_redaction_check(document, &needs_key, NULL) != TRILHA_OK || !keep(r, uri, document)) {
+  if (text.data == NULL) return NULL;
+  trilha_status status = trilha_registry_parse(text, &document, NULL);
+  if (status == TRILHA_OK) status = trilha_redaction_check(document, &needs_key, NULL);
+  if (status == TRILHA_OK && !keep(r, uri, document)) status = TRILHA_NO_MEMORY;
+  if (status != TRILHA_OK) {
+    r->no_memory |= status == TRILHA_NO_MEMORY;
     trilha_json_document_free(document);
     return NULL;
   }
@@ -90,7 +94,10 @@ trilha_status trilha_registry_compile(const trilha_json_document *document, tril
                                    .annotation = TRILHA_TEXT(TRILHA_REDACTION_KEYWORD)};
   bool needs_key = false;
   trilha_schema *schema = NULL;
-  trilha_status status = trilha_schema_compile(document, &options, &schema, err);
+  trilha_error failure = {0};
+  trilha_status status = trilha_schema_compile(document, &options, &schema, &failure);
+  /* The compiler takes a reference for unknown when there was no memory to read it. */
+  if (status != TRILHA_OK) status = r.no_memory ? trilha_error_no_memory(err) : trilha_error_copy(err, &failure);
   if (status == TRILHA_OK) status = trilha_redaction_check(document, &needs_key, err);
   if (status == TRILHA_OK) {
     *ret_schema = schema;
@@ -104,31 +111,31 @@ trilha_status trilha_registry_compile(const trilha_json_document *document, tril
 
 /* --- at first use ------------------------------------------------------------------------------------------- */
 
-/* What a compilation at first use looks up: the snapshot of the moment. Entries stay held until it ends. */
+/* What a compilation at first use looks up. Entries stay held until it ends. */
 typedef struct held {
   trilha_registry *registry;
+  trilha_deadline deadline;
+  trilha_error *unread; /* why a referenced version could not be read */
   size_t count;
   trilha_registry_entry *entries[TRILHA_REGISTRY_REFERENCES_MAX];
 } held;
 
 static trilha_text look_up(void *user, trilha_text tipo, trilha_text versao) {
   held *h = user;
-  if (h->count == TRILHA_REGISTRY_REFERENCES_MAX) return (trilha_text){NULL, 0};
-  pthread_mutex_lock(&h->registry->lock);
-  trilha_registry_entry *entry =
-      trilha_registry_entry_ref(trilha_registry_snapshot_find(h->registry->snapshot, tipo, versao));
-  pthread_mutex_unlock(&h->registry->lock);
-  if (entry == NULL) return (trilha_text){NULL, 0};
+  trilha_registry_entry *entry = NULL;
+  if (h->count == TRILHA_REGISTRY_REFERENCES_MAX || h->unread->status != TRILHA_OK ||
+      trilha_registry_entry_get(h->registry, tipo, versao, h->deadline, &entry, h->unread) != TRILHA_OK ||
+      entry == NULL)
+    return (trilha_text){NULL, 0};
   h->entries[h->count++] = entry;
   if (entry->program == NULL) return (trilha_text){NULL, 0};
   return (trilha_text){entry->program->text, entry->program->text_size};
 }
 
-static trilha_status compile_text(trilha_registry *registry, trilha_registry_program *program, trilha_error *err) {
+static trilha_status compile_text(held h, trilha_registry_program *program, trilha_error *err) {
   trilha_json_document *document = NULL;
   trilha_status status = trilha_registry_parse((trilha_text){program->text, program->text_size}, &document, err);
   if (status != TRILHA_OK) return status;
-  held h = {.registry = registry};
   status = trilha_registry_compile(document, look_up, &h, &program->schema, &program->needs_key, err);
   for (size_t i = 0; i < h.count; i++) trilha_registry_entry_unref(h.entries[i]);
   trilha_json_document_free(document);
@@ -154,17 +161,17 @@ static bool passing(const trilha_error *failure) {
 }
 
 trilha_status trilha_registry_entry_compile(trilha_registry *registry, trilha_registry_entry *entry,
-                                            trilha_error *err) {
+                                            trilha_deadline deadline, trilha_error *err) {
   if (atomic_load_explicit(&entry->ready, memory_order_acquire)) return TRILHA_OK;
   trilha_registry_program *program = entry->program;
   trilha_status status = TRILHA_OK;
   pthread_mutex_lock(&program->lock);
   if (!atomic_load_explicit(&program->ready, memory_order_relaxed)) {
-    trilha_error failure = {0};
-    status = compile_text(registry, program, &failure);
-    if (passing(&failure)) { /* the next publisher tries again */
+    trilha_error failure = {0}, unread = {0};
+    status = compile_text((held){.registry = registry, .deadline = deadline, .unread = &unread}, program, &failure);
+    if (status != TRILHA_OK && (unread.status != TRILHA_OK || passing(&failure))) { /* the next publisher tries again */
       pthread_mutex_unlock(&program->lock);
-      return trilha_error_copy(err, &failure);
+      return trilha_error_copy(err, unread.status != TRILHA_OK ? &unread : &failure);
     }
     if (status != TRILHA_OK) unusable(registry, &entry->type, &failure);
     program->failure = failure;

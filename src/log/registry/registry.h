@@ -1,6 +1,6 @@
 /* registry: event types, their versions and compiled schemas (N-0b as the bus sees it). Room: registry. Corridor.
  *
- * Thread-safe. A snapshot of the registry is immutable and counted: publishers keep using the one they took while
+ * Thread-safe. A cached version is immutable and counted: publishers keep using the one they took while
  * another thread refreshes. Staleness is bounded by refresh_ms; an unknown or refused type is looked up afresh at once.
  */
 #ifndef TRILHA_REGISTRY_REGISTRY_H
@@ -13,7 +13,7 @@
 
 typedef struct trilha_registry trilha_registry;
 
-/* One version, compiled. Borrowed from a snapshot reference. */
+/* One version, compiled. Valid until it is released. */
 typedef struct trilha_registry_type {
   trilha_text tipo, versao;
   bool deprecated;
@@ -35,6 +35,11 @@ void trilha_registry_free(trilha_registry *registry);
 trilha_status trilha_registry_acquire(trilha_registry *registry, trilha_text tipo, trilha_text versao,
                                       int64_t enqueued_at_us, trilha_deadline deadline,
                                       const trilha_registry_type **ret_type, trilha_error *err) TRILHA_MUST_USE;
+/* The same for a version with a schema from trilha_registry_list_types(), whatever its status, without reading it
+ * again. */
+trilha_status trilha_registry_acquire_listed(trilha_registry *registry, const trilha_registered_type *listed,
+                                             trilha_deadline deadline, const trilha_registry_type **ret_type,
+                                             trilha_error *err) TRILHA_MUST_USE;
 void trilha_registry_release(trilha_registry *registry, const trilha_registry_type *type);
 
 /* The revision seen in an append: a newer one than held makes the next acquire refresh. */

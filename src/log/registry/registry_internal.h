@@ -1,8 +1,8 @@
-/* registry/registry_internal: entries, snapshots and the plan of an application. Room: registry. Inside.
+/* registry/registry_internal: entries, their cache and the plan of an application. Room: registry. Inside.
  *
- * Locks: registry->lock guards the snapshot pointer and the refresh state, for moments only. program->lock is held
- * while one schema compiles; the registry's lock may be taken inside it (to resolve a reference), never the other way
- * round.
+ * Locks: registry->lock guards the cache and the refresh state, for moments only. program->lock is held
+ * while one schema compiles, which includes reading the versions that it refers to. The registry's lock may be taken
+ * inside it, never the other way round.
  */
 #ifndef TRILHA_REGISTRY_INTERNAL_H
 #define TRILHA_REGISTRY_INTERNAL_H
@@ -14,20 +14,20 @@
 
 enum {
   TRILHA_REGISTRY_REFRESH_MS = 1000,     /* when the caller gives 0 */
-  TRILHA_REGISTRY_VERSIONS_MAX = 100000, /* of the whole registry: each costs memory in every process */
+  TRILHA_REGISTRY_VERSIONS_MAX = 100000, /* of the whole registry: a change of it reads them all */
   TRILHA_REGISTRY_REFERENCES_MAX = 64,   /* documents that one schema may reach through $ref */
   TRILHA_REGISTRY_TIPO_MAX = 255,        /* characters (ruling R2) */
   TRILHA_REGISTRY_VERSAO_MAX = 20,       /* characters (ruling R2) */
   TRILHA_REGISTRY_DESCRICAO_MAX = 4000,  /* characters */
   TRILHA_REGISTRY_SKEW_MS_MAX = 5000,    /* an enqueue so long after a deprecation counts as before it (ADR 0029) */
   TRILHA_REGISTRY_STORE_WAIT_MS = 30000, /* deadline of one look at the store where the caller gives none */
-  TRILHA_REGISTRY_APPLY_ATTEMPTS = 3     /* when others register at the same time */
+  TRILHA_REGISTRY_APPLY_ATTEMPTS = 200   /* each but the first follows a change that another process made */
 };
 
 /* A $ref to another registered version: "urn:trilha:<tipo>:<versao>" (the form of dataschema in docs). */
 #define TRILHA_REGISTRY_URN "urn:trilha:"
 
-/* The schema of one version and, once somebody needed it, what it compiled to. A version never changes, so snapshots
+/* The schema of one version and, once somebody needed it, what it compiled to. A version never changes, so its entries
  * share it. */
 typedef struct trilha_registry_program {
   atomic_uint refs;
@@ -40,20 +40,21 @@ typedef struct trilha_registry_program {
   char text[];
 } trilha_registry_program;
 
-/* One version in a snapshot, also held by those who acquired it. */
+/* One version in the cache, also held by those who acquired it. */
 typedef struct trilha_registry_entry {
   trilha_registry_type type; /* first: release() gets its address */
   atomic_uint refs;
+  uint64_t generation;              /* of the registry before the row was read */
   atomic_bool ready;                /* type.schema and type.needs_key are set */
   trilha_registry_program *program; /* NULL: a version without schema */
   char names[];                     /* tipo, versao */
 } trilha_registry_entry;
 
-typedef struct trilha_registry_snapshot {
-  int64_t revision;
+/* The versions that this process has used. */
+typedef struct trilha_registry_cache {
   size_t count, capacity;
   trilha_registry_entry **entries; /* by tipo, then versao */
-} trilha_registry_snapshot;
+} trilha_registry_cache;
 
 struct trilha_registry {
   trilha_store *store;
@@ -62,11 +63,13 @@ struct trilha_registry {
 
   pthread_mutex_t lock;
   pthread_cond_t refreshed;
-  trilha_registry_snapshot *snapshot; /* replaced only by the thread that set `refreshing` */
-  int64_t checked_ns;                 /* when the last good look at the store began */
-  int64_t noted_revision;             /* seen by an append and not yet looked for; 0: none */
-  bool expired;                       /* this process changed the registry */
-  bool refreshing;
+  trilha_registry_cache cache;
+  int64_t revision;
+  uint64_t generation;              /* counts the revisions seen, which a restore can repeat; 0: none yet */
+  int64_t checked_ns;               /* when the last good look at the store began */
+  int64_t noted_revision;           /* seen by an append and not yet looked for; 0: none */
+  bool expired;                     /* this process changed the registry */
+  bool refreshing, reading;         /* a thread is reading the revision, or a version */
   uint64_t looks_begun, looks_done; /* looks_done: the number of the last good one */
 };
 
@@ -74,14 +77,18 @@ struct trilha_registry {
 
 trilha_registry_entry *trilha_registry_entry_ref(trilha_registry_entry *entry);
 void trilha_registry_entry_unref(trilha_registry_entry *entry);
-/* A new snapshot from the store; entries whose schema is the same share the old one's program. */
-trilha_status trilha_registry_snapshot_load(trilha_registry *registry, int64_t revision,
-                                            const trilha_registry_snapshot *old, trilha_deadline deadline,
-                                            trilha_registry_snapshot **ret_snapshot, trilha_error *err) TRILHA_MUST_USE;
-void trilha_registry_snapshot_free(trilha_registry_snapshot *snapshot);
+void trilha_registry_cache_done(trilha_registry_cache *cache);
 /* Borrowed; NULL when there is none. */
-trilha_registry_entry *trilha_registry_snapshot_find(const trilha_registry_snapshot *snapshot, trilha_text tipo,
-                                                     trilha_text versao);
+trilha_registry_entry *trilha_registry_cache_find(const trilha_registry_cache *cache, trilha_text tipo,
+                                                  trilha_text versao);
+/* Adds or replaces the entry of a version. An unchanged schema is not compiled again. Returns the entry, borrowed, or
+ * NULL when out of memory. */
+trilha_registry_entry *trilha_registry_cache_put(trilha_registry_cache *cache, const trilha_type_row *row,
+                                                 uint64_t generation);
+/* A reference to a version's entry, from the cache or the store; NULL if it is not registered. Takes registry->lock. */
+trilha_status trilha_registry_entry_get(trilha_registry *registry, trilha_text tipo, trilha_text versao,
+                                        trilha_deadline deadline, trilha_registry_entry **ret_entry,
+                                        trilha_error *err) TRILHA_MUST_USE;
 
 /* --- compiling --------------------------------------------------------------------------------------------- */
 
@@ -97,7 +104,7 @@ trilha_status trilha_registry_parse(trilha_text text, trilha_json_document **ret
                                     trilha_error *err) TRILHA_MUST_USE;
 /* Makes entry->type.schema ready; waits while another thread compiles the same one. */
 trilha_status trilha_registry_entry_compile(trilha_registry *registry, trilha_registry_entry *entry,
-                                            trilha_error *err) TRILHA_MUST_USE;
+                                            trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
 
 /* --- names and differences ---------------------------------------------------------------------------------- */
 

@@ -75,15 +75,18 @@ static bool may_protect(const char *schema, const trilha_condition *c) {
   return strstr(schema, "hash") != NULL || strstr(schema, "urn:trilha:") != NULL || strstr(schema, "\\u") != NULL;
 }
 
-/* A version that never accepted a publish is skipped. */
+/* A version that never accepted a publish is skipped. Only the registry knows that of a deprecated one. */
 static trilha_status ask_version(field *f, const trilha_registered_type *version, trilha_field_lookup *lookup,
                                  trilha_error *err) {
-  const int64_t before_any_deprecation_us = 1;
   trilha_registry *registry = f->r->searcher->registry;
+  const int64_t before_any_deprecation_us = 1;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
   trilha_error cause = {0};
   trilha_status status =
-      trilha_registry_acquire(registry, trilha_text_of(version->tipo), trilha_text_of(version->versao),
-                              before_any_deprecation_us, trilha_deadline_in_ms(TRILHA_STATEMENT_MS), &f->type, &cause);
+      strcmp(version->status, "ativo") == 0
+          ? trilha_registry_acquire_listed(registry, version, deadline, &f->type, &cause)
+          : trilha_registry_acquire(registry, trilha_text_of(version->tipo), trilha_text_of(version->versao),
+                                    before_any_deprecation_us, deadline, &f->type, &cause);
   if (status != TRILHA_OK) return status == TRILHA_INVALID ? TRILHA_OK : trilha_error_copy(err, &cause);
   status = trilha_look_up_field(f->type->schema, lookup, err);
   trilha_registry_release(registry, f->type);

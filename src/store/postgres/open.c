@@ -44,6 +44,7 @@ static const trilha_store_operations operations = {
     .wait = trilha_pg_wait,
     .registry_revision = trilha_pg_registry_revision,
     .types_list = trilha_pg_types_list,
+    .type_read = trilha_pg_type_read,
     .types_apply = trilha_pg_types_apply,
     .confirm = trilha_pg_confirm_store,
     .audit_insert = trilha_pg_audit_insert,

@@ -17,12 +17,8 @@ trilha_status trilha_pg_registry_revision(trilha_store *store, trilha_deadline d
   return TRILHA_OK;
 }
 
-trilha_status trilha_pg_types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
-                                   trilha_type_visit visit, void *user, trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, tipo);
-  const trilha_pg_step query = {.sql = trilha_sql_postgres_types_list, .parameters = &p, .plan_anew = true};
+static trilha_status visit_types(trilha_store *store, trilha_pg_step query, trilha_deadline deadline,
+                                 trilha_type_visit visit, void *user, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_status status = trilha_pg_read(trilha_pg_of(store), &query, 1, deadline, &result, err);
   for (int i = 0; status == TRILHA_OK && i < PQntuples(result); i++) {
@@ -36,6 +32,25 @@ trilha_status trilha_pg_types_list(trilha_store *store, trilha_text tipo, trilha
     status = visit(user, &row, err);
   }
   return status;
+}
+
+trilha_status trilha_pg_types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
+                                   trilha_type_visit visit, void *user, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_text(&p, tipo);
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_types_list, .parameters = &p, .plan_anew = true};
+  return visit_types(store, query, deadline, visit, user, err);
+}
+
+trilha_status trilha_pg_type_read(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
+                                  trilha_type_visit visit, void *user, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_text(&p, tipo);
+  trilha_pg_add_text(&p, versao);
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_type_read, .parameters = &p};
+  return visit_types(store, query, deadline, visit, user, err);
 }
 
 /* --- writing -------------------------------------------------------------------------------------------------- */
@@ -83,8 +98,9 @@ static trilha_status refuse_conflict(const PGresult *conflicts, trilha_error *er
 }
 
 /* First half: opens the transaction, takes the registry's row, looks for conflicts. On OK the transaction is open. */
-static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, const trilha_type_row *rows,
-                                   size_t count, trilha_deadline deadline, trilha_error *err) {
+static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, int64_t revision,
+                                   const trilha_type_row *rows, size_t count, trilha_deadline deadline,
+                                   trilha_error *err) {
   __attribute__((cleanup(trilha_pg_write_transaction_done))) trilha_pg_write_transaction w;
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
@@ -99,6 +115,10 @@ static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, 
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(c, steps, 5, deadline, results, &reach, err);
   if (status == TRILHA_OK && PQntuples(results[4]) > 0) status = refuse_conflict(results[4], err);
+  if (status == TRILHA_OK && revision >= 0 &&
+      (PQntuples(results[3]) != 1 || trilha_pg_get_i64(results[3], 0, 0) != revision + 1))
+    status = trilha_error_set(err, TRILHA_CONFLICT, "EVENT_TYPE_VERSION_CONFLICT",
+                              "another process changed the registry meanwhile; try again");
   clear_all(results, 5);
   return status;
 }
@@ -136,14 +156,14 @@ static void roll_back(trilha_pg_connection *c) {
   if (trilha_pg_run(c, &step, 1, deadline, &result, &reach, NULL) != TRILHA_OK) trilha_pg_disconnect(c);
 }
 
-trilha_status trilha_pg_types_apply(trilha_store *store, const trilha_type_row *rows, size_t count,
+trilha_status trilha_pg_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
                                     const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
                                     trilha_error *err) {
   trilha_pg_store *s = trilha_pg_of(store);
   trilha_pg_connection *c = NULL;
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = hold_registry(s, c, rows, count, deadline, err);
+  status = hold_registry(s, c, revision, rows, count, deadline, err);
   if (status == TRILHA_OK) status = write_types(c, rows, count, audit, audit_count, deadline, err);
   if (status != TRILHA_OK) roll_back(c);
   trilha_pg_give_back(s, c);

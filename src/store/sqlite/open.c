@@ -252,6 +252,7 @@ static const trilha_store_operations operations = {
     .wait = trilha_sqlite_wait,
     .registry_revision = trilha_sqlite_registry_revision,
     .types_list = trilha_sqlite_types_list,
+    .type_read = trilha_sqlite_type_read,
     .types_apply = trilha_sqlite_types_apply,
     .audit_insert = trilha_sqlite_audit_insert,
     .audit_list = trilha_sqlite_audit_list,

@@ -89,6 +89,17 @@ static trilha_status apply_all(trilha_sqlite_connection *c, const trilha_type_ro
   return status;
 }
 
+static trilha_status check_revision(trilha_sqlite_connection *c, int64_t expected, trilha_error *err) {
+  sqlite3_stmt *statement = NULL;
+  int64_t revision = 0;
+  bool found = false;
+  trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_REGISTRY_REVISION, &statement, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_value(c, statement, &revision, &found, err);
+  if (status != TRILHA_OK || revision == expected) return status;
+  return trilha_error_set(err, TRILHA_CONFLICT, "EVENT_TYPE_VERSION_CONFLICT",
+                          "another process changed the registry meanwhile; try again");
+}
+
 static trilha_status check_types(const trilha_type_row *rows, size_t count, trilha_error *err) {
   for (size_t i = 0; i < count; i++) {
     trilha_status status = trilha_sqlite_text_check(rows[i].tipo, "tipo", err);
@@ -100,15 +111,16 @@ static trilha_status check_types(const trilha_type_row *rows, size_t count, tril
   return TRILHA_OK;
 }
 
-trilha_status trilha_sqlite_types_apply(trilha_store *store, const trilha_type_row *rows, size_t count,
-                                        const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
-                                        trilha_error *err) {
+trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows,
+                                        size_t count, const trilha_audit_row *audit, size_t audit_count,
+                                        trilha_deadline deadline, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = check_types(rows, count, err);
   if (status == TRILHA_OK) status = trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = apply_all(c, rows, count, audit, audit_count, err);
+  if (revision >= 0) status = check_revision(c, revision, err);
+  if (status == TRILHA_OK) status = apply_all(c, rows, count, audit, audit_count, err);
   if (status == TRILHA_OK) return trilha_sqlite_write_commit(s, err);
   trilha_sqlite_write_abort(s);
   return status;
@@ -134,13 +146,16 @@ static trilha_status read_type(sqlite3_stmt *s, trilha_arena *arena, trilha_type
   return trilha_sqlite_timestamp_read(deprecated_at, &row->deprecated_at_us, err);
 }
 
-static trilha_status read_types(trilha_sqlite_connection *c, trilha_text tipo, trilha_arena *arena,
+static trilha_status read_types(trilha_sqlite_connection *c, trilha_text tipo, trilha_text versao, trilha_arena *arena,
                                 type_node **ret_first, trilha_error *err) {
   sqlite3_stmt *list = NULL;
-  trilha_sqlite_query query = tipo.data == NULL ? TRILHA_SQLITE_TYPES_ALL : TRILHA_SQLITE_TYPES_OF;
+  trilha_sqlite_query query = tipo.data == NULL     ? TRILHA_SQLITE_TYPES_ALL
+                              : versao.data == NULL ? TRILHA_SQLITE_TYPES_OF
+                                                    : TRILHA_SQLITE_TYPE_READ;
   trilha_status status = trilha_sqlite_prepare(c, query, &list, err);
   if (status != TRILHA_OK) return status;
   if (tipo.data != NULL) trilha_sqlite_bind(list, 1, tipo);
+  if (query == TRILHA_SQLITE_TYPE_READ) trilha_sqlite_bind(list, 2, versao);
   type_node **end = ret_first;
   for (;;) {
     bool row = false;
@@ -155,17 +170,24 @@ static trilha_status read_types(trilha_sqlite_connection *c, trilha_text tipo, t
   }
 }
 
-trilha_status trilha_sqlite_types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
-                                       trilha_type_visit visit, void *user, trilha_error *err) {
+/* An absent `versao` or `tipo` stands for all. */
+trilha_status trilha_sqlite_type_read(trilha_store *store, trilha_text tipo, trilha_text versao,
+                                      trilha_deadline deadline, trilha_type_visit visit, void *user,
+                                      trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = trilha_sqlite_read_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   TRILHA_ARENA_SCOPED arena = {0};
   type_node *first = NULL;
-  status = read_types(c, tipo, &arena, &first, err);
+  status = read_types(c, tipo, versao, &arena, &first, err);
   trilha_sqlite_read_end(s, c);
   for (const type_node *node = first; node != NULL && status == TRILHA_OK; node = node->next)
     status = visit(user, &node->row, err);
   return status;
+}
+
+trilha_status trilha_sqlite_types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
+                                       trilha_type_visit visit, void *user, trilha_error *err) {
+  return trilha_sqlite_type_read(store, tipo, (trilha_text){0}, deadline, visit, user, err);
 }

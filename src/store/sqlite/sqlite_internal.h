@@ -71,6 +71,7 @@ typedef enum trilha_sqlite_query {
   TRILHA_SQLITE_TYPE_UPDATE,
   TRILHA_SQLITE_TYPES_ALL,
   TRILHA_SQLITE_TYPES_OF,
+  TRILHA_SQLITE_TYPE_READ,
   TRILHA_SQLITE_AUDIT_INSERT,
   TRILHA_SQLITE_AUDIT_LIST,
   TRILHA_SQLITE_FENCING_RAISE,
@@ -337,9 +338,11 @@ trilha_status trilha_sqlite_registry_revision(trilha_store *store, trilha_deadli
                                               trilha_error *err);
 trilha_status trilha_sqlite_types_list(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
                                        trilha_type_visit visit, void *user, trilha_error *err);
-trilha_status trilha_sqlite_types_apply(trilha_store *store, const trilha_type_row *rows, size_t count,
-                                        const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
-                                        trilha_error *err);
+trilha_status trilha_sqlite_type_read(trilha_store *store, trilha_text tipo, trilha_text versao,
+                                      trilha_deadline deadline, trilha_type_visit visit, void *user, trilha_error *err);
+trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows,
+                                        size_t count, const trilha_audit_row *audit, size_t audit_count,
+                                        trilha_deadline deadline, trilha_error *err);
 /* audit.c */
 trilha_status trilha_sqlite_audit_list(trilha_store *store, const trilha_audit_query *query, int64_t limit,
                                        trilha_deadline deadline, trilha_audit_visit visit, void *user,

@@ -38,6 +38,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_TYPE_UPDATE] = trilha_sql_sqlite_type_update,
     [TRILHA_SQLITE_TYPES_ALL] = trilha_sql_sqlite_types_all,
     [TRILHA_SQLITE_TYPES_OF] = trilha_sql_sqlite_types_of,
+    [TRILHA_SQLITE_TYPE_READ] = trilha_sql_sqlite_type_read,
     [TRILHA_SQLITE_AUDIT_INSERT] = trilha_sql_sqlite_audit_insert,
     [TRILHA_SQLITE_AUDIT_LIST] = trilha_sql_sqlite_audit_list,
     [TRILHA_SQLITE_FENCING_RAISE] = trilha_sql_sqlite_fencing_raise,

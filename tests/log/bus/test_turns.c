@@ -82,11 +82,12 @@ static trilha_status revision(trilha_store *store, trilha_deadline deadline, int
   return TRILHA_OK;
 }
 
-static trilha_status list_types(trilha_store *store, trilha_text tipo, trilha_deadline deadline,
-                                trilha_type_visit visit, void *user, trilha_error *err) {
-  (void)store, (void)tipo, (void)deadline;
+static trilha_status read_type(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
+                               trilha_type_visit visit, void *user, trilha_error *err) {
+  (void)store, (void)versao, (void)deadline;
   trilha_status status = TRILHA_OK;
   for (int i = 0; i < TYPES && status == TRILHA_OK; i++) {
+    if (!trilha_text_is(tipo, types[i])) continue;
     const trilha_type_row row = {
         .tipo = trilha_text_of(types[i]),
         .versao = TRILHA_TEXT("1.0.0"),
@@ -107,7 +108,7 @@ static trilha_status keep_letter(trilha_store *store, const trilha_failure *fail
 }
 
 static const trilha_store_operations operations = {
-    .append = append, .registry_revision = revision, .types_list = list_types};
+    .append = append, .registry_revision = revision, .type_read = read_type};
 static const trilha_delivery_operations letters = {.dead_letter_fail = keep_letter};
 
 /* --- the bus ------------------------------------------------------------------------------------------------------ */

@@ -24,7 +24,7 @@ static void known_version_comes_compiled_with_its_need_of_a_key(void **state) {
   trilha_registry_release(b->registry, one);
   trilha_registry_release(b->registry, two);
   trilha_registry_release(b->registry, again);
-  assert_int_equal(b->memory.list_calls, 1);
+  assert_int_equal(b->memory.read_calls, 2);
   bench_free(b);
 }
 
@@ -129,17 +129,17 @@ static void unchanged_registry_costs_one_small_look_and_compiles_nothing_again(v
     trilha_clock_sleep_ms(2);
     assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_OK);
   }
-  assert_int_equal(b->memory.list_calls, 1);
-  memory_registry_put(&b->memory, "u", "1.0.0", "ativo", KEPT); /* another type: all is read, the old program stays */
+  assert_int_equal(b->memory.read_calls, 1);
+  memory_registry_put(&b->memory, "u", "1.0.0", "ativo", KEPT); /* the version is read again, and its program stays */
   trilha_clock_sleep_ms(2);
   assert_int_equal(acquire(b, "t", "1.0.0", &type, &err), TRILHA_OK);
-  assert_int_equal(b->memory.list_calls, 2);
+  assert_int_equal(b->memory.read_calls, 2);
   assert_ptr_equal(type->schema, schema);
   trilha_registry_release(b->registry, type);
   bench_free(b);
 }
 
-static void acquired_version_outlives_the_snapshot_it_came_from(void **state) {
+static void acquired_version_outlives_its_row(void **state) {
   (void)state;
   bench *b = bench_new(SLOW_MS);
   memory_registry_put(&b->memory, "t", "1.0.0", "ativo", KEPT);
@@ -148,7 +148,7 @@ static void acquired_version_outlives_the_snapshot_it_came_from(void **state) {
   assert_int_equal(acquire(b, "t", "1.0.0", &type, &err), TRILHA_OK);
   b->memory.row_count = 0; /* all gone */
   b->memory.revision++;
-  assert_int_equal(look_for(b, "x", "1.0.0", &err), TRILHA_INVALID);
+  trilha_registry_note_revision(b->registry, b->memory.revision);
   assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_INVALID);
   assert_true(trilha_text_is(type->tipo, "t"));
   assert_non_null(trilha_schema_keys(type->schema));
@@ -190,6 +190,60 @@ static void schema_that_raw_sql_broke_refuses_its_own_events_only(void **state) 
     assert_non_null(strstr(err.text, versao));
   }
   assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_OK);
+  bench_free(b);
+}
+
+static void reference_that_could_not_be_read_is_read_at_the_next_publish(void **state) {
+  (void)state;
+  bench *b = bench_new(SLOW_MS);
+  memory_registry_put(&b->memory, "base", "1.0.0", "deprecated", HASHED);
+  memory_registry_put(&b->memory, "t", "1.0.0", "ativo",
+                      "{\"$ref\":\"urn:trilha:base:1.0.0\",\"x-redacao\":\"manter\"}");
+  memory_registry_put(&b->memory, "unused", "1.0.0", "ativo", KEPT);
+  const trilha_registered_type listed = {.tipo = "t", .versao = "1.0.0", .schema = b->memory.rows[1].schema.data};
+  const trilha_registry_type *type = NULL;
+  trilha_error err = {0};
+  b->memory.fail_next = TRILHA_UNAVAILABLE;
+  assert_int_equal(trilha_registry_acquire_listed(b->registry, &listed, TRILHA_NO_DEADLINE, &type, &err),
+                   TRILHA_UNAVAILABLE);
+  assert_int_equal(acquire(b, "t", "1.0.0", &type, &err), TRILHA_OK);
+  assert_true(type->needs_key);
+  assert_int_equal(b->memory.read_calls, 3);
+  trilha_registry_release(b->registry, type);
+  bench_free(b);
+}
+
+static void store_that_fails_at_a_first_use_refuses_only_that_publish(void **state) {
+  (void)state;
+  bench *b = bench_new(SLOW_MS);
+  trilha_error err;
+  memory_registry_put(&b->memory, "t", "1.0.0", "ativo", KEPT);
+  memory_registry_put(&b->memory, "t", "1.1.0", "ativo", HASHED);
+  assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_OK);
+  b->memory.fail_next = TRILHA_UNAVAILABLE;
+  assert_int_equal(look_for(b, "t", "1.1.0", &err), TRILHA_UNAVAILABLE);
+  assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_OK);
+  assert_int_equal(look_for(b, "t", "1.1.0", &err), TRILHA_OK);
+  bench_free(b);
+}
+
+static void search_does_not_hide_a_deprecation_from_publishers(void **state) {
+  (void)state;
+  bench *b = bench_new(SLOW_MS);
+  trilha_error err = {0};
+  memory_registry_put(&b->memory, "t", "1.0.0", "deprecated", KEPT);
+  memory_registry_put(&b->memory, "t", "1.1.0", "ativo", KEPT);
+  for (size_t i = 0; i < 2; i++) {
+    const trilha_registered_type listed = {
+        .tipo = "t", .versao = i == 0 ? "1.0.0" : "1.1.0", .status = "ativo", .schema = KEPT};
+    const trilha_registry_type *type = NULL;
+    assert_int_equal(trilha_registry_acquire_listed(b->registry, &listed, TRILHA_NO_DEADLINE, &type, &err), TRILHA_OK);
+    trilha_registry_release(b->registry, type);
+  }
+  assert_int_equal(b->memory.read_calls, 0);
+  assert_int_equal(look_for(b, "t", "1.1.0", &err), TRILHA_OK);
+  assert_int_equal(look_for(b, "t", "1.0.0", &err), TRILHA_INVALID);
+  assert_string_equal(err.code, "EVENT_TYPE_DEPRECATED");
   bench_free(b);
 }
 
@@ -276,7 +330,7 @@ static void version_that_many_need_at_once_is_compiled_once(void **state) {
     }
     for (int i = 0; i < THREADS; i++) pthread_join(threads[i], NULL);
     for (int i = 0; i < THREADS; i++) assert_true(runners[i].schema != NULL && runners[i].schema == runners[0].schema);
-    assert_int_equal(b->memory.list_calls, 1); /* and the registry read once */
+    assert_int_equal(b->memory.read_calls, 1); /* and the registry read once */
     pthread_barrier_destroy(&start);
     bench_free(b);
   }
@@ -291,9 +345,12 @@ int main(void) {
       cmocka_unit_test(an_enqueue_up_to_five_seconds_after_a_deprecation_passes_without_a_look_at_the_store),
       cmocka_unit_test(revision_seen_in_an_append_makes_the_next_look_fresh),
       cmocka_unit_test(unchanged_registry_costs_one_small_look_and_compiles_nothing_again),
-      cmocka_unit_test(acquired_version_outlives_the_snapshot_it_came_from),
+      cmocka_unit_test(acquired_version_outlives_its_row),
       cmocka_unit_test(store_that_fails_is_an_error_only_once_the_view_is_too_old),
       cmocka_unit_test(schema_that_raw_sql_broke_refuses_its_own_events_only),
+      cmocka_unit_test(reference_that_could_not_be_read_is_read_at_the_next_publish),
+      cmocka_unit_test(store_that_fails_at_a_first_use_refuses_only_that_publish),
+      cmocka_unit_test(search_does_not_hide_a_deprecation_from_publishers),
       cmocka_unit_test(version_that_many_need_at_once_is_compiled_once),
       cmocka_unit_test(publishers_go_on_while_others_register),
   };

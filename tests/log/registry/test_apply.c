@@ -283,10 +283,9 @@ static void race_with_another_process_ends_in_one_truth(void **state) {
     void (*other)(memory_registry *);
     trilha_status status;
     trilha_registry_change change;
-  } cases[] = {
-      {other_registers_the_same, TRILHA_OK, TRILHA_REGISTRY_ADDED}, /* the store saw the same text: nothing to tell */
-      {other_spells_it_otherwise, TRILHA_OK, TRILHA_REGISTRY_UNCHANGED},
-      {other_registers_more, TRILHA_CONFLICT, TRILHA_REGISTRY_REFUSED}};
+  } cases[] = {{other_registers_the_same, TRILHA_OK, TRILHA_REGISTRY_UNCHANGED},
+               {other_spells_it_otherwise, TRILHA_OK, TRILHA_REGISTRY_UNCHANGED},
+               {other_registers_more, TRILHA_CONFLICT, TRILHA_REGISTRY_REFUSED}};
   for (size_t i = 0; i < COUNT(cases); i++) {
     bench *b = bench_new(SLOW_MS);
     trilha_registry_result result;

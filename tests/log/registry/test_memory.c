@@ -70,6 +70,19 @@ static void want_of_memory_is_never_kept_as_the_schemas_fault(void **state) {
   bench_free(b);
 }
 
+static void want_of_memory_for_a_reference_is_not_kept_either(void **state) {
+  (void)state;
+  bench *b = bench_new(SLOW_MS);
+  memory_registry_put(&b->memory, "base", "1.0.0", "ativo", SCHEMA);
+  memory_registry_put(&b->memory, "t", "1.0.0", "ativo",
+                      "{\"$ref\":\"urn:trilha:base:1.0.0\",\"x-redacao\":\"manter\"}");
+  retrying r = {.memory = &b->memory};
+  failing_heap_exhaust(acquire_once, &b->memory);
+  failing_heap_exhaust(acquire_again, &r);
+  assert_true(r.recovered > 10);
+  bench_free(b);
+}
+
 static trilha_status judge(void *user, trilha_error *err) {
   bench *b = user;
   trilha_type_version versions[] = {version_of("t", "1.0.0", " " SCHEMA), version_of("t", "1.1.0", SCHEMA)};
@@ -139,6 +152,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(acquiring_survives_every_failing_allocation),
       cmocka_unit_test(want_of_memory_is_never_kept_as_the_schemas_fault),
+      cmocka_unit_test(want_of_memory_for_a_reference_is_not_kept_either),
       cmocka_unit_test(judging_and_listing_survive_every_failing_allocation),
       cmocka_unit_test(redacting_survives_every_failing_allocation),
   };

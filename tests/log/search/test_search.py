@@ -90,6 +90,9 @@ def test_a_hashed_field_is_found_under_every_key_type_and_version():
         found.append(publish(log, "b", {"cpf": int(CPF)}))
         listed = publish(log, "b", {"cpf": "1", "pessoas": [{"cpf": "2"}, {"cpf": CPF}]})
         log.run("registry", "deprecate", "a")
+        # A version that was imported as deprecated never accepted a publish, and need not compile.
+        log.sql("INSERT INTO {core}event_type_version (tipo, versao, status, schema, criado_em) "
+                "VALUES ('c', '1.0.0', 'deprecated', '{\"required\": [\"cpf\"]}', '2024-01-15T10:00:00.00Z')")
         outcome = log.run("events", "list", "--json", "--verbose", "--where-file", "-", "--reason", "ticket 7", stdin=f"cpf={CPF}\r\n", **KEYS)
         assert numbers(json.loads(outcome.out)) == found and CPF not in outcome.err
         assert find(log, "--where", f"pessoas.cpf={CPF}", **KEYS) == [listed]

@@ -3,9 +3,10 @@ import contextlib
 import json
 import os
 import sqlite3
+import time
 
 import test_postgres
-from program import tap
+from program import TIMEOUT_S, tap
 from stores import Store
 
 KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
@@ -68,6 +69,40 @@ def test_the_unchanged_types_of_several_applications_are_applied_without_reading
         for given in sets:
             assert apply(store, given) == ["unchanged"] * len(given)
         execute(store, "ROLLBACK")
+
+
+def at_once(store, *commands):
+    """Each command has read the registry before the first one writes, and they write in this order. Returns their exit statuses."""
+    waiting = "SELECT pg_stat_clear_snapshot(); SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+    processes, end = [], time.monotonic() + TIMEOUT_S
+    execute(store, "BEGIN; SELECT FROM core.registry_revision FOR UPDATE")
+    try:
+        for words in commands:
+            processes.append(store.start("registry", *words))
+            while int(test_postgres.query(store.url, waiting)[0][0]) < len(processes):
+                assert time.monotonic() < end
+                time.sleep(0.02)
+    finally:
+        execute(store, "ROLLBACK")
+        for process in processes:
+            process.communicate(timeout=TIMEOUT_S)
+    return [process.returncode for process in processes]
+
+
+@tap.only_if(KIND == "postgresql")
+def test_changes_at_the_same_time_are_checked_against_each_other():
+    def version(minor, descricao="a", **fields):
+        schema = {"x-trilha": {"compatibilidade": "exigir"}, "x-redacao": "manter", "properties": fields}
+        return {"tipo": "t", "versao": f"1.{minor}.0", "descricao": descricao, "schema": schema}
+
+    def command(given):
+        return "apply", store.write(f"{given['versao']}.json", json.dumps(given))
+
+    with scene() as store:
+        apply(store, version(0))
+        assert at_once(store, command(version(1, n={"type": "string"})), command(version(2, n={"type": "integer"}))) == [0, 3]
+        assert at_once(store, ("deprecate", "t", "1.0.0"), command(version(0, "b"))) == [0, 0]
+        assert test_postgres.query(store.url, f"SELECT status, descricao FROM {TABLE} WHERE tipo = 't' AND versao = '1.0.0'") == [("deprecated", "b")]
 
 
 if __name__ == "__main__":
