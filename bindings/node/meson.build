@@ -53,6 +53,12 @@ if get_option('tests')
         protocol : 'tap', suite : program[2], timeout : 120)
     endforeach
   endforeach
+  if import('fs').is_dir(node_headers) and get_option('b_sanitize') == 'none'
+    foreach store : ['sqlite', 'postgresql']
+      test('costs-start-' + store, python, args : [files('../../tests/costs/test_start.py'), exe_trilha, costs_vm_steps, node_addon], protocol : 'tap',
+        env : ['TRILHA_TEST_STORE=' + store], suite : ['costs', 'plain'], timeout : 300)
+    endforeach
+  endif
   test('node-failover', python, args : [files('../../tests/failover/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
     suite : ['node', 'processes'], timeout : 300)
   test('node-archive', python, args : [files('../../tests/log/archive/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
