@@ -59,6 +59,10 @@ def reused(n, changed):
     return {"properties": {f"use{i}": {"$ref": "#/$defs/d"} for i in range(n)}, "$defs": {"d": definition}}
 
 
+def long_tuple(n, changed):
+    return {"properties": {"row": {"type": "array", "prefixItems": [{**KEEP, "maxLength": 1 + changed}] * n, "items": False}}}
+
+
 def is_linear(name, n, versions_of, *commands):
     with Folder() as folder:
         folder.run("init")
@@ -90,6 +94,10 @@ def test_branches():
 
 def test_uses_of_a_definition():
     pair_is_linear(reused, 150)
+
+
+def test_items_of_a_tuple():
+    pair_is_linear(long_tuple, 300)
 
 
 def test_versions_that_add_to_each_other():

@@ -64,6 +64,23 @@ const trilha_json_value *trilha_analysis_member(trilha_analysis *a, const trilha
   return trilha_table_get(&a->table, object, name);
 }
 
+const trilha_json_value *trilha_analysis_item(trilha_analysis *a, const trilha_json_value *list, size_t index) {
+  if (list == NULL || index >= list->size) return NULL;
+  const trilha_json_value *item = list + 1;
+  if (list->size < INDEXED_FROM) {
+    while (index-- > 0) item = trilha_json_next(item);
+    return item;
+  }
+  void **slot = trilha_analysis_slot(a, list, TRILHA_TEXT("items"));
+  if (slot != NULL && *slot == NULL) {
+    const trilha_json_value **items =
+        (const trilha_json_value **)trilha_analysis_alloc(a, list->size, sizeof(trilha_json_value *));
+    for (size_t i = 0; items != NULL && i < list->size; i++, item = trilha_json_next(item)) items[i] = item;
+    *slot = (void *)items;
+  }
+  return slot == NULL || *slot == NULL ? NULL : ((const trilha_json_value **)*slot)[index];
+}
+
 bool trilha_analysis_has(trilha_analysis *a, const trilha_json_value *list, const trilha_json_value *value) {
   if (list != NULL && list->size >= INDEXED_FROM) {
     const trilha_json_value *unindexed = needs_index(a, list) ? list : NULL;
@@ -281,6 +298,35 @@ static void branch(expansion *e, size_t at, stage step, unsigned types, const tr
   }
 }
 
+static bool lists_as_required(trilha_analysis *a, const trilha_outline *o, const trilha_json_value *name) {
+  return trilha_analysis_has(a, o->kw[KW_REQUIRED], name);
+}
+
+/* Whether two conditions want different values of a member that an object must have. */
+static bool conditions_conflict(const expansion *e, const trilha_outline *x, const trilha_outline *y) {
+  TRILHA_EACH_KEY(key, x->kw[KW_PROPERTIES]) {
+    const trilha_json_value *other = trilha_analysis_member(e->a, y->kw[KW_PROPERTIES], trilha_json_text(key));
+    if (other == NULL || !disjoint(e->a, key + 1, other, TRILHA_TYPES_ANY, 0)) continue;
+    if (lists_as_required(e->a, x, key) || lists_as_required(e->a, y, key)) return true;
+    for (size_t i = 0; i < e->count; i++)
+      if (!e->optional[i] && lists_as_required(e->a, e->parts[i].outline, key)) return true;
+  }
+  return false;
+}
+
+/* The types for which a condition can hold beside those whose `then` is already a part. */
+static unsigned types_under(const expansion *e, const trilha_json_value *condition, unsigned types) {
+  for (size_t i = 0; i < e->count && (types & TRILHA_TYPES_OBJECT) != 0; i++) {
+    if (e->parts[i].parent < 0 || e->optional[i]) continue;
+    const trilha_json_value *const *kw = e->parts[e->parts[i].parent].outline->kw;
+    if (e->parts[i].outline->node == kw[KW_THEN] && kw[KW_THEN] != NULL && kw[KW_REF] != kw[KW_THEN] &&
+        kw[KW_DYNAMIC_REF] != kw[KW_THEN] &&
+        conditions_conflict(e, trilha_analysis_outline(e->a, condition), trilha_analysis_outline(e->a, kw[KW_IF])))
+      types &= ~(unsigned)TRILHA_TYPES_OBJECT;
+  }
+  return types;
+}
+
 static void expand(expansion *e, size_t at, stage step, unsigned types) {
   e->a->steps += step == STAGE_ENTER;
   if (trilha_analysis_exhausted(e->a)) e->incomplete = true;
@@ -297,7 +343,7 @@ static void expand(expansion *e, size_t at, stage step, unsigned types) {
   } else if (e->how == TRILHA_EXPAND_UNIONS || (only_narrows(e, kw[KW_THEN]) && only_narrows(e, kw[KW_ELSE]))) {
     expand(e, at + 1, STAGE_ENTER, types);
   } else {
-    expand_with(e, at, step, types, kw[KW_THEN], NULL);
+    expand_with(e, at, step, types_under(e, kw[KW_IF], types), kw[KW_THEN], NULL);
     expand_with(e, at, step, types, kw[KW_ELSE], NULL);
   }
 }
@@ -368,12 +414,9 @@ void trilha_case_member(const trilha_case *c, trilha_text name, trilha_seeds *re
 void trilha_case_item(const trilha_case *c, size_t index, trilha_seeds *ret_seeds) {
   *ret_seeds = (trilha_seeds){.listed = true};
   for (size_t i = 0; i < c->count; i++) {
-    const trilha_json_value *const *kw = c->parts[i].outline->kw, *node = kw[KW_ITEMS];
-    size_t n = 0;
-    TRILHA_EACH_ITEM(item, kw[KW_PREFIX_ITEMS]) {
-      if (n++ == index) node = item;
-    }
-    add_seed(ret_seeds, node, false, NULL);
+    const trilha_json_value *const *kw = c->parts[i].outline->kw;
+    const trilha_json_value *own = trilha_analysis_item(c->analysis, kw[KW_PREFIX_ITEMS], index);
+    add_seed(ret_seeds, own != NULL ? own : kw[KW_ITEMS], false, NULL);
     add_seed(ret_seeds, kw[KW_CONTAINS], true, NULL);
     add_unevaluated(c, i, KW_UNEVALUATED_ITEMS, (trilha_text){NULL, 0}, index, ret_seeds);
   }

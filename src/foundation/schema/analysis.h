@@ -47,6 +47,8 @@ void **trilha_analysis_slot(trilha_analysis *a, const void *owner, trilha_text k
 bool trilha_analysis_first(trilha_analysis *a, const void *owner, trilha_text key);
 /* As trilha_json_member_text(), in constant time. */
 const trilha_json_value *trilha_analysis_member(trilha_analysis *a, const trilha_json_value *object, trilha_text name);
+/* The item of an array, which may be NULL, at an index; or NULL. Constant time. */
+const trilha_json_value *trilha_analysis_item(trilha_analysis *a, const trilha_json_value *list, size_t index);
 /* Whether an array, which may be NULL, has an equal item. Constant time. */
 bool trilha_analysis_has(trilha_analysis *a, const trilha_json_value *list, const trilha_json_value *value);
 /* Follows references that assert nothing beside their target. One with an annotation is followed only if `annotated`.
@@ -105,6 +107,17 @@ size_t trilha_case_least(const trilha_case *c, schema_keyword keyword);
 size_t trilha_case_most(const trilha_case *c, schema_keyword keyword);
 bool trilha_case_requires(const trilha_case *c, trilha_text name);
 bool trilha_case_lists(const trilha_case *c, trilha_text name);
+
+/* The hashes of all values that a case admits for its tag, and perhaps of others. None: they are not limited. */
+typedef struct trilha_constants {
+  size_t count;
+  uint64_t *hashes;
+} trilha_constants;
+
+/* The member whose constants distinguish the objects of a list of cases; or absent. */
+trilha_text trilha_cases_tag(const trilha_case *cases);
+/* An absent tag stands for the value itself. */
+trilha_constants trilha_case_constants(const trilha_case *c, trilha_text tag);
 
 /* Whether it is certain that no value of these types satisfies both subschemas. */
 bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y,

@@ -4,20 +4,14 @@
 
 #include "schema/inclusion_internal.h"
 
-/* The hashes of all values that a case admits for its tag, and perhaps of others. None: they are not limited. */
-typedef struct constants {
-  size_t count;
-  uint64_t *hashes;
-} constants;
-
 static const trilha_json_value *only_value(const trilha_case *c) {
   return trilha_case_keyword(c, KW_CONST);
 }
 
 /* Of `first` alone, or of the list that it begins. */
-static constants constants_in(const trilha_case *first, bool whole_list) {
+static trilha_constants constants_in(const trilha_case *first, bool whole_list) {
   const trilha_case *end = whole_list ? NULL : first->next;
-  constants found = {0};
+  trilha_constants found = {0};
   size_t count = 0;
   for (const trilha_case *c = first; c != end; c = c->next) {
     const trilha_json_value *listed = trilha_case_keyword(c, KW_ENUM);
@@ -34,7 +28,7 @@ static constants constants_in(const trilha_case *first, bool whole_list) {
   return found;
 }
 
-static constants constants_of(const trilha_case *c, trilha_text tag) {
+trilha_constants trilha_case_constants(const trilha_case *c, trilha_text tag) {
   if (tag.data == NULL) return constants_in(c, false);
   trilha_seeds seeds;
   trilha_case_member(c, tag, &seeds);
@@ -44,7 +38,7 @@ static constants constants_of(const trilha_case *c, trilha_text tag) {
   seeds.count = count;
   trilha_case *cases = NULL;
   const bool complete = trilha_analysis_expand(c->analysis, &seeds, TRILHA_TYPES_ANY, TRILHA_EXPAND_UNIONS, &cases);
-  return complete && cases != NULL ? constants_in(cases, true) : (constants){0};
+  return complete && cases != NULL ? constants_in(cases, true) : (trilha_constants){0};
 }
 
 static int by_hash(const void *left, const void *right) {
@@ -53,7 +47,8 @@ static int by_hash(const void *left, const void *right) {
 }
 
 static bool distinguishes(const trilha_case *x, const trilha_case *y, trilha_text tag) {
-  const constants left = constants_of(x, tag), right = left.count == 0 ? left : constants_of(y, tag);
+  const trilha_constants left = trilha_case_constants(x, tag),
+                         right = left.count == 0 ? left : trilha_case_constants(y, tag);
   if (right.count == 0) return false;
   qsort(right.hashes, right.count, sizeof *right.hashes, by_hash);
   for (size_t i = 0; i < left.count; i++)
@@ -75,6 +70,19 @@ static trilha_text find_tag(const trilha_case *x, const trilha_case *y) {
   return optional;
 }
 
+trilha_text trilha_cases_tag(const trilha_case *cases) {
+  const trilha_case *first = NULL, *second = NULL, *last = NULL;
+  for (const trilha_case *c = cases; c != NULL; c = c->next) {
+    if ((c->types & TRILHA_TYPES_OBJECT) == 0) continue;
+    if (first != NULL && second == NULL) second = c;
+    if (first == NULL) first = c;
+    last = c;
+  }
+  if (second == NULL) return (trilha_text){NULL, 0};
+  const trilha_text tag = find_tag(first, last);
+  return tag.data != NULL || second == last ? tag : find_tag(first, second);
+}
+
 static const trilha_case_list *prepend(trilha_analysis *a, const trilha_case *c, const trilha_case_list *next) {
   trilha_case_list *list = trilha_analysis_alloc(a, 1, sizeof *list);
   if (list != NULL) *list = (trilha_case_list){next, c};
@@ -83,9 +91,9 @@ static const trilha_case_list *prepend(trilha_analysis *a, const trilha_case *c,
 
 /* The list of each constant ends with the cases that have no tag. */
 static void index_cases(trilha_analysis *a, trilha_union *u) {
-  constants *all = trilha_analysis_alloc(a, u->count, sizeof *all);
+  trilha_constants *all = trilha_analysis_alloc(a, u->count, sizeof *all);
   for (size_t i = u->count; all != NULL && i-- > 0;) {
-    all[i] = constants_of(u->cases[i], u->tag);
+    all[i] = trilha_case_constants(u->cases[i], u->tag);
     if (all[i].count == 0) u->untagged = prepend(a, u->cases[i], u->untagged);
   }
   for (size_t i = u->count; all != NULL && i-- > 0;) {
@@ -105,15 +113,14 @@ const trilha_union *trilha_union_of(trilha_analysis *a, const trilha_case *cases
   for (const trilha_case *c = cases; c != NULL; c = c->next)
     if ((c->types & type) != 0) u->cases[u->count++] = c;
   if (count < 2) return u;
-  if (type == TRILHA_TYPES_OBJECT) u->tag = find_tag(u->cases[0], u->cases[count - 1]);
-  if (type == TRILHA_TYPES_OBJECT && u->tag.data == NULL && count > 2) u->tag = find_tag(u->cases[0], u->cases[1]);
+  if (type == TRILHA_TYPES_OBJECT) u->tag = trilha_cases_tag(cases);
   u->tagged = type != TRILHA_TYPES_OBJECT || u->tag.data != NULL;
   if (u->tagged) index_cases(a, u);
   return u;
 }
 
 bool trilha_union_select(const trilha_union *u, const trilha_case *other, const trilha_case_list **ret_list) {
-  const constants wanted = u->tagged ? constants_of(other, u->tag) : (constants){0};
+  const trilha_constants wanted = u->tagged ? trilha_case_constants(other, u->tag) : (trilha_constants){0};
   if (wanted.count == 0) return false;
   const trilha_case_list *list = trilha_table_get(&u->cases[0]->analysis->table, u, TRILHA_TABLE_KEY(wanted.hashes[0]));
   *ret_list = list != NULL ? list : u->untagged;
@@ -157,7 +164,7 @@ static bool tags_differ(const branches *b, unsigned type, trilha_text tag) {
   const void *owner = trilha_analysis_alloc(b->a, 1, 1);
   for (size_t i = 0; owner != NULL && i < b->count; i++) {
     for (const trilha_case *c = first_of(b->cases[i], type); c != NULL; c = first_of(c->next, type)) {
-      const constants own = constants_of(c, tag);
+      const trilha_constants own = trilha_case_constants(c, tag);
       if (own.count == 0) return false;
       if (tag.data != NULL && !trilha_case_requires(c, tag) && !claim(b, owner, TRILHA_TEXT(""), i)) return false;
       for (size_t k = 0; k < own.count; k++)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "redaction/branches.h"
 #include "redaction/position.h"
 #include "redaction/redaction_internal.h"
 #include "redaction/subjects.h"
@@ -24,6 +25,7 @@ typedef struct scope {
   size_t order;
   struct scope *next_alike; /* it treats the names that it does not list in the same way */
   const void *lists;        /* the latest member that it was found to list */
+  const trilha_origin *origin;
 } scope;
 
 typedef struct scope_list {
@@ -46,6 +48,7 @@ typedef struct explainer {
   bool *seen; /* by subschema: it applies to some field */
   trilha_explanation *result;
   trilha_explained_subject **last_subject;
+  const trilha_origin *origin; /* of the case that is being explained */
   size_t fields;
   bool gave_up;
   bool outgrown;                          /* the first pass was abandoned */
@@ -111,6 +114,7 @@ static void add_outcome(explainer *e, trilha_schema_field *field, trilha_outcome
   } else if ((*at = keep(e, sizeof outcome)) != NULL) {
     **at = outcome;
   }
+  trilha_outcome_add_origin(e->a, e->arena, e->result, *at, *at == NULL ? NULL : e->origin);
 }
 
 /* --- one case ------------------------------------------------------------------------------------------------------
@@ -210,7 +214,8 @@ static void explain_containers(visit *v, const ruling *r, const trilha_case *c, 
   if (!keeps && !misplaced) drop(v, r, types & ~open, "no_rule", (types & ~open & meant) != 0);
   scope *inner = open == 0 ? NULL : trilha_analysis_alloc(v->e->a, 1, sizeof *inner);
   if (inner == NULL) return;
-  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject, r->seal, 0, NULL, NULL};
+  *inner = (scope){v->scopes,  c,       open, keeps, r->unlisted, misplaced && !stays,
+                   r->subject, r->seal, 0,    NULL,  NULL,        v->e->origin};
   v->scopes = inner;
 }
 
@@ -290,15 +295,6 @@ static void give_up(const visit *v) {
               (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true, NULL});
 }
 
-static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *outer, unsigned types) {
-  trilha_case *cases = NULL;
-  if (!trilha_analysis_expand(v->e->a, seeds, types, TRILHA_EXPAND_ANNOTATIONS, &cases)) give_up(v);
-  const trilha_schema_field *field = v->field;
-  bool other_name = field->parent != NULL && !field->is_item && field->name.data == NULL;
-  bool declared = !outer->incidental && (other_name || field->is_item ? seeds->count != 0 : seeds->listed);
-  for (const trilha_case *c = cases; c != NULL; c = c->next) explain_case(v, c, outer, seeds->listed, declared);
-}
-
 enum { KEY_WORDS = 3 + 2 * TRILHA_ANALYSIS_SEEDS_MAX };
 
 /* A key that is equal for scopes and seeds that give a field the same outcomes. */
@@ -316,6 +312,34 @@ static trilha_text key_of(explainer *e, const scope *s, const trilha_seeds *seed
   return (trilha_text){(const char *)words, size * sizeof *words};
 }
 
+/* Remembered, because a definition can have many uses. */
+static trilha_text tag_of(explainer *e, const trilha_seeds *seeds, const trilha_case *cases) {
+  if (cases == NULL || cases->next == NULL) return (trilha_text){NULL, 0};
+  uintptr_t words[KEY_WORDS];
+  void **slot = trilha_analysis_slot(e->a, (const void *)&e->origin, key_of(e, &(scope){0}, seeds, words));
+  trilha_text *tag = slot == NULL ? NULL : *slot;
+  if (slot != NULL && tag == NULL && (tag = trilha_analysis_alloc(e->a, 1, sizeof *tag)) != NULL) {
+    *tag = trilha_cases_tag(cases);
+    *slot = tag;
+  }
+  return tag == NULL ? (trilha_text){NULL, 0} : *tag;
+}
+
+static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *outer, const trilha_origin *origin,
+                          unsigned types) {
+  trilha_case *cases = NULL;
+  if (!trilha_analysis_expand(v->e->a, seeds, types, TRILHA_EXPAND_ANNOTATIONS, &cases)) give_up(v);
+  const trilha_schema_field *field = v->field;
+  bool other_name = field->parent != NULL && !field->is_item && field->name.data == NULL;
+  bool declared = !outer->incidental && (other_name || field->is_item ? seeds->count != 0 : seeds->listed);
+  const trilha_text tag = tag_of(v->e, seeds, cases);
+  for (const trilha_case *c = cases; c != NULL; c = c->next) {
+    v->e->origin = trilha_origin_of_case(c, v->e->arena, origin, tag, v->depth);
+    explain_case(v, c, outer, seeds->listed, declared);
+  }
+  v->e->origin = NULL;
+}
+
 static void explain_in_scope(visit *v, const scope *s, size_t index, bool alone) {
   const bool is_item = v->field->is_item;
   if ((s->types & (is_item ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT)) == 0) return;
@@ -326,8 +350,16 @@ static void explain_in_scope(visit *v, const scope *s, size_t index, bool alone)
     trilha_case_item(s->parts, index, &seeds);
   else
     trilha_case_member(s->parts, v->field->name, &seeds);
-  if (alone || trilha_analysis_first(v->e->a, v, key_of(v->e, s, &seeds, words)))
-    explain_seeds(v, &seeds, s, TRILHA_TYPES_ANY);
+  if (alone) {
+    explain_seeds(v, &seeds, s, s->origin, TRILHA_TYPES_ANY);
+    return;
+  }
+  void **origin = trilha_analysis_slot(v->e->a, v, key_of(v->e, s, &seeds, words));
+  const bool is_first = origin != NULL && *origin == NULL;
+  if (is_first) *origin = trilha_origin_new(v->e->a, v->e->arena);
+  if (origin == NULL || *origin == NULL) return;
+  trilha_origin_add_parent(v->e->a, v->e->arena, *origin, s->origin);
+  if (is_first) explain_seeds(v, &seeds, s, *origin, TRILHA_TYPES_ANY);
 }
 
 static void explain_children(visit *v);
@@ -339,8 +371,11 @@ static void adopt(visit *parent, visit *v) {
   parent->last_child = &field->next;
   if (field->is_item && parent->field->items == NULL) parent->field->items = field;
   if (!field->is_item && field->name.data == NULL) parent->field->unlisted = field;
-  if (field->name.data != NULL) {
-    void **slot = trilha_table_slot(&e->result->index, e->arena, parent->field, field->name);
+  if (field->is_item || field->name.data != NULL) {
+    trilha_table *index = &e->result->index;
+    void **slot = field->is_item ? trilha_table_slot(index, e->arena, (const void *)&parent->field->items,
+                                                     TRILHA_TABLE_KEY(field->index))
+                                 : trilha_table_slot(index, e->arena, parent->field, field->name);
     if (slot != NULL) *slot = field;
     e->a->no_memory |= slot == NULL;
   }
@@ -622,7 +657,7 @@ static void explain_root(explainer *e, visit *v) {
   result->root = v->field;
   const trilha_seeds seeds = trilha_analysis_root(e->a);
   const scope outside = {0};
-  explain_seeds(v, &seeds, &outside, TRILHA_TYPES_OBJECT);
+  explain_seeds(v, &seeds, &outside, NULL, TRILHA_TYPES_OBJECT);
   for (visit *next = v; next != NULL; next = next->next) explain_children(next);
   if (e->outgrown) return;
   if (trilha_outline_is_dynamic(schema)) give_up(v);

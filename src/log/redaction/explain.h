@@ -55,7 +55,7 @@ typedef struct trilha_explanation {
   trilha_explained_subject *subjects;
   trilha_type_options options; /* as they apply: without a sealed field there is no salt */
   bool shares;                 /* `same_as` also refers to fields other than ancestors */
-  trilha_table index;          /* fields by parent and name, and subjects by pointer */
+  trilha_table index;          /* fields by parent and name or index, subjects by pointer, origins by outcome */
 } trilha_explanation;
 
 /* The field that holds the children of `field`. */
@@ -69,6 +69,15 @@ static inline const trilha_schema_field *trilha_field_member(const trilha_explan
   const trilha_schema_field *base = trilha_field_base(parent);
   const trilha_schema_field *listed = name.data == NULL ? NULL : trilha_table_get(&explanation->index, base, name);
   return listed != NULL ? listed : base->unlisted;
+}
+
+/* The item at that index, else the field that stands for further items, else NULL. */
+static inline const trilha_schema_field *trilha_field_item(const trilha_explanation *explanation,
+                                                           const trilha_schema_field *parent, size_t index) {
+  const void *owner = (const void *)&trilha_field_base(parent)->items;
+  const size_t further = SIZE_MAX;
+  const trilha_schema_field *own = trilha_table_get(&explanation->index, owner, TRILHA_TABLE_KEY(index));
+  return own != NULL ? own : trilha_table_get(&explanation->index, owner, TRILHA_TABLE_KEY(further));
 }
 
 /* The result is put in `arena` and borrows from the schema. Returns OK or NO_MEMORY. */

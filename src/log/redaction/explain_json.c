@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "redaction/branches.h"
 #include "redaction/explain.h"
 #include "redaction/redaction_internal.h"
 #include "redaction/subjects.h"
@@ -105,6 +106,7 @@ enum { LEVEL_HASHED = 1, LEVEL_ROUNDED = 2, LEVEL_KEPT = 100 }; /* rounded: plus
 typedef struct side {
   const trilha_schema_field *field;
   bool below;
+  uint64_t hidden; /* the outcomes that belong to other branches or types */
 } side;
 
 /* One place of a payload in both versions. */
@@ -113,6 +115,7 @@ typedef struct path {
   const trilha_schema_field *step; /* of either version; its name or index leads here */
   side older, newer;
   int depth;
+  const struct path *removes; /* this or the nearest outer one where the older version removed a whole branch */
   struct path *next;
 } path;
 
@@ -128,7 +131,9 @@ static int level_of(const trilha_outcome *o) {
 
 static range range_of(side s) {
   range r = {NULL, NULL};
-  for (const trilha_outcome *o = s.field->outcomes; o != NULL; o = o->next) {
+  uint64_t bit = 1;
+  for (const trilha_outcome *o = s.field->outcomes; o != NULL; o = o->next, bit = trilha_outcome_next_bit(bit)) {
+    if ((s.hidden & bit) != 0) continue;
     bool tolerated = strcmp(o->reason, "unlisted") == 0 && !o->warns;
     if ((o->types & (s.below ? TRILHA_TYPES_CONTAINER : TRILHA_TYPES_ANY & ~TRILHA_TYPES_NULL)) == 0 || tolerated ||
         strcmp(o->stored, "fields") == 0 || strcmp(o->reason, "coordinate") == 0 ||
@@ -147,11 +152,10 @@ static const trilha_schema_field *children_of(side s) {
 /* The side's field for a step of either version. *ret_exact: it is not just covered by a "*". */
 static side step_to(const trilha_explanation *e, side s, const trilha_schema_field *step, bool *ret_exact) {
   const trilha_schema_field *f = s.below         ? NULL
-                                 : step->is_item ? trilha_field_base(s.field)->items
+                                 : step->is_item ? trilha_field_item(e, s.field, step->index)
                                                  : trilha_field_member(e, s.field, step->name);
-  while (step->is_item && f != NULL && f->index != step->index && f->index != SIZE_MAX) f = f->next;
   *ret_exact = f != NULL && f->index == step->index && (f->name.data == NULL) == (step->name.data == NULL);
-  return f == NULL ? (side){s.field, true} : (side){f, false};
+  return f == NULL ? (side){s.field, true, 0} : (side){f, false, 0};
 }
 
 /* Two versions, and what to write about one field of both. `write` returns the number of records. */
@@ -159,7 +163,10 @@ typedef struct comparison {
   trilha_buffer *out;
   const trilha_explanation *older, *newer;
   size_t (*write)(const struct comparison *c, const path *at);
+  /* Whether the field can have a finding in one branch although it has none as a whole. */
+  bool (*is_mixed)(const struct comparison *c, const path *at);
   trilha_arena arena;
+  trilha_table removed; /* by path and label: the branches that the older version removed there */
   trilha_table entered; /* the pairs of containers whose children are compared */
   path *last;
   size_t count;
@@ -187,10 +194,98 @@ static uintptr_t identity_of(side s) {
   return (uintptr_t)trilha_field_base(s.field) + 2;
 }
 
+static size_t write_exposed(const comparison *c, const path *at);
+
+/* The outcomes of a field that apply to some of these types and, unless it is NULL, have this reason. */
+static uint64_t outcomes_with(const trilha_schema_field *field, unsigned types, const char *reason) {
+  uint64_t found = 0, bit = 1;
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next, bit = trilha_outcome_next_bit(bit))
+    if ((o->types & types) != 0 && (reason == NULL || strcmp(o->reason, reason) == 0)) found |= bit;
+  return found;
+}
+
+/* Compares some of the outcomes, together and then type by type, up to the first finding. */
+static size_t write_outcomes(const comparison *c, path at, uint64_t older, uint64_t newer) {
+  at.older.hidden = ~older;
+  at.newer.hidden = ~newer;
+  size_t count = c->write(c, &at);
+  for (unsigned type = 1; count == 0 && type < TRILHA_TYPES_ANY && !at.older.below && !at.newer.below; type <<= 1) {
+    at.older.hidden = ~(older & outcomes_with(at.older.field, type, NULL));
+    at.newer.hidden = ~(newer & outcomes_with(at.newer.field, type, NULL));
+    count = c->write(c, &at);
+  }
+  return count;
+}
+
+static size_t write_by_route(const comparison *c, const path *at, const trilha_branches *older_branches,
+                             const trilha_branches *newer_branches) {
+  trilha_branches older = {0}, newer = {0};
+  size_t count = 0;
+  if (!trilha_branches_read_routes(&older, c->older, at->older.field, older_branches) ||
+      !trilha_branches_read_routes(&newer, c->newer, at->newer.field, newer_branches))
+    c->out->failed = TRILHA_NO_MEMORY;
+  for (const trilha_branch *b = older.first; b != NULL && newer.first != NULL && count == 0; b = b->next)
+    count = write_outcomes(c, *at, b->outcomes, trilha_branches_outcomes(&newer, b->label));
+  trilha_arena_done(&older.arena);
+  trilha_arena_done(&newer.arena);
+  return count;
+}
+
+static size_t write_by_branch(const comparison *c, const path *at) {
+  trilha_branches older = {0}, newer = {0};
+  if (!trilha_branches_read(&older, c->older, at->older.field) ||
+      !trilha_branches_read(&newer, c->newer, at->newer.field))
+    c->out->failed = TRILHA_NO_MEMORY;
+  /* Of the branches that do not list a name, only some are known to lead to it. */
+  const uint64_t inherited = outcomes_with(at->newer.field, TRILHA_TYPES_ANY, "inherited");
+  size_t count = older.first == NULL || newer.first == NULL ? write_outcomes(c, *at, UINT64_MAX, UINT64_MAX) : 0;
+  for (const trilha_branch *b = older.first; b != NULL && newer.first != NULL && count == 0; b = b->next) {
+    const uint64_t outcomes = trilha_branches_outcomes(&newer, b->label);
+    count = write_outcomes(c, *at, b->outcomes, outcomes != 0 ? outcomes : inherited);
+  }
+  if (count == 0) count = write_by_route(c, at, &older, &newer);
+  trilha_arena_done(&older.arena);
+  trilha_arena_done(&newer.arena);
+  return count;
+}
+
+/* The members of a removed branch are no fields of the older version, so they would pass for new ones. */
+static void note_removed_branches(comparison *c, path *at) {
+  const uint64_t removed = at->older.below ? 0 : outcomes_with(at->older.field, TRILHA_TYPES_CONTAINER, "remover");
+  trilha_branches older = {0};
+  if (removed != 0 && !trilha_branches_read(&older, c->older, at->older.field)) c->out->failed = TRILHA_NO_MEMORY;
+  for (const trilha_branch *b = older.first; b != NULL; b = b->next) {
+    if ((b->outcomes & ~removed) != 0) continue;
+    void **slot = trilha_table_slot(&c->removed, &c->arena, at, TRILHA_TABLE_KEY(b->label));
+    if (slot != NULL) *slot = at;
+    if (slot == NULL) c->out->failed = TRILHA_NO_MEMORY;
+    at->removes = at;
+  }
+  trilha_arena_done(&older.arena);
+}
+
+static size_t write_in_removed_branches(const comparison *c, path at) {
+  trilha_branches newer = {0};
+  size_t count = 0;
+  if (!trilha_branches_read(&newer, c->newer, at.newer.field)) c->out->failed = TRILHA_NO_MEMORY;
+  for (const path *outer = at.removes; outer != NULL; outer = outer->parent == NULL ? NULL : outer->parent->removes) {
+    at.older = (side){outer->older.field, true, ~outcomes_with(outer->older.field, TRILHA_TYPES_CONTAINER, "remover")};
+    for (const trilha_branch *b = newer.first; b != NULL && count == 0; b = b->next) {
+      at.newer.hidden = ~b->outcomes;
+      if (trilha_table_get(&c->removed, outer, TRILHA_TABLE_KEY(b->label)) != NULL) count = write_exposed(c, &at);
+    }
+  }
+  trilha_arena_done(&newer.arena);
+  return count;
+}
+
 /* Compares one place, and queues its children unless another path has led to the same pair. */
 static void compare_place(comparison *c, path at) {
   if (at.older.below && at.newer.below) return;
-  c->count += c->write(c, &at);
+  size_t count = c->write(c, &at);
+  if (count == 0 && c->is_mixed(c, &at)) count = write_by_branch(c, &at);
+  if (count == 0 && at.removes != NULL) count = write_in_removed_branches(c, at);
+  c->count += count;
   if ((children_of(at.older) == NULL && children_of(at.newer) == NULL) || at.depth >= TRILHA_JSON_DEPTH_MAX) return;
   const uintptr_t key[] = {identity_of(at.older), identity_of(at.newer)};
   void **slot = trilha_table_slot(&c->entered, &c->arena, NULL, TRILHA_TABLE_KEY(key));
@@ -203,19 +298,19 @@ static void compare_place(comparison *c, path at) {
   *queued = at;
   *slot = c->last->next = queued;
   c->last = queued;
+  if (c->write == write_exposed) note_removed_branches(c, queued);
 }
 
 static void compare_children(comparison *c, const path *at) {
   bool exact = false;
   for (const trilha_schema_field *f = children_of(at->newer); f != NULL; f = f->next)
-    compare_place(c, (path){at, f, step_to(c->older, at->older, f, &exact), {f, false}, at->depth + 1, NULL});
+    compare_place(
+        c, (path){at, f, step_to(c->older, at->older, f, &exact), {f, false, 0}, at->depth + 1, at->removes, NULL});
   for (const trilha_schema_field *f = children_of(at->older); f != NULL; f = f->next) {
     const side is = step_to(c->newer, at->newer, f, &exact);
-    if (!exact) compare_place(c, (path){at, f, {f, false}, is, at->depth + 1, NULL});
+    if (!exact) compare_place(c, (path){at, f, {f, false, 0}, is, at->depth + 1, at->removes, NULL});
   }
 }
-
-static size_t write_exposed(const comparison *c, const path *at);
 
 static size_t write_comparison(comparison c) {
   enum { PAIRS_MAX = 10 * TRILHA_EXPLAIN_FIELDS_MAX }; /* recursions of different lengths multiply */
@@ -247,9 +342,16 @@ static size_t write_exposed(const comparison *c, const path *at) {
   return 1;
 }
 
+static bool has_several_levels(const comparison *c, const path *at) {
+  const range before = range_of(at->older), after = range_of(at->newer);
+  return before.least != NULL && after.most != NULL && level_of(after.most) >= LEVEL_ROUNDED &&
+         level_of(after.most) > level_of(before.least);
+}
+
 size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
                                         const trilha_explanation *newer) {
-  return write_comparison((comparison){.out = out, .older = older, .newer = newer, .write = write_exposed});
+  return write_comparison(
+      (comparison){.out = out, .older = older, .newer = newer, .write = write_exposed, .is_mixed = has_several_levels});
 }
 
 /* --- the reach of an erasure ---------------------------------------------------------------------------------------
@@ -291,12 +393,17 @@ static size_t write_unerased(const comparison *c, const path *at) {
   static const char *const names[] = {"subject", "kind", "form", "unsalted", "expiry"};
   unsigned changes = 0;
   size_t count = 0;
-  for (const trilha_outcome *is = newer.field->outcomes; is != NULL; is = is->next) {
+  uint64_t is_bit = 1;
+  for (const trilha_outcome *is = newer.field->outcomes; is != NULL;
+       is = is->next, is_bit = trilha_outcome_next_bit(is_bit)) {
     unsigned first = 0;
     bool passes = false;
-    if (!is_protected(c->newer, newer, is) && (newer.below || !is_hashed(is))) continue;
-    for (const trilha_outcome *was = older.field->outcomes; was != NULL; was = was->next) {
-      if (!is_protected(c->older, older, was)) continue;
+    uint64_t bit = 1;
+    if ((newer.hidden & is_bit) != 0 || (!is_protected(c->newer, newer, is) && (newer.below || !is_hashed(is))))
+      continue;
+    for (const trilha_outcome *was = older.field->outcomes; was != NULL;
+         was = was->next, bit = trilha_outcome_next_bit(bit)) {
+      if ((older.hidden & bit) != 0 || !is_protected(c->older, older, was)) continue;
       const unsigned found = changes_between(c, was, is);
       passes |= found == 0;
       if (first == 0) first = found;
@@ -312,9 +419,20 @@ static size_t write_unerased(const comparison *c, const path *at) {
   return count;
 }
 
+static bool has_several_protections(const comparison *c, const path *at) {
+  const trilha_outcome *first = NULL;
+  for (const trilha_outcome *o = at->older.field->outcomes; o != NULL; o = o->next) {
+    if (!is_protected(c->older, at->older, o)) continue;
+    if (first == NULL) first = o;
+    if (o->seal != first->seal || is_hashed(o) != is_hashed(first)) return true;
+  }
+  return false;
+}
+
 size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
                                          const trilha_explanation *newer) {
-  return write_comparison((comparison){.out = out, .older = older, .newer = newer, .write = write_unerased});
+  return write_comparison((comparison){
+      .out = out, .older = older, .newer = newer, .write = write_unerased, .is_mixed = has_several_protections});
 }
 
 /* --- a sample ------------------------------------------------------------------------------------------------------

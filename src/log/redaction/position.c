@@ -8,8 +8,9 @@ enum { SCANS_MAX = 16 };
 
 struct trilha_position {
   trilha_position *children, *next;
+  void *further_items; /* the child from `prefix` on; those before it are in the table, under this address */
   trilha_text name;
-  size_t index, prefix; /* all indexes from `prefix` on share one child */
+  size_t prefix; /* all indexes from `prefix` on share one child */
   bool known[2], stores[2];
   bool seal_known, container;
   const trilha_json_value *seal;
@@ -88,11 +89,8 @@ trilha_position *trilha_position_root(trilha_positions *p) {
 }
 
 static void add_item(trilha_positions *p, const trilha_outline *o, size_t index) {
-  const trilha_json_value *node = o->kw[KW_ITEMS];
-  size_t n = 0;
-  TRILHA_EACH_ITEM(item, o->kw[KW_PREFIX_ITEMS]) {
-    if (n++ == index) node = item;
-  }
+  const trilha_json_value *node = trilha_analysis_item(&p->analysis, o->kw[KW_PREFIX_ITEMS], index);
+  if (node == NULL) node = o->kw[KW_ITEMS];
   add(p, node == NULL ? o->kw[KW_UNEVALUATED_ITEMS] : node);
   add(p, o->kw[KW_CONTAINS]);
 }
@@ -120,23 +118,28 @@ static trilha_position *step_by_index(trilha_positions *p, const trilha_position
   return first->child;
 }
 
+static trilha_position *step_to_item(trilha_positions *p, trilha_position *from, size_t index) {
+  void **child = index >= from->prefix
+                     ? &from->further_items
+                     : trilha_analysis_slot(&p->analysis, (const void *)&from->further_items, TRILHA_TABLE_KEY(index));
+  if (child == NULL) return NULL;
+  if (*child != NULL) return *child;
+  for (size_t i = 0; i < from->count; i++) add_item(p, from->outlines[i], index);
+  *child = from_queue(p);
+  return *child;
+}
+
 trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index) {
   if (from == NULL || !begin(p)) return NULL;
-  if (name.data != NULL && from->scans == SCANS_MAX) return step_by_index(p, from, name);
-  index = name.data != NULL ? SIZE_MAX : index < from->prefix ? index : from->prefix;
+  if (name.data == NULL) return step_to_item(p, from, index);
+  if (from->scans == SCANS_MAX) return step_by_index(p, from, name);
   for (trilha_position *child = from->children; child != NULL; child = child->next)
-    if (child->index == index && trilha_text_compare(child->name, name) == 0) return child;
-  for (size_t i = 0; i < from->count; i++) {
-    if (name.data == NULL)
-      add_item(p, from->outlines[i], index);
-    else
-      add(p, trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name));
-  }
-  if (name.data != NULL && ++from->scans == SCANS_MAX) index_members(p, from);
+    if (trilha_text_compare(child->name, name) == 0) return child;
+  for (size_t i = 0; i < from->count; i++) add(p, trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name));
+  if (++from->scans == SCANS_MAX) index_members(p, from);
   trilha_position *child = from_queue(p);
   if (child == NULL) return NULL;
   child->name = name;
-  child->index = index;
   child->next = from->children;
   from->children = child;
   return child;

@@ -152,7 +152,9 @@ static type item_type(generator *g, const trilha_case *c, const field *parent, s
   trilha_case_item(c, index, &seeds);
   if (parent == NULL) return type_of(g, subject_of(&seeds, NULL));
   type t = {0};
-  for (const field *f = trilha_field_base(parent)->items; f != NULL; f = f->next) {
+  const field *own = trilha_field_item(g->explanation, parent, index);
+  for (const field *f = own != NULL && own->index == index ? own : trilha_field_base(parent)->items; f != NULL;
+       f = f->next) {
     if (f->index < index) continue;
     merge(g, &t, type_of(g, subject_of(&seeds, f)));
     if (!onward) break;

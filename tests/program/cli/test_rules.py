@@ -143,6 +143,52 @@ def test_a_reference_that_moves_to_a_readable_definition_is_reported():
         assert "/root_field/r2/r3/r1/cpf becomes readable: hashed -> kept" in done.out, done
 
 
+def tagged(**branches):
+    return {"oneOf": [{"type": "object", "required": ["kind"], "properties": {"kind": {**KEEP, "const": tag}, "value": value}} for tag, value in branches.items()]}
+
+
+def conditional(**branches):
+    return {"type": "object", "required": ["kind"], "properties": {"kind": {**KEEP, "enum": sorted(branches)}},
+            "allOf": [{"if": {"properties": {"kind": {"const": tag}}}, "then": {"properties": {"value": value}}} for tag, value in branches.items()]}
+
+
+def findings(folder, older, newer):
+    root = {"$defs": {name: {"type": "object", "properties": {"cpf": rule}} for name, rule in (("hashed", HASH), ("kept", KEEP))}}
+    done = registry(folder, f"[{version('1.0.0', root, other=KEEP, u=older)}, {version('1.1.0', root, other=KEEP, u=newer)}]", "check", "--json")
+    [comparison] = json.loads(done.out.splitlines()[1])["comparisons"]
+    assert comparison["result"] == "compatible", comparison
+    return [" ".join(finding.values()) for finding in comparison["readable"] + comparison["erasure"]]
+
+
+def test_a_field_that_is_readable_in_another_branch_is_still_watched():
+    hashed, kept = {"$ref": "#/$defs/hashed"}, {"$ref": "#/$defs/kept"}
+    for_other = {**SEALED, "x-redacao": {"selar": {"titular": "/other"}}}
+    with Folder() as folder:
+        folder.run("init")
+        for union in tagged, conditional:
+            older = union(site=KEEP, email=HASH, phone=HASH)
+            assert findings(folder, older, union(site=KEEP, email=HASH, phone=KEEP)) == ["/u/value hashed kept"]
+            assert findings(folder, older, union(site=HASH, email=KEEP, phone=HASH)) == ["/u/value hashed kept"]
+            assert findings(folder, older, union(blog=KEEP, phone=HASH, email=HASH, site=KEEP)) == []
+            assert findings(folder, union(a=kept, b=hashed, c=hashed), union(a=kept, b=hashed, c=kept)) == ["/u/value/cpf hashed kept"]
+            assert findings(folder, union(a=SEALED, b=for_other), union(a=for_other, b=SEALED)) == ["/u/value subject"]
+        older, newer = tagged(a=kept, b=KEEP), tagged(a=kept, b=KEEP)
+        older["oneOf"][0]["x-redacao"] = "remover"
+        assert "/u/value/cpf dropped kept" in findings(folder, older, newer) and findings(folder, newer, older) == []
+        number, flag = {"type": "integer", "x-redacao": "hash"}, {"type": "boolean", "x-redacao": "manter"}
+        assert findings(folder, {"anyOf": [HASH, number, flag]}, {"anyOf": [KEEP, number, flag]}) == ["/u hashed kept"]
+
+
+def test_conditions_exclude_each_other_only_if_their_tag_is_required():
+    def reasons(folder, union):
+        explained = json.loads(registry(folder, version("1.0.0", {}, u=union), "explain", "--json").out)
+        return {outcome["reason"] for field in explained["fields"] for outcome in field["outcomes"]}
+
+    with Folder() as folder:
+        assert "conflict" in reasons(folder, {**conditional(a=KEEP, b=HASH), "required": []})
+        assert not {"conflict", "too_complex"} & reasons(folder, conditional(**{f"t{i}": HASH if i % 2 else KEEP for i in range(20)}))
+
+
 def test_a_union_written_as_conditions_takes_a_branch_and_an_optional_field():
     def schema(versao, tags, branches, **more):
         conditions = [{"if": {"properties": {"kind": {"const": tag}}}, "then": {"required": [tag], "properties": {tag: KEEP, **more}}} for tag in branches]

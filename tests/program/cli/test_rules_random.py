@@ -253,5 +253,60 @@ def test_compatible_unions_accept_every_old_payload_and_every_example_is_real():
     assert min(outcomes.count("compatible"), outcomes.count("breaking")) > len(outcomes) // 10 and len(valid) > len(requests) // 10, outcomes
 
 
+# --- rules that differ from branch to branch
+
+RULES = ["manter", "hash", "remover"]
+
+
+def draw_rules(r, depth):
+    """A leaf, or an object with `a` and `b` whose rules depend on its `kind`."""
+    if depth == 0 or (depth < 2 and r.random() < 0.6):
+        return r.choice(RULES)
+    return {"form": r.choice(["oneOf", "anyOf", "if"]), "branches": {tag: {n: draw_rules(r, depth - 1) for n in "ab"} for tag in r.sample("xyz", r.randint(2, 3))}}
+
+
+def schema_of(r, rules):
+    """The branches come in any order."""
+    if isinstance(rules, str):
+        return {"type": "string", "x-redacao": rules}
+    branches = [(tag, {n: schema_of(r, inner) for n, inner in members.items()}) for tag, members in r.sample(list(rules["branches"].items()), len(rules["branches"]))]
+    if rules["form"] == "if":
+        return {"type": "object", "required": ["kind"], "properties": {"kind": {"enum": sorted(rules["branches"]), "x-redacao": "manter"}},
+                "allOf": [{"if": {"properties": {"kind": {"const": tag}}}, "then": {"properties": members}} for tag, members in branches]}
+    return {rules["form"]: [{"type": "object", "required": ["kind"], "properties": {"kind": {"const": tag, "x-redacao": "manter"}, **members}}
+                            for tag, members in branches]}
+
+
+def leaves_of(rules):
+    """Each leaf's object, its name and a payload that reaches it."""
+    for tag, members in rules["branches"].items():
+        for name, inner in members.items():
+            for holder, leaf, value in [(members, name, "secret")] if isinstance(inner, str) else leaves_of(inner):
+                yield holder, leaf, {"kind": tag, name: value}
+
+
+def test_a_value_that_becomes_readable_in_any_branch_is_flagged():
+    r, versions, payloads, weaker = random.Random(4), [], [], []
+    for i in range(COUNT):
+        rules = draw_rules(r, 2)
+        older = schema_of(r, rules)
+        holder, name, payload = r.choice(list(leaves_of(rules)))
+        before, holder[name] = holder[name], r.choice(RULES + ["manter"])
+        weaker.append(RULES.index(holder[name]) < RULES.index(before))
+        versions += [{"tipo": str(i), "versao": v, "schema": {"properties": {"u": s}}} for v, s in (("1.0.0", older), ("1.1.0", schema_of(r, rules)))]
+        payloads.append({"u": payload})
+    with Folder() as folder:
+        prepare(folder, versions)
+        results = [json.loads(line)["comparisons"][0] for line in folder.run("registry", "check", "--json", "t.json").out.splitlines()[1::2]]
+        stored = publish_all(folder, [(str(i), v, payload) for i, payload in enumerate(payloads) for v in ("1.0.0", "1.1.0")])
+    exposed = ["secret" not in json.dumps(stored[2 * i]) and "secret" in json.dumps(stored[2 * i + 1]) for i in range(COUNT)]
+    missed = [i for i in range(COUNT) if exposed[i] and not results[i]["readable"]]
+    invented = [i for i in range(COUNT) if results[i]["readable"] and not weaker[i]]
+    print(f"# {sum(exposed)} exposed, {len(missed)} missed, {len(invented)} invented")
+    for i in missed + invented:
+        raise AssertionError((payloads[i], results[i], json.dumps(versions[2 * i:2 * i + 2])))
+    assert sum(exposed) > COUNT // 5
+
+
 if __name__ == "__main__":
     tap.run(globals())
