@@ -22,8 +22,9 @@ class Result(subprocess.CompletedProcess):
 
     @property
     def code(self):
-        """The last error code in the output."""
-        return (re.findall(r"\b[A-Z]{2,}(?:_[A-Z]+)+\b", self.text) or [f"exit status {self.returncode}"])[-1]
+        """The last error code in the output. One in brackets comes first, because a hint may name a column or a variable."""
+        code = r"[A-Z]{2,}(?:_[A-Z]+)+"
+        return (re.findall(rf"\[({code})\]", self.text) or re.findall(rf"\b{code}\b", self.text) or [f"exit status {self.returncode}"])[-1]
 
 
 def subcommand(words):

@@ -102,8 +102,8 @@ def check_erasure(world):
     require_nothing_erased(world, "dlq list", listed)
     reveal = ("--reveal", "--reason", "audit")
     commands = [("events", "list", "--limit", "500"), ("audit", "list")]
-    commands += [("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ())) for row in listed.rows
-                 if world.model.by_id.get(row["event_id"]) in erased][:4]
+    for row in [each for each in listed.rows if world.model.by_id.get(each["event_id"]) in erased][:4]:
+        commands += [("dlq", "show", row["id"]), ("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ()))]
     commands += [("subject", "export", person, "--tenant", tenant, "--reason", "audit") for person, tenant in sorted({(e.person, e.tenant) for e in erased})]
     for item in [each for each in erased if each.outbox][:4]:
         show = ("outbox", "show", item.id, "--source", item.outbox)
@@ -111,8 +111,8 @@ def check_erasure(world):
         commands += [(*show, "--answers", "--reason", "audit")] if world.has("0.3.0") else []
     for words in dict.fromkeys(commands):
         result = world.run(*words, *["--json"] * (words[0] != "subject"), may_fail=True, quiet=True)
-        require(not result.returncode or world.commands_may_fail() or "NOT_FOUND" in result.code, 0,
-                f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
+        is_gone = "NOT_FOUND" in result.code or ("--reveal" in words and result.code == "SUBJECT_ERASED")
+        require(not result.returncode or is_gone or world.commands_may_fail(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
         require_nothing_erased(world, " ".join(words[:2]), result)
 
 
