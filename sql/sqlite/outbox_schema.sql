@@ -732,6 +732,13 @@ CREATE TRIGGER billing_outbox_message_erases_answers AFTER UPDATE OF payload ON 
     DELETE FROM billing_outbox_answer WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence;
 END;
 
+CREATE TRIGGER billing_outbox_message_kept_while_lost BEFORE DELETE ON billing_outbox_message
+WHEN EXISTS (SELECT 1 FROM billing_outbox_lost) AND EXISTS (SELECT 1 FROM billing_outbox_destination d CROSS JOIN billing_outbox_lost x
+    WHERE (OLD.destinations >> d.destination) & 1 = 1 AND x.destination = d.destination AND x.aggregate_id = OLD.aggregate_id
+        AND x.aggregate_sequence = OLD.aggregate_sequence) BEGIN
+    SELECT RAISE(ABORT, 'a destination has lost this message: run `trilha outbox resend --lost`, or purge with a newer release');
+END;
+
 CREATE TRIGGER billing_outbox_message_no_update BEFORE UPDATE OF aggregate_id, aggregate_sequence, created_us, message_id, tenant_id, company_id, aggregate_type,
     aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_us ON billing_outbox_message
 BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;

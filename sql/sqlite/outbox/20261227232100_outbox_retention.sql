@@ -109,6 +109,14 @@ SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, coalesce((SELECT 9223
         m.created_us)) FROM {{p}}outbox_destination d WHERE (m.destinations >> d.destination) & 1 = 1), 0) AS settled_us
 FROM {{p}}outbox_message m;
 
+-- The purge of an earlier release does not know outbox_lost, and would delete what has to be sent again.
+CREATE TRIGGER {{p}}outbox_message_kept_while_lost BEFORE DELETE ON {{p}}outbox_message
+WHEN EXISTS (SELECT 1 FROM {{p}}outbox_lost) AND EXISTS (SELECT 1 FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lost x
+    WHERE (OLD.destinations >> d.destination) & 1 = 1 AND x.destination = d.destination AND x.aggregate_id = OLD.aggregate_id
+        AND x.aggregate_sequence = OLD.aggregate_sequence) BEGIN
+    SELECT RAISE(ABORT, 'a destination has lost this message: run `trilha outbox resend --lost`, or purge with a newer release');
+END;
+
 -- What keeps an aggregate besides its messages: a lane, a lost message, or an import that is not closed.
 CREATE VIEW {{p}}outbox_aggregate_in_use AS
 SELECT a.aggregate_id FROM {{p}}outbox_aggregate a

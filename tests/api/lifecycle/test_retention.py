@@ -2,6 +2,7 @@
 import contextlib
 import hashlib
 import json
+import sqlite3
 
 from scene import parsed, postgres, program, wait_until
 from test_restore import BILLING, PURGE, Scene, deliver, install_release, lanes, new_id, on_postgresql, tap
@@ -219,6 +220,39 @@ def test_a_resend_and_a_comparison_report_that_aggregates_were_deleted():
         restored.restore("begin")
         missing = [line for line in restored.run("restore", "reconcile", *receiver.inbox).out.splitlines() if line.endswith("Missing")]
         assert missing == [message_id(app, "a2") + " Missing"], "the transaction of a purged message was not undone"
+
+
+def purge_as_an_earlier_release(database):
+    if database.is_sqlite:
+        with contextlib.suppress(sqlite3.IntegrityError):
+            database.sql("DELETE FROM {p}outbox_message")
+    else:
+        database.sql("SELECT {p}outbox_purge_messages(0, 0, 0, 1000, false, 'test', 'test')")
+
+
+def test_the_purge_of_an_earlier_release_keeps_a_lost_message():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("a1")
+        consume(app)  # the receiver never gets it
+        app.enqueue("b1", key="b")
+        deliver(app, *receiver.worker)
+        assert "lost by the destination" in app.run("restore", "reconcile", *receiver.inbox, "--since", "1h").out
+        age(app)
+        purge_as_an_earlier_release(app)
+        assert count(app, "outbox_lost") == [1] and message_id(app, "a1")
+
+        copy = scene.backup()
+        name = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+        copy.run("restore", "detach", "--confirm", name, *WHY)
+        assert count(copy, "outbox_message", "outbox_lost") == [0, 0]
+
+        app.run("outbox", "resend", *BILLING, "--destination", "erp", "--lost", *WHY, "--yes")
+        consume(app)
+        age(app)
+        purge_as_an_earlier_release(app)
+        assert count(app, "outbox_message") == [0]
 
 
 def test_the_aggregates_of_a_detached_copy_can_leave():
