@@ -112,6 +112,13 @@ trilha_status trilha_sqlite_run_script(trilha_sqlite_connection *c, const char *
   return status;
 }
 
+static trilha_status run_kept(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
+                              trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *s = NULL;
+  const trilha_status status = trilha_sqlite_outbox_kept(c, "", sql, &s, err);
+  return status == TRILHA_OK ? run_prepared(c, s, SCRIPTS[call->statement].columns, call, err) : status;
+}
+
 static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_statement_call *call,
                                      trilha_error *err) {
   const script *q = &SCRIPTS[call->statement];
@@ -121,11 +128,8 @@ static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_s
   const int rc =
       q->access == 0 ? SQLITE_OK : sqlite3_exec(c->db, trilha_sql_sqlite_subjects_secure_delete, NULL, NULL, NULL);
   trilha_status status = rc == SQLITE_OK ? TRILHA_OK : trilha_sqlite_fail(c, rc, err, "turning on secure_delete");
-  for (size_t i = 0; status == TRILHA_OK && i < STEPS_MAX && steps[i] != NULL; i++) {
-    TRILHA_SQLITE_SCOPED *s = NULL;
-    status = trilha_sqlite_outbox_kept(c, "", steps[i], &s, err);
-    if (status == TRILHA_OK) status = run_prepared(c, s, NULL, call, err);
-  }
+  for (size_t i = 0; status == TRILHA_OK && i < STEPS_MAX && steps[i] != NULL; i++)
+    status = run_kept(c, steps[i], call, err);
   return status;
 }
 
@@ -133,7 +137,10 @@ static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_s
 static trilha_status run_explained(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
                                    trilha_error *err) {
   trilha_error own = {0};
-  const trilha_status status = trilha_sqlite_run_script(c, sql, SCRIPTS[call->statement].columns, call, &own);
+  const bool in_every_scan = call->statement == TRILHA_STATEMENT_delayed_next;
+  const trilha_status status = in_every_scan
+                                   ? run_kept(c, sql, call, &own)
+                                   : trilha_sqlite_run_script(c, sql, SCRIPTS[call->statement].columns, call, &own);
   return status == TRILHA_OK || own.status == TRILHA_OK ? status : trilha_sqlite_outbox_explain(c, &own, err);
 }
 
