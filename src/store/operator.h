@@ -169,6 +169,7 @@ enum {
   X(log_activity, false, "n") \
   X(log_written, false, "n") \
   X(log_detach, true, "nnn") /* dry run, user, reason, the log's end */ \
+  X(log_detached, false, "n") \
   X(log_inherited, false, "n") \
   X(outbox_activity, false, "n") \
   X(outbox_written, false, "n") \

@@ -14,6 +14,10 @@ SELECT count(*) FROM core.identity_change c WHERE c.newest_at IS NOT NULL
 -- The function's migration names its locks and index.
 SELECT f.letters, f.requests, f.colonies FROM core.copy_detach($1::int8 <> 0, $2::text, $3::text, $4::int8) f;
 
+-- name: log_detached
+-- No locks. Reads a table that is empty except in a copy.
+SELECT count(*) FROM core.copy_detached;
+
 -- name: log_inherited
 -- No locks. Reads a table that is empty except in a copy.
 SELECT max(c.last_sequence) FROM core.copy_detached c;

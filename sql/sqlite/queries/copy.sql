@@ -26,6 +26,10 @@ UPDATE core_consumer_lease SET working_token = NULL, running_sequence = NULL, ru
 INSERT OR IGNORE INTO core_consumer_pause (colonia, user_name, reason) SELECT DISTINCT colonia, ?2, ?3 FROM core_kafka_position WHERE NOT ?1;
 DELETE FROM core_kafka_position WHERE NOT ?1;
 
+-- name: log_detached
+-- No locks. Reads a table that is empty except in a copy.
+SELECT count(*) FROM core_copy_detached;
+
 -- name: log_inherited
 -- No locks. Reads a table that is empty except in a copy.
 SELECT max(last_sequence) FROM core_copy_detached;

@@ -39,14 +39,6 @@ trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE
   return status;
 }
 
-static trilha_status is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
-  int64_t inherited = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_log_inherited, NULL, 0, trilha_cells_first_number, &inherited};
-  const trilha_status status = trilha_statement_on_log(log, &call, err);
-  *ret_detached = inherited != 0;
-  return status;
-}
-
 static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *index, trilha_buffer *lines,
                                 trilha_error *err) {
   char since[TRILHA_TIMESTAMP_SIZE];
@@ -56,7 +48,7 @@ static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *ind
                                 .kid = trilha_text_of(index->kid),
                                 .wrapped = trilha_text_of(index->wrapped),
                                 .log_since = trilha_text_of(since)};
-  if (status == TRILHA_OK) status = is_detached(sealer->parts.log, &header.of_copy, err);
+  if (status == TRILHA_OK) status = trilha_log_is_detached(sealer->parts.log, &header.of_copy, err);
   memcpy(header.key_store, trilha_key_name_format(&index->name).id, sizeof header.key_store);
   trilha_ledger_format(lines, &header);
   return status;
@@ -246,7 +238,7 @@ static trilha_status refuse_original(void *user, const trilha_ledger_entry *entr
 static trilha_status require_own_ledger(trilha_erasures *ledger, trilha_error *err) {
   trilha_ledger_reading reading = {.visit = refuse_original, .user = ledger};
   bool detached = false;
-  trilha_status status = is_detached(ledger->sealer->parts.log, &detached, err);
+  trilha_status status = trilha_log_is_detached(ledger->sealer->parts.log, &detached, err);
   if (status == TRILHA_OK && detached) status = trilha_ledger_read(ledger->sealer, &reading, err);
   return status == TRILHA_CANCELLED ? TRILHA_OK : status;
 }

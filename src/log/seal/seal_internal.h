@@ -174,6 +174,7 @@ struct trilha_sealer {
   char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
   atomic_bool in_use, has_requirements, ledger_is_separate, ledger_differs;
   atomic_bool registered;             /* trilha_reseal_register() has run since the key store last changed */
+  atomic_bool owns_keys;              /* the key database is not that of a detached log's original */
   trilha_store *_Atomic key_store;    /* of a separate key database, once it is open */
   trilha_store *_Atomic ledger_store; /* of a ledger in a database, likewise */
 
@@ -200,6 +201,7 @@ struct trilha_sealer {
 /* Opens the database at `url` once, and keeps it in *slot. */
 trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, trilha_store *_Atomic *slot,
                                        trilha_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store,
                                       trilha_error *err) TRILHA_MUST_USE;
 /* Reads the row of the key that computes subject ids, whose id also identifies the key store. With `create` it is made

@@ -3,6 +3,7 @@
 
 #include "audit/audit.h"
 #include "seal/seal_internal.h"
+#include "store/operator.h"
 
 void trilha_seal_scratch_done(trilha_seal_scratch *scratch) {
   trilha_aead_done(&scratch->aead);
@@ -110,13 +111,35 @@ trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, t
   return TRILHA_OK;
 }
 
+trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
+  int64_t times = 0;
+  const trilha_statement_call call = {TRILHA_STATEMENT_log_detached, NULL, 0, trilha_cells_first_number, &times};
+  const trilha_status status = trilha_statement_on_log(log, &call, err);
+  *ret_detached = times != 0;
+  return status;
+}
+
+/* A detached copy would erase, rewrap and create keys in its original's key database. */
+static trilha_status require_own_keys(trilha_sealer *sealer, trilha_store *keys, trilha_error *err) {
+  bool log_is_copy = false, keys_are_copy = false;
+  trilha_status status = trilha_log_is_detached(sealer->parts.log, &log_is_copy, err);
+  if (status == TRILHA_OK && log_is_copy) status = trilha_log_is_detached(keys, &keys_are_copy, err);
+  if (status != TRILHA_OK || !log_is_copy || keys_are_copy) return status;
+  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+                          "this log is a detached copy, and %s may hold its original's keys: set key_database "
+                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy",
+                          keys->op->display_url(keys));
+}
+
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
   atomic_store(&sealer->in_use, true);
   *ret_store = sealer->parts.log;
   if (sealer->key_database == NULL) return TRILHA_OK;
-  const trilha_status status =
-      trilha_sealer_open_store(sealer, sealer->key_database, &sealer->key_store, ret_store, err);
+  trilha_status status = trilha_sealer_open_store(sealer, sealer->key_database, &sealer->key_store, ret_store, err);
   if (status != TRILHA_OK) trilha_error_while(err, "opening the key database");
+  if (status != TRILHA_OK || atomic_load(&sealer->owns_keys)) return status;
+  status = require_own_keys(sealer, *ret_store, err);
+  if (status == TRILHA_OK) atomic_store(&sealer->owns_keys, true);
   return status;
 }
 

@@ -248,6 +248,31 @@ def test_a_detached_copy_does_not_erase_in_the_ledger_of_its_original():
         assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
 
 
+def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
+    def detach_copy_of(database, name):
+        scene.app = database
+        copy = scene.backup(name)
+        address = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+        copy.run("restore", "detach", "--confirm", address, *WHY)
+        return copy
+
+    with Scene() as scene:
+        keys, log = scene.app, scene.database("log")
+        keys.run("init")
+        scene.app = log
+        site = Site(scene, TRILHA_KEY_DATABASE=keys.url)
+        site.send(person("ana", "stays"), person("bia", "stays"))
+        site.db = detach_copy_of(log, "staging_log")
+        staging = {"TRILHA_ERASURE_LEDGER": "staging"}
+        assert "KEY_DATABASE_MISMATCH" in site.forget("ana", status=2, **staging).err
+        assert "KEY_DATABASE_MISMATCH" in site.run("subject", "rotate", *WHY, status=2, **staging).err
+        assert "KEY_DATABASE_MISMATCH" in site.run("doctor", status=1, **staging).out
+
+        site.forget("ana", TRILHA_KEY_DATABASE=detach_copy_of(keys, "staging_keys").url, **staging)
+        site.db = log
+        assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
+
+
 def test_the_ledger_can_live_in_a_database_of_its_own():
     with Scene() as scene:
         home = scene.database("ledger")
