@@ -414,7 +414,7 @@ paths:
   /api/v1/outbox/{source}/inbox/conflicts:
     get:
       operationId: listInboxConflicts
-      summary: Ids that came again with different content, newest first
+      summary: Messages with a known id and different content, or a known sequence and another id, newest first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}

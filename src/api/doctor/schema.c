@@ -208,15 +208,16 @@ static bool read_restore_state(trilha_doctor *d, trilha_restore_state *state) {
 static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
   if (strstr(identity, "database ") == NULL) return;
   if (strstr(identity, "timeline ") == NULL)
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "a failover or a recovery to a point in time cannot be noticed: the server refuses "
-                         "pg_walfile_name(), pg_control_recovery() and "
-                         "pg_control_checkpoint() to the schema's owner. Grant one of them, or run `trilha restore "
-                         "begin` after each failover that may have lost data",
-                         "um failover ou uma recuperação a um ponto no tempo não pode ser percebido: o servidor recusa "
-                         "pg_walfile_name(), pg_control_recovery() e "
-                         "pg_control_checkpoint() ao dono do schema. Conceda uma delas, ou execute `trilha restore "
-                         "begin` após cada failover que possa ter perdido dados");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "a failover or a recovery to a point in time cannot be noticed: the server refuses "
+        "pg_walfile_name(), pg_control_recovery() and "
+        "pg_control_checkpoint() to the schema's owner. Grant pg_walfile_name(), or run `trilha restore "
+        "begin` after each failover that may have lost data",
+        "um failover ou uma recuperação a um ponto no tempo não pode ser percebido: o servidor recusa "
+        "pg_walfile_name(), pg_control_recovery() e "
+        "pg_control_checkpoint() ao dono do schema. Conceda pg_walfile_name(), ou execute `trilha restore "
+        "begin` após cada failover que possa ter perdido dados");
   if (strstr(identity, "system ") == NULL)
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                          "a restore into another cluster may not be noticed: the server refuses pg_control_system() to "

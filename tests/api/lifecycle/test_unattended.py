@@ -173,6 +173,7 @@ def test_a_server_that_refuses_functions_is_no_change_and_doctor_says_what_canno
     s.hosted.restore("acknowledge")
     report = s.folder.run("doctor", TRILHA_STORE=s.hosted.url).out
     assert "pg_control_checkpoint()" in report and "pg_control_system()" in report, report
+    assert "Grant pg_walfile_name()" in " ".join(report.split()), report
     last = enqueued(s.hosted, "1"), s.hosted.number(RAW_EVENT)
     allow(s.hosted, CONTROL)
     fresh = s.at("hosted")

@@ -341,7 +341,7 @@ static const trilha_cli_option schema_validate_options[] = {
      false,
      0,
      "FILE",
-     {"the schema, JSON Schema 2020-12 (required)", "o schema, JSON Schema 2020-12 (obrigatório)"}},
+     {"the schema, JSON Schema 2020-12 or draft-07 (required)", "o schema, JSON Schema 2020-12 ou draft-07 (obrigatório)"}},
     {"assert-format",
      0,
      TRILHA_CLI_FLAG,
@@ -374,14 +374,14 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
    .name = "validate",
    .summary = {"check JSON documents against a schema", "conferir documentos JSON com um schema"},
    .explains =
-       {"Validates documents against a JSON Schema 2020-12; no store is needed. Each error gives its "
+       {"Validates documents against a JSON Schema 2020-12 or draft-07; no store is needed. Each error gives its "
         "location in the document, the problem and the schema keyword, and never the value.\n\n'-' "
         "is standard input. A .jsonl or .ndjson file has one document per line. Documents and "
         "schemas may also be YAML. Nothing is fetched from the network: a $ref must point into the "
         "schema, to a metaschema or under a --ref-dir. --json prints one line per document, in JSON "
         "Schema's list output format.\n\nExit status 0: all valid, 3: some are not, 2: wrong usage "
         "or no usable schema, 1: a file could not be read.",
-        "Valida documentos com um JSON Schema 2020-12; não precisa de banco. Cada erro traz a "
+        "Valida documentos com um JSON Schema 2020-12 ou draft-07; não precisa de banco. Cada erro traz a "
         "posição no documento, o problema e a palavra-chave do schema, e nunca o valor.\n\n'-' é a "
         "entrada padrão. Um arquivo .jsonl ou .ndjson tem um documento por linha. Documentos e "
         "schemas também podem ser YAML. Nada é buscado na rede: um $ref deve apontar para o próprio "

@@ -117,9 +117,9 @@ const trilha_cli_verb trilha_cli_verb_inbox_list =
 const trilha_cli_verb trilha_cli_verb_inbox_conflicts =
   {.noun = "inbox",
    .name = "conflicts",
-   .summary = {"list ids that came again with different content", "listar os ids que voltaram com conteúdo diferente"},
-   .explains = {"Lists messages that came again under a known id with different content, newest first, with both digests. A conflict is recorded only if the receiver commits the transaction that found it.",
-                "Lista as mensagens que voltaram com um id conhecido e conteúdo diferente, da mais nova à "
+   .summary = {"list messages that contradict an accepted one", "listar as mensagens que contradizem uma já aceita"},
+   .explains = {"Lists messages that came again under a known id with different content, or under a known sequence with another id, newest first, with both digests. A conflict is recorded only if the receiver commits the transaction that found it.",
+                "Lista as mensagens que voltaram com um id conhecido e conteúdo diferente, ou com uma sequência conhecida e outro id, da mais nova à "
                 "mais antiga, com os dois hashes. Um conflito só é registrado se o receptor confirmar a "
                 "transação que o encontrou."},
    .operands = "",
