@@ -71,10 +71,10 @@ tidy: ## check module boundaries and style
 reference: ## bring the reference pages of settings, error codes, C API and SQL API up to date
 	@tools/reference
 
-# Both with clang; -O1 keeps the reports readable. Without the tests in which they meet no code that others do not show them.
+# Both with clang, and unoptimised except for the hot modules (meson.build). Without the tests in which they meet no code that others do not show them.
 # Line tables are all the debug information that reports need, and lld links the many test programs much faster.
 LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
-SANITIZED = CC=clang CXX=clang++ $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=1 \
+SANITIZED = CC=clang CXX=clang++ $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
   --setup=-Ddebug=false --setup=-Dc_args=-gline-tables-only --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 ADDRESS = address,undefined
 # Suites of rooms in which more than one thread runs.

@@ -24,6 +24,10 @@ if get_option('fault_points')
   add_project_arguments('-DTRILHA_FAULT_POINTS=1', language : ['c', 'cpp'])
 endif
 
+# Optimising instrumented code takes three times as long as compiling it, so sanitizer builds optimise only the modules in which
+# tests and fuzz targets spend their time.
+hot_arguments = get_option('b_sanitize') == 'none' ? [] : ['-O1']
+
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language : ['c', 'cpp'])
 endif

@@ -1,5 +1,5 @@
 # The AVX2 core is compiled with instructions that only some processors have; reader.c calls it where they are there.
-json_arguments = ['-O3']
+json_arguments = ['-O3'] + hot_arguments
 json_avx2 = []
 if host_machine.cpu_family() == 'x86_64'
   json_avx2 = static_library('trilha_json_avx2', 'read_avx2.c', include_directories : [include_public, include_modules],

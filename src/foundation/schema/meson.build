@@ -23,7 +23,7 @@ schema_sources = files('analysis.c', 'annotate.c', 'dialect.c', 'example.c', 'ex
 
 schema_dependencies = [dep_base, dep_json, dep_late, dep_late_pcre2, dep_utf8proc, dep_idn2]
 lib_schema = static_library('trilha_schema', schema_pattern_sources, schema_sources, schema_category_table,
-  schema_metaschemas, c_args : ['-O3'], include_directories : [include_public, include_modules],
+  schema_metaschemas, c_args : ['-O3'] + hot_arguments, include_directories : [include_public, include_modules],
   dependencies : schema_dependencies)
 dep_schema = declare_dependency(link_with : lib_schema, include_directories : [include_public, include_modules],
   dependencies : schema_dependencies)
