@@ -1,5 +1,5 @@
 # One suite, both stores: each program runs once on each.
-test_store_fixture = static_library('test_store_fixture', '../support/store_fixture.c', 'publishing.c',
+test_store_fixture = static_library('test_store_fixture', '../support/sqlite_template.c', '../support/store_fixture.c', 'publishing.c',
   include_directories : [include_public, include_modules, include_directories('..')],
   dependencies : [dep_base, dep_cmocka, dep_sqlite, dep_pq, dep_threads])
 dep_store_fixture = declare_dependency(link_with : test_store_fixture, include_directories : include_directories('..'),

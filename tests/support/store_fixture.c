@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "support/loud.h"
+#include "support/sqlite_template.h"
 
 enum { NAMES_MAX = 64, PATIENCE_MS = 60000, TRIES = 20 };
 
@@ -285,14 +286,12 @@ int trilha_fixture_setup(void **state) {
   assert_non_null(f->recorded);
   pthread_mutex_init(&f->recorded->mutex, NULL);
   write_keyring(f);
-  if (f->is_postgres)
+  if (f->is_postgres) {
     create_database(f);
-  else
+  } else {
     snprintf(f->url, sizeof f->url, "sqlite:%s/log.db", f->folder);
-  trilha_options options = {.store_url = f->url};
-  trilha_error err = {0};
-  if (!f->is_postgres && trilha_migrate(&options, false, NULL, NULL, &err) != TRILHA_OK)
-    fail_msg("migrate: %s: %s", err.code, err.text);
+    trilha_template_create_log(f->url + strlen("sqlite:"));
+  }
   f->handle = open_with(f, f->keyring, true);
   f->failures_before = test_failures();
   *state = f;

@@ -16,6 +16,7 @@
 
 #include "base/text.h"
 #include "support/expect.h"
+#include "support/sqlite_template.h"
 
 trilha_outbox_options trilha_producer_options(const trilha_fixture *f) {
   return (trilha_outbox_options){.url = f->url, .schema = "billing"};
@@ -30,9 +31,10 @@ trilha_outbox *trilha_producer_outbox(const trilha_fixture *f) {
 }
 
 static void install(const trilha_fixture *f) {
+  if (!f->is_postgres) trilha_template_install_outbox(f->url + strlen("sqlite:"));
   trilha_outbox *outbox = trilha_producer_outbox(f);
   trilha_error err = {0};
-  if (trilha_outbox_install(outbox, false, NULL, NULL, &err) != TRILHA_OK ||
+  if ((f->is_postgres && trilha_outbox_install(outbox, false, NULL, NULL, &err) != TRILHA_OK) ||
       trilha_outbox_route_add(outbox, TRILHA_TEXT("*"), TRILHA_TEXT("everything"), &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
   trilha_outbox_close(outbox);
