@@ -165,7 +165,7 @@ class Service(Folder):
             self.url = self.stack.enter_context(Database(migrated=True)).url
         self.configure()
         self.write("handler.py", HANDLER)
-        self.ok("init")
+        self.ok("init", "--store", self.url, template=True)
         if self.schema:
             self.write("type.json", json.dumps({"tipo": TYPE, "versao": "1.0.0", "schema": self.schema}))
             self.ok("registry", "apply", "type.json")
@@ -230,7 +230,7 @@ class Service(Folder):
         self.ok("publish", "--ndjson", stdin="".join(json.dumps(line) + "\n" for line in lines))
 
     def install_outbox(self):
-        self.ok("outbox", "install", "--schema", "billing")
+        self.ok("outbox", "install", "--schema", "billing", "--store", self.url, template=True)
         self.ok("outbox", "route", "*", "kafka", "--schema", "billing")
 
     def enqueue(self, messages, kind=TYPE):

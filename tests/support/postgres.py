@@ -1,8 +1,10 @@
 # support: SQL on the PostgreSQL test server, over one kept connection per URL instead of one psql process per statement.
 """libpq is called through ctypes, so that any Python 3 can run the tests without a driver."""
+import contextlib
 import ctypes
 import functools
 import threading
+import time
 
 COMMAND_OK, TUPLES_OK, CONNECTION_OK = 1, 2, 0
 
@@ -59,6 +61,15 @@ def query(url, sql):
                     for row in range(pq.PQntuples(result))]
         finally:
             pq.PQclear(result)
+
+
+def query_patiently(url, sql):
+    """Making and dropping databases is refused while the server has not ended a session of them in time."""
+    for _ in range(20):
+        with contextlib.suppress(Error):
+            return query(url, sql)
+        time.sleep(0.5)
+    return query(url, sql)
 
 
 def disconnect(url):

@@ -32,9 +32,9 @@ class Installation(Folder):
             postgres.query(SERVER, f"CREATE DATABASE {self.name}")
         self.write("trilha.yaml", json.dumps({"store": self.url}))
         self.write("type.json", json.dumps(ORDER_TYPE))
-        self.ok("init")
+        self.ok("init", "--store", self.url, template=True)
         self.ok("registry", "apply", "type.json")
-        self.ok("outbox", "install", "--schema", "billing")
+        self.ok("outbox", "install", "--schema", "billing", "--store", self.url, template=True)
         return self
 
     def __exit__(self, *error):

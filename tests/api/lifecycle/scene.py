@@ -62,11 +62,11 @@ class Database:
         return self.folder.start(*words, TRILHA_STORE=self.url, **more)
 
     def install(self, destination="erp"):
-        self.run("outbox", "install", "--schema", "billing")
+        self.run("outbox", "install", "--schema", "billing", template=True)
         self.run("outbox", "route", "--schema", "billing", "*", destination)
 
     def install_log(self):
-        self.run("init")
+        self.run("init", template=True)
         self.run("registry", "apply", self.folder.write("order.json", json.dumps(ORDER_TYPE)))
 
     def publish(self, count):

@@ -33,7 +33,7 @@ class Log:
         self.scene, self.db, self.folder = scene, scene.app, scene.folder
         self.env = {"TRILHA_KEYRING": "file:keys", **env}
         self.run("keyring", "add", "keys", "--kid", "one")
-        self.run("init")
+        self.run("init", template=True)
         kind = {"tipo": "demand", "versao": "1.0.0", "descricao": "A demand.", "schema": definition or schema()}
         self.run("registry", "apply", self.folder.write("demand.json", json.dumps(kind)))
         self.grant("open")

@@ -12,6 +12,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "support"))
 import tap  # pylint: disable=wrong-import-position,unused-import
+import templates
 
 PROGRAM = os.path.abspath(sys.argv[1])
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -51,7 +52,10 @@ class Folder:
                 return
             time.sleep(0.1)
 
-    def run(self, *words, stdin=b"", stdout=None, **env):
+    def run(self, *words, stdin=b"", stdout=None, template=False, **env):
+        """template: the words are an `init` or an `outbox install` that only prepares the case, so its result may be copied."""
+        if template and templates.copy(run, self.path, words, env):
+            return Outcome(0, "", "")
         if isinstance(stdin, str):
             stdin = stdin.encode()
         done = subprocess.run([PROGRAM, *words], input=stdin, stdout=stdout or subprocess.PIPE, stderr=subprocess.PIPE,

@@ -41,7 +41,7 @@ class Store(Folder):
 
     def __enter__(self):
         super().__enter__()
-        assert self.run("init").status == 0
+        assert self.run("init", template=True).status == 0
         self.write("pedido.json", json.dumps(ORDER_TYPE))
         outcome = self.run("registry", "apply", "pedido.json")
         assert outcome.status == 0, outcome
@@ -72,7 +72,7 @@ class Producer(Folder):
         super().__enter__()
         for name in self.outboxes:
             for words in (("install",), ("route", "*", "log")):
-                outcome = self.outbox(name, *words)
+                outcome = self.outbox(name, *words, template=True)
                 assert outcome.status == 0, outcome
         return self
 

@@ -19,7 +19,7 @@ class Producer(Folder):
     def __enter__(self):
         super().__enter__()
         for words in (("install",), ("route", "invoice.*", "erp"), ("route", "*", "log")):
-            outcome = self.outbox(*words)
+            outcome = self.outbox(*words, template=True)
             assert outcome.status == 0, outcome
         return self
 

@@ -1,22 +1,17 @@
 # cli: the same commands on a PostgreSQL database.
-import atexit
-import contextlib
-import functools
 import json
 import os
 import secrets
 import shutil
 import subprocess
-import time
 
 import program
-from program import tap
-from postgres import Error, disconnect, query  # program puts tests/support on the path
+from program import tap, templates
+import postgres
+from postgres import disconnect, query  # program puts tests/support on the path
 from stores import Store, order, parsed
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
-# Trilha takes a copy of the template for a restored database, and would report it: record the copy's identity as the installed one.
-ADOPT_COPY = "INSERT INTO core.restore_step (id, action, identity, user_name) VALUES (2, 'installed', core.restore_identity(), 'tests')"
 
 
 def psql(url, *words, **more):
@@ -25,22 +20,7 @@ def psql(url, *words, **more):
 
 
 def query_patiently(sql):
-    """Making and dropping databases is refused while the server has not ended a session of them in time."""
-    for _ in range(20):
-        with contextlib.suppress(Error):
-            return query(SERVER, sql)
-        time.sleep(0.5)
-    return query(SERVER, sql)
-
-
-@functools.cache
-def template():
-    """The name of a database on which `trilha init` has run, once per test program."""
-    database = Database().__enter__()
-    atexit.register(database.__exit__)
-    outcome = program.run("init", "--store", database.url)
-    assert outcome.status == 0, outcome
-    return database.name
+    return postgres.query_patiently(SERVER, sql)
 
 
 class Database:
@@ -53,12 +33,12 @@ class Database:
         if not SERVER or shutil.which("psql") is None:
             tap.skip("no test server (TRILHA_TEST_POSTGRES_URL) or no psql")
         self.name = "cli_" + secrets.token_hex(6)
-        query_patiently(f"CREATE DATABASE {self.name}" + (f" TEMPLATE {template()}" if self.migrated else ""))
+        if self.migrated:
+            templates.create_database(program.run, self.name, None)
+        else:
+            query_patiently(f"CREATE DATABASE {self.name}")
         base, _, options = SERVER.partition("?")
         self.url = base.rsplit("/", 1)[0] + "/" + self.name + ("?" + options if options else "")
-        if self.migrated:
-            query(self.url, ADOPT_COPY)
-            disconnect(self.url)
         return self
 
     def __exit__(self, *_):

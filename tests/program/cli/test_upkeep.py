@@ -19,7 +19,7 @@ class Producer(Folder):
     def __enter__(self):
         super().__enter__()
         for words in (("install",), ("route", "*", "log")):
-            outcome = self.run("outbox", *words, *STORE)
+            outcome = self.run("outbox", *words, *STORE, template=True)
             assert outcome.status == 0, outcome
         return self
 

@@ -28,7 +28,7 @@ class Producer(Folder):
     def __enter__(self):
         super().__enter__()
         for words in (("install",), ("route", "*", "shop")):
-            assert self.run("outbox", *words, *STORE).status == 0
+            assert self.run("outbox", *words, *STORE, template=True).status == 0
         return self
 
     def say(self, key="42", payload='{"total": 1}', tenant="acme"):

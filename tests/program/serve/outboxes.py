@@ -41,7 +41,7 @@ class Outbox:
         self.server, store = server, server.store
         self.url = server.database.url if server.database else f"sqlite:{store.path}/trilha.db"
         for words in (("install",), ("route", "*", "erp")):
-            outcome = store.run("outbox", *words, "--store", self.url, "--schema", "billing")
+            outcome = store.run("outbox", *words, "--store", self.url, "--schema", "billing", template=True)
             assert outcome.status == 0, outcome
         server.stop()
         server.settings["sources"] = f"[{{name: billing, store: '{self.url}', schema: billing{more}}}]"

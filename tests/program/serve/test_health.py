@@ -23,7 +23,7 @@ class Clinic(Site):
 
     def __enter__(self):
         super().__enter__()
-        self.run("init", "--store", "sqlite:tokens.db")
+        self.run("init", "--store", "sqlite:tokens.db", template=True)
         self.token = self.issue()
         return self
 
