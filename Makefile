@@ -75,7 +75,7 @@ reference: ## bring the reference pages of settings, error codes, C API and SQL 
 # Line tables are all the debug information that reports need, and lld links the many test programs much faster.
 LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
 SANITIZED = CC=clang CXX=clang++ $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
-  --setup=-Ddebug=false --setup=-Dc_args=-gline-tables-only --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
+  --setup=-Ddebug=false '--setup=-Dc_args=-gline-tables-only$(3)' --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 ADDRESS = address,undefined
 # Suites of rooms in which more than one thread runs.
 THREADED = threads http eventlog registry redaction bus conformance
@@ -83,11 +83,13 @@ THREADED = threads http eventlog registry redaction bus conformance
 STEADY = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 # Up to LLVM 16 and GCC 13, the hook on __tls_get_addr misreads some blocks of thread-local storage, and the leak check then crashes.
+# With SHARE, undefined behaviour traps, and the report is a stack under "ILL" without the kind of fault: the checks'
+# descriptions take 10 MB, which the leak check would scan at every exit.
 sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	@UBSAN_OPTIONS=$${UBSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:print_stacktrace=1} \
-	  ASAN_OPTIONS=$$ASAN_OPTIONS:intercept_tls_get_addr=0 \
+	  ASAN_OPTIONS=$$ASAN_OPTIONS:intercept_tls_get_addr=0:handle_sigill=1 \
 	  LSAN_OPTIONS=suppressions=$(CURDIR)/tests/support/leaks-of-libraries:print_suppressions=0 \
-	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
+	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS),$(if $(SHARE), -fsanitize-trap=undefined)) --times=8 \
 	  $(or $(T),$(if $(SHARE),--share=address,--no-suite=tools --no-suite=processes --no-suite=plain))
 
 threads: ## run the threaded tests under the thread sanitizer
