@@ -80,7 +80,8 @@ def rows_read(database):
     postgres.disconnect(database.url)
     wait_until(lambda: not postgres.query(test_postgres.SERVER, f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"), "the sessions have ended")
     return {table: int(rows) for table, rows in database.sql(
-        "SELECT relname, seq_tup_read + (SELECT coalesce(sum(idx_tup_read), 0) FROM pg_stat_user_indexes i WHERE i.relid = t.relid) FROM pg_stat_user_tables t")}
+        "SELECT relname, seq_tup_read + (SELECT coalesce(sum(idx_tup_read), 0) FROM pg_stat_user_indexes i WHERE i.relid = t.relid) "
+        "FROM pg_stat_user_tables t")}
 
 
 def cost(site, database, start):
@@ -108,7 +109,7 @@ def costs(size):
 def test_a_start_does_not_read_the_history():
     subprocess.run([PACKAGE / "scripts" / "compile"], check=True)
     few, many = costs(FEW), costs(10 * FEW)
-    for name, (count, seconds, _) in many.items():
+    for name in many:
         print(f"# {KIND}, {name}: {few[name]} and {many[name]}")
     assert all(0 < count <= 1.5 * few[name][0] + POLLS_A_SECOND * seconds for name, (count, seconds, _) in many.items())
 

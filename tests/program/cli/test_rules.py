@@ -144,7 +144,8 @@ def test_a_reference_that_moves_to_a_readable_definition_is_reported():
 
 
 def tagged(**branches):
-    return {"oneOf": [{"type": "object", "required": ["kind"], "properties": {"kind": {**KEEP, "const": tag}, "value": value}} for tag, value in branches.items()]}
+    return {"oneOf": [{"type": "object", "required": ["kind"], "properties": {"kind": {**KEEP, "const": tag}, "value": value}}
+                      for tag, value in branches.items()]}
 
 
 def conditional(**branches):

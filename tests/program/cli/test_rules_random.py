@@ -262,14 +262,16 @@ def draw_rules(r, depth):
     """A leaf, or an object with `a` and `b` whose rules depend on its `kind`."""
     if depth == 0 or (depth < 2 and r.random() < 0.6):
         return r.choice(RULES)
-    return {"form": r.choice(["oneOf", "anyOf", "if"]), "branches": {tag: {n: draw_rules(r, depth - 1) for n in "ab"} for tag in r.sample("xyz", r.randint(2, 3))}}
+    return {"form": r.choice(["oneOf", "anyOf", "if"]),
+            "branches": {tag: {n: draw_rules(r, depth - 1) for n in "ab"} for tag in r.sample("xyz", r.randint(2, 3))}}
 
 
 def schema_of(r, rules):
     """The branches come in any order."""
     if isinstance(rules, str):
         return {"type": "string", "x-redacao": rules}
-    branches = [(tag, {n: schema_of(r, inner) for n, inner in members.items()}) for tag, members in r.sample(list(rules["branches"].items()), len(rules["branches"]))]
+    branches = [(tag, {n: schema_of(r, inner) for n, inner in members.items()})
+                for tag, members in r.sample(list(rules["branches"].items()), len(rules["branches"]))]
     if rules["form"] == "if":
         return {"type": "object", "required": ["kind"], "properties": {"kind": {"enum": sorted(rules["branches"]), "x-redacao": "manter"}},
                 "allOf": [{"if": {"properties": {"kind": {"const": tag}}}, "then": {"properties": members}} for tag, members in branches]}
