@@ -59,8 +59,10 @@ static trilha_status make_change(trilha_registry *registry, trilha_registry_plan
     trilha_error failure = {0};
     fresh.arena = &arena;
     const trilha_status status = attempt(registry, &fresh, c, &raced, &failure);
-    plan->write_count = fresh.write_count;
-    if (status == TRILHA_OK) return status;
+    if (status == TRILHA_OK) {
+      plan->write_count = fresh.write_count;
+      return status;
+    }
     if (!raced || n == TRILHA_REGISTRY_APPLY_ATTEMPTS) return trilha_error_copy(err, &failure);
   }
 }

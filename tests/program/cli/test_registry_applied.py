@@ -103,6 +103,8 @@ def test_changes_at_the_same_time_are_checked_against_each_other():
         assert at_once(store, command(version(1, n={"type": "string"})), command(version(2, n={"type": "integer"}))) == [0, 3]
         assert at_once(store, ("deprecate", "t", "1.0.0"), command(version(0, "b"))) == [0, 0]
         assert test_postgres.query(store.url, f"SELECT status, descricao FROM {TABLE} WHERE tipo = 't' AND versao = '1.0.0'") == [("deprecated", "b")]
+        assert at_once(store, command(version(3, n={"type": "string"})), ("deprecate", "t")) == [0, 0]
+        assert test_postgres.query(store.url, f"SELECT DISTINCT status FROM {TABLE} WHERE tipo = 't'") == [("deprecated",)]
 
 
 if __name__ == "__main__":
