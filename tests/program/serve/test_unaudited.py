@@ -110,7 +110,8 @@ class Scene:
         if POSTGRES:
             rows = self.sql(" UNION ALL ".join(f"SELECT '{table}', t::text FROM {table} t" for table in self.tables()))
         else:
-            rows = [(table, row) for table in self.tables() for row in self.sql(f"SELECT * FROM {table}")]
+            with contextlib.closing(sqlite3.connect(self.store.path / "trilha.db", timeout=60)) as database:
+                rows = [(table, tuple(map(str, row))) for table in self.tables() for row in database.execute(f"SELECT * FROM {table}")]
         held = {}
         for table, row in rows:
             held.setdefault(table, []).append(row)
