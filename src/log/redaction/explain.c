@@ -104,7 +104,7 @@ static void add_outcome(explainer *e, trilha_schema_field *field, trilha_outcome
   if (outcome.types == 0) return;
   trilha_outcome **at = &field->outcomes;
   while (*at != NULL && (strcmp((*at)->stored, outcome.stored) != 0 || strcmp((*at)->reason, outcome.reason) != 0 ||
-                         (*at)->places != outcome.places || !trilha_text_equal((*at)->subject, outcome.subject) ||
+                         (*at)->places != outcome.places || trilha_text_compare((*at)->subject, outcome.subject) != 0 ||
                          !same_kind((*at)->seal, outcome.seal)))
     at = &(*at)->next;
   if (outcome.warns && (*at == NULL || !(*at)->warns)) warn(e, outcome.reason, field->pointer);

@@ -91,7 +91,7 @@ trilha_registry_entry *trilha_registry_cache_find(const trilha_registry_cache *c
 static bool grow(trilha_registry_cache *cache) {
   if (cache->count < cache->capacity) return true;
   size_t capacity = cache->capacity == 0 ? 64 : 2 * cache->capacity;
-  trilha_registry_entry **entries = realloc(cache->entries, capacity * sizeof *entries);
+  trilha_registry_entry **entries = realloc(cache->entries, capacity * sizeof(trilha_registry_entry *));
   if (entries == NULL) return false;
   cache->entries = entries;
   cache->capacity = capacity;
@@ -119,7 +119,8 @@ trilha_registry_entry *trilha_registry_cache_put(trilha_registry_cache *cache, c
   if (entry == NULL) return NULL;
   entry->generation = generation;
   trilha_registry_entry_unref(before);
-  if (!found) memmove(cache->entries + at + 1, cache->entries + at, (cache->count++ - at) * sizeof *cache->entries);
+  if (!found)
+    memmove(cache->entries + at + 1, cache->entries + at, (cache->count++ - at) * sizeof(trilha_registry_entry *));
   cache->entries[at] = entry;
   return entry;
 }
