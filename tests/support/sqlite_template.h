@@ -5,7 +5,7 @@
 
 /* Creates a file with an empty event log. */
 void trilha_template_create_log(const char *path);
-/* Installs the outbox `billing` in a file, which may have anything else. */
+/* Installs the outbox `billing` in a file, which may be missing or have anything else. */
 void trilha_template_install_outbox(const char *path);
 
 #endif

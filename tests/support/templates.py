@@ -81,23 +81,28 @@ def copy_file(run, path, schema):
     return True
 
 
-def url_of(name):
-    return urllib.parse.urlsplit(SERVER)._replace(path="/" + name).geturl()
+def url_of(server, name):
+    return urllib.parse.urlsplit(server)._replace(path="/" + name).geturl()
+
+
+def drop_template(server, name):
+    with contextlib.suppress(postgres.Error):  # a test may have stopped this server
+        postgres.query(server, f"DROP DATABASE {name} WITH (FORCE)")
 
 
 @functools.cache
-def postgres_template(run, schema):
+def postgres_template(run, server, schema):
     name = "template_" + secrets.token_hex(6)
-    postgres.query_patiently(SERVER, f"CREATE DATABASE {name} TEMPLATE template0")
-    atexit.register(postgres.query_patiently, SERVER, f"DROP DATABASE {name} WITH (FORCE)")
-    install(run, url_of(name), schema)
+    postgres.query_patiently(server, f"CREATE DATABASE {name} TEMPLATE template0")
+    atexit.register(drop_template, server, name)
+    install(run, url_of(server, name), schema)
     return name
 
 
-def create_database(run, name, schema):
+def create_database(run, server, name, schema):
     """A database with the outbox of that schema, or with a log."""
-    url = url_of(name)
-    postgres.query_patiently(SERVER, f"CREATE DATABASE {name} TEMPLATE {postgres_template(run, schema)}")
+    url = url_of(server, name)
+    postgres.query_patiently(server, f"CREATE DATABASE {name} TEMPLATE {postgres_template(run, server, schema)}")
     # Trilha would take the copy for a restored database.
     p = "core." if schema is None else f"{schema}.outbox_"
     guard = "restore_step_append_only" if schema is None else "outbox_restore_step_insert_only"
@@ -109,11 +114,11 @@ def create_database(run, name, schema):
 
 def copy_database(run, url, schema):
     name = urllib.parse.urlsplit(url).path[1:]
-    if not SERVER or url == SERVER or url != url_of(name):
+    if not SERVER or url == SERVER or url != url_of(SERVER, name):
         return False
     untouched = postgres.query(url, UNTOUCHED)
     postgres.disconnect(url)
     if untouched:
         postgres.query_patiently(SERVER, f"DROP DATABASE {name} WITH (FORCE)")
-        create_database(run, name, schema)
+        create_database(run, SERVER, name, schema)
     return bool(untouched)

@@ -34,7 +34,7 @@ class Database:
             tap.skip("no test server (TRILHA_TEST_POSTGRES_URL) or no psql")
         self.name = "cli_" + secrets.token_hex(6)
         if self.migrated:
-            templates.create_database(program.run, self.name, None)
+            templates.create_database(program.run, SERVER, self.name, None)
         else:
             query_patiently(f"CREATE DATABASE {self.name}")
         base, _, options = SERVER.partition("?")
