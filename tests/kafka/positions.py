@@ -155,7 +155,7 @@ def test_deleted_records_stop_only_their_partition_until_it_is_moved():
             until(lambda: s.orders()[2:] == ["kept"] and stored(s) == 5, s.log)  # noqa: B023
             move(s, topic, partition=1)
             until(lambda: s.orders()[2:] == ["kept", "healthy", "later"], s.log)  # noqa: B023
-            until(lambda: not problems(s), lambda: (problems(s), s.log()))  # noqa: B023
+            assert not (left := problems(s)), (left, s.log())
 
 
 def test_a_missing_topic_stops_no_other_and_loses_nothing_when_it_appears():

@@ -6,11 +6,12 @@ foreach store : stores_of_tests
   test('outbox-' + store, test_outbox, protocol : 'tap', suite : ['outbox', 'threads'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
+# inbox counts pages, and other tests' DDL would make its session read the catalogs again.
 foreach name : ['operator', 'clauses', 'inbox', 'inbox_doors', 'hostile', 'routing']
   built = executable('test_outbox_' + name, 'test_' + name + '.c', dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('outbox-' + name + '-' + store, built, protocol : 'tap', suite : 'outbox', timeout : 300,
-      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store] + (name == 'inbox' and store == 'postgresql' ? own_server : []))
   endforeach
 endforeach
 foreach name : ['upkeep', 'purge']

@@ -46,17 +46,11 @@ static void fill_inbox(const trilha_producer *p) {
                "{p}inbox_message");
 }
 
-/* Pages that a call looked at: the least of several calls, since the first reads catalogs, and so does one after
- * another test's DDL has emptied this session's caches. */
+/* Pages that a call looked at. */
 static int64_t pages_of(const trilha_producer *p, const char *call, const char *id) {
   char sql[400];
   snprintf(sql, sizeof sql, "SELECT pages_of('SELECT * FROM {p}%s(NULL, NULL, ''%s'', 10)')", call, id);
-  int64_t least = INT64_MAX;
-  for (int i = 0; i < 5; i++) {
-    const int64_t pages = trilha_producer_count(p, sql);
-    if (pages < least) least = pages;
-  }
-  return least;
+  return trilha_producer_count(p, sql);
 }
 
 static void a_message_s_id_alone_is_found_without_reading_the_inbox(void **state) {
@@ -79,6 +73,8 @@ static void a_message_s_id_alone_is_found_without_reading_the_inbox(void **state
         "CREATE FUNCTION pages_of(q text) RETURNS bigint LANGUAGE plpgsql AS $$ DECLARE j json; BEGIN EXECUTE "
         "'EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ' || q INTO j; RETURN (j->0->'Plan'->>'Shared Hit Blocks')::bigint "
         "+ (j->0->'Plan'->>'Shared Read Blocks')::bigint; END $$");
+    pages_of(&p, "inbox_list", id); /* catalogs are read the first time */
+    pages_of(&p, "inbox_conflicts", id);
     assert_in_range(pages_of(&p, "inbox_list", id), 1, 200); /* twelve keys, a few pages each; the whole is 700 */
     assert_in_range(pages_of(&p, "inbox_conflicts", id), 1, 200);
   }
