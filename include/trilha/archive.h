@@ -100,6 +100,8 @@ typedef struct trilha_archive_job {
    * messages. It must exceed the age of any backup from which an outbox may be restored. At least
    * TRILHA_ARCHIVE_IDS_MS_MIN; 0: it never stops. */
   int64_t sequences_ms;
+  /** verify with `quick`: accept the files that a bucket lists with their recorded size, and read only eight of them */
+  bool trust_listing;
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.

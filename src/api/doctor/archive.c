@@ -15,7 +15,8 @@ static trilha_status stop_at_problem(void *user, const trilha_archive_part *part
 /* False: a problem was reported, or the settings of an archive that has no files yet cannot be used here. */
 static bool check_files(trilha_doctor *d, bool any) {
   trilha_error problem = {0}, error = {0};
-  const trilha_archive_job job = {.size = sizeof job, .quick = true, .visit = stop_at_problem, .user = &problem};
+  const trilha_archive_job job = {
+      .size = sizeof job, .quick = true, .trust_listing = true, .visit = stop_at_problem, .user = &problem};
   const trilha_doctor_declared *declared = &d->options->declared;
   trilha_status status =
       declared->use_archive == NULL ? TRILHA_OK : declared->use_archive(declared->user, d->log, &error);

@@ -81,3 +81,16 @@ int64_t trilha_archive_first_in_name(const char *file) {
   const char *name = strchr(file, '/');
   return name == NULL ? 0 : strtoll(name + strspn(name, "/_"), NULL, 10);
 }
+
+const trilha_archive_record *trilha_archive_find_file(const trilha_archive_records *records, const char *file) {
+  const int64_t first = trilha_archive_first_in_name(file);
+  size_t low = 0;
+  for (size_t high = records->count; low < high;) {
+    const size_t middle = low + (high - low) / 2;
+    if (records->parts[middle].first < first)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low < records->count && strcmp(records->parts[low].file, file) == 0 ? &records->parts[low] : NULL;
+}

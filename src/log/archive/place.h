@@ -52,6 +52,8 @@ const char *trilha_archive_location_slip(const char *location);
 const char *trilha_archive_volume_doubt(const char *folder, int64_t database_device);
 /* The first sequence number in the name of a part's file or manifest. */
 int64_t trilha_archive_first_in_name(const char *file);
+/* The part that has this file, or NULL. */
+const trilha_archive_record *trilha_archive_find_file(const trilha_archive_records *records, const char *file);
 
 /* --- marker.c ----------------------------------------------------------------------------------------------------- */
 

@@ -37,18 +37,6 @@ static void survey_done(survey *s) {
   trilha_buffer_done(&s->json);
 }
 
-static bool is_catalogued(const survey *s, const char *file, int64_t first) {
-  size_t low = 0;
-  for (size_t high = s->catalogue.count; low < high;) {
-    const size_t middle = low + (high - low) / 2;
-    if (s->catalogue.parts[middle].first < first)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low < s->catalogue.count && strcmp(s->catalogue.parts[low].file, file) == 0;
-}
-
 static trilha_status add_file(void *user, const char *file, int64_t bytes, trilha_error *err) {
   static const char shape[] =
       "????"
@@ -58,7 +46,7 @@ static trilha_status add_file(void *user, const char *file, int64_t bytes, trilh
   survey *s = user;
   const int64_t first = trilha_archive_first_in_name(file);
   if (fnmatch(shape, file, FNM_PATHNAME) != 0 || first <= 0) return TRILHA_OK;
-  const bool catalogued = is_catalogued(s, file, first);
+  const bool catalogued = trilha_archive_find_file(&s->catalogue, file) != NULL;
   s->has_catalogued |= catalogued;
   if (catalogued || (first <= s->after && first > s->place->log_first)) return TRILHA_OK;
   if (s->count == s->capacity) {

@@ -177,6 +177,33 @@ static trilha_status check_part(trilha_archive *a, const trilha_archive_record *
                           cause.text);
 }
 
+typedef struct listing {
+  const trilha_archive_records *all;
+  const char *location;
+  bool *trusted; /* for each part; NULL: none is */
+} listing;
+
+static trilha_status trust_listed(void *user, const char *file, int64_t bytes, trilha_error *err) {
+  const listing *l = user;
+  const trilha_archive_record *part = trilha_archive_find_file(l->all, file);
+  (void)err;
+  if (part != NULL && part->bytes == bytes && strcmp(part->location, l->location) == 0)
+    l->trusted[part - l->all->parts] = true;
+  return TRILHA_OK;
+}
+
+/* One request lists a thousand objects. The sample shows that they can be read too, and includes the oldest, which a
+ * lifecycle rule moves to cold storage first. If the listing fails, the files that it did not reach are read. */
+static void list_bucket(trilha_archive *a, listing *l) {
+  enum { SAMPLE = 8 };
+  const size_t count = l->all->count;
+  if (count <= SAMPLE || !trilha_archive_is_bucket(l->location)) return;
+  l->trusted = calloc(count, sizeof *l->trusted);
+  if (l->trusted == NULL) return;
+  (void)!trilha_archive_list_files(a, l->location, trust_listed, l, &(trilha_error){0});
+  for (size_t i = 0; i < SAMPLE; i++) l->trusted[i * (count - 1) / (SAMPLE - 1)] = false;
+}
+
 trilha_status trilha_archive_check(trilha_archive *a, const trilha_archive_job *job, trilha_error *err) {
   trilha_archive_records all = {0};
   trilha_archive_place place = {0};
@@ -187,16 +214,20 @@ trilha_status trilha_archive_check(trilha_archive *a, const trilha_archive_job *
   /* An archive that is about to move is checked where it will be: the original would hide a bad copy. */
   const bool moves = strcmp(place.location, place.recorded) != 0 &&
                      (trilha_archive_is_bucket(place.location) || access(place.location, F_OK) == 0);
+  listing bucket = {&all, place.location, NULL};
+  if (status == TRILHA_OK && job->quick && job->trust_listing) list_bucket(a, &bucket);
   for (size_t i = 0; status == TRILHA_OK && i < all.count; i++) {
     const trilha_archive_record *part = &all.parts[i];
     if (trilha_archive_is(part, "planned") || (job->month != NULL && strcmp(job->month, part->month) != 0)) continue;
     trilha_error problem = {0};
     const bool alone = job->alone || (moves && strcmp(part->location, place.recorded) == 0);
-    const bool sound = check_part(a, part, alone ? place.location : NULL, job->quick, &problem) == TRILHA_OK;
+    const bool sound = (bucket.trusted != NULL && bucket.trusted[i]) ||
+                       check_part(a, part, alone ? place.location : NULL, job->quick, &problem) == TRILHA_OK;
     if (!sound) trilha_error_copy(&first, &problem);
     status = trilha_archive_report(job, part, sound ? NULL : &problem, err);
     if (status == TRILHA_OK) status = trilha_archive_go_on(job, err);
   }
+  free(bucket.trusted);
   free(all.parts);
   if (status == TRILHA_OK && first.status != TRILHA_OK) return trilha_error_copy(err, &first);
   return status == TRILHA_OK ? trilha_archive_require_readable(a, 0, trilha_archive_soon(), err) : status;

@@ -47,6 +47,38 @@ def test_an_upload_has_a_checksum_and_an_endpoint_may_have_a_path():
         assert "letters, digits" in s.log.archive(to="s3://events/a b", status=2).err
 
 
+def test_doctor_lists_a_bucket_instead_of_reading_every_file():
+    with Scene((), today=0) as s, Bucket() as bucket:
+        months = [f"{2020 + n // 12}-{n % 12 + 1:02}-15T10:00:00.00Z" for n in range(20)]
+        rows = [(f"00000000-0000-4000-8000-{n:012}", "pedido.criado", "loja", "{}", at, at) for n, at in enumerate(months)]
+        s.log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em, timestamp) VALUES " + ", ".join(map(str, rows)))
+        s.log.publish(3)
+        archived(s, bucket)
+        files, whole = bucket.files(), dict(bucket.objects)
+
+        def doctor(status):
+            bucket.reads.clear()
+            found = [f["text"] for f in parsed(s.log.run("doctor", "--json", status=status).out) if f["level"] == "problem"]
+            bucket.objects.update(whole)
+            return "".join(found), {key for key, *_ in bucket.reads} & set(files)
+
+        _, read = doctor(0)
+        assert len(files) == 20 and len(read) == 8 and {files[0], files[-1]} <= read
+        unread = min(set(files) - read)
+        del bucket.objects[unread]
+        assert unread in doctor(1)[0]
+        bucket.objects[unread] = whole[unread][:-1]
+        assert unread in doctor(1)[0]
+        bucket.before = lambda _, key: (403, "InvalidObjectState") if key == files[0] else None
+        assert files[0] in doctor(1)[0]
+        bucket.before, bucket.may_list = lambda *_: None, False
+        assert doctor(0)[1] == set(files)
+        bucket.may_list = True
+        bucket.reads.clear()
+        s.log.run("archive", "verify", "--quick")
+        assert {key for key, *_ in bucket.reads} >= set(files)
+
+
 def test_readers_deliver_what_a_slow_bucket_has_sent():
     """The first files are slow, and the last one is held back until the reader has delivered the first."""
     with Scene((2, 2, 2, 2)) as s, Bucket() as bucket:
