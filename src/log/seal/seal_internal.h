@@ -174,7 +174,7 @@ struct trilha_sealer {
   char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
   atomic_bool in_use, has_requirements, ledger_is_separate, ledger_differs;
   atomic_bool registered;             /* trilha_reseal_register() has run since the key store last changed */
-  atomic_bool owns_keys;              /* the log is not detached, or its key database is too */
+  atomic_bool owns_keys;              /* the key database is not the original's, nor a copy's */
   trilha_store *_Atomic key_store;    /* of a separate key database, once it is open */
   trilha_store *_Atomic ledger_store; /* of a ledger in a database, likewise */
 

@@ -5,6 +5,8 @@
 #include "seal/seal_internal.h"
 #include "store/operator.h"
 
+#define COPIED_KEYS "key_store_detached" /* in the log's state: it was detached before the log's first sealed event */
+
 void trilha_seal_scratch_done(trilha_seal_scratch *scratch) {
   trilha_aead_done(&scratch->aead);
   trilha_json_reader_free(scratch->reader);
@@ -111,35 +113,18 @@ trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, t
   return TRILHA_OK;
 }
 
-trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
+static trilha_status count_detachments(trilha_store *store, int64_t *ret_times, trilha_error *err) {
   int64_t times = 0;
   const trilha_statement_call call = {TRILHA_STATEMENT_log_detached, NULL, 0, trilha_cells_first_number, &times};
-  const trilha_status status = trilha_statement_on_log(log, &call, err);
-  *ret_detached = times != 0;
+  const trilha_status status = trilha_statement_on_log(store, &call, err);
+  *ret_times = times;
   return status;
 }
 
-/* A detached copy would erase, rewrap and create keys in its original's key database. */
-static trilha_status require_own_keys(trilha_sealer *sealer, trilha_store *keys, trilha_error *err) {
-  bool log_is_copy = false, keys_are_copy = false;
-  trilha_status status = trilha_log_is_detached(sealer->parts.log, &log_is_copy, err);
-  if (status == TRILHA_OK && log_is_copy) status = trilha_log_is_detached(keys, &keys_are_copy, err);
-  if (status != TRILHA_OK || !log_is_copy || keys_are_copy) return status;
-  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
-                          "this log is a detached copy, and %s may hold its original's keys: set key_database "
-                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy",
-                          keys->op->display_url(keys));
-}
-
-trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
-  atomic_store(&sealer->in_use, true);
-  *ret_store = sealer->parts.log;
-  if (sealer->key_database == NULL) return TRILHA_OK;
-  trilha_status status = trilha_sealer_open_store(sealer, sealer->key_database, &sealer->key_store, ret_store, err);
-  if (status != TRILHA_OK) trilha_error_while(err, "opening the key database");
-  if (status != TRILHA_OK || atomic_load(&sealer->owns_keys)) return status;
-  status = require_own_keys(sealer, *ret_store, err);
-  if (status == TRILHA_OK) atomic_store(&sealer->owns_keys, true);
+trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
+  int64_t times = 0;
+  const trilha_status status = count_detachments(log, &times, err);
+  *ret_detached = times != 0;
   return status;
 }
 
@@ -149,6 +134,57 @@ static trilha_status read_binding(trilha_store *log, const char *id, trilha_buff
                                       .values = TRILHA_VALUES({.text = trilha_text_of(id)}),
                                       .value_count = id == NULL ? 0 : 1};
   return trilha_seal_query_text(log, call, bound, err);
+}
+
+/* A log that was created beside a detached key database, as a new service in staging is, may go on using it. */
+static trilha_status note_copied_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  const trilha_statement_call call = {
+      TRILHA_STATEMENT_state_add,
+      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}, {.text = TRILHA_TEXT("yes")}), .value_count = 2};
+  bool detached = false;
+  const trilha_status status = trilha_log_is_detached(keys, &detached, err);
+  return status == TRILHA_OK && detached ? trilha_statement_run(log, &call, err) : status;
+}
+
+/* An original would write its new keys to the copy, and its erasures would leave the real keys. */
+static trilha_status refuse_copied_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED bound = {0}, noted = {0};
+  const trilha_statement_call call = {TRILHA_STATEMENT_state_get,
+                                      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}), .value_count = 1};
+  trilha_status status = read_binding(log, NULL, &bound, err);
+  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &noted, err);
+  if (status != TRILHA_OK || bound.size == 0 || noted.size != 0) return status;
+  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+                          "%s is a detached copy, and this log is not: set key_database (TRILHA_KEY_DATABASE) to the "
+                          "original or, if this log is a copy too, run `trilha restore detach` on it",
+                          keys->op->display_url(keys));
+}
+
+/* A detached copy would erase, rewrap and create keys in its original's key database. That may be a copy too, so the
+ * key database must have been detached at least as often as the log. */
+static trilha_status require_own_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  int64_t log_times = 0, keys_times = 0;
+  trilha_status status = count_detachments(log, &log_times, err);
+  if (status == TRILHA_OK) status = count_detachments(keys, &keys_times, err);
+  if (status == TRILHA_OK && log_times == 0 && keys_times != 0) return refuse_copied_keys(log, keys, err);
+  if (status != TRILHA_OK || keys_times >= log_times) return status;
+  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+                          "this log is a detached copy, and %s may hold its original's keys: set key_database "
+                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy "
+                          "(times detached: the log %lld, the key database %lld)",
+                          keys->op->display_url(keys), (long long)log_times, (long long)keys_times);
+}
+
+trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
+  atomic_store(&sealer->in_use, true);
+  *ret_store = sealer->parts.log;
+  if (sealer->key_database == NULL) return TRILHA_OK;
+  trilha_status status = trilha_sealer_open_store(sealer, sealer->key_database, &sealer->key_store, ret_store, err);
+  if (status != TRILHA_OK) trilha_error_while(err, "opening the key database");
+  if (status != TRILHA_OK || atomic_load(&sealer->owns_keys)) return status;
+  status = require_own_keys(sealer->parts.log, *ret_store, err);
+  if (status == TRILHA_OK) atomic_store(&sealer->owns_keys, true);
+  return status;
 }
 
 trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha_key_row *ret_row, trilha_error *err) {
@@ -171,7 +207,8 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
   if (status != TRILHA_OK) return status;
   *ret_row = rows.size == 0 ? (trilha_key_row){0} : *TRILHA_ITEMS(trilha_key_row, &rows);
   const trilha_key_name_text name = trilha_key_name_format(&ret_row->name);
-  if (create) status = read_binding(sealer->parts.log, name.id, &bound, err);
+  if (create && store != sealer->parts.log) status = note_copied_keys(sealer->parts.log, store, err);
+  if (status == TRILHA_OK && create) status = read_binding(sealer->parts.log, name.id, &bound, err);
   if (status != TRILHA_OK || bound.size == 0 || strcmp(bound.data, name.id) == 0) return status;
   return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
                           "the subject keys of this log are not in %s: set key_database (TRILHA_KEY_DATABASE) as "

@@ -268,9 +268,25 @@ def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
         assert "KEY_DATABASE_MISMATCH" in site.run("subject", "rotate", *WHY, status=2, **staging).err
         assert "KEY_DATABASE_MISMATCH" in site.run("doctor", status=1, **staging).out
 
-        site.forget("ana", TRILHA_KEY_DATABASE=detach_copy_of(keys, "staging_keys").url, **staging)
+        staging_keys = detach_copy_of(keys, "staging_keys")
+        site.forget("ana", TRILHA_KEY_DATABASE=staging_keys.url, **staging)
+
+        site.db = detach_copy_of(site.db, "laptop_log")
+        laptop = {"TRILHA_ERASURE_LEDGER": "laptop"}
+        assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_KEY_DATABASE=staging_keys.url, **laptop).err
+        site.forget("bia", TRILHA_KEY_DATABASE=detach_copy_of(staging_keys, "laptop_keys").url, **laptop)
+
         site.db = log
+        assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_KEY_DATABASE=staging_keys.url).err
         assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
+
+        site.db = scene.database("new_in_staging")
+        site.env |= {"TRILHA_KEY_DATABASE": staging_keys.url, **staging}
+        site.run("init", template=True)
+        site.run("registry", "apply", "demand.json")
+        site.grant("open")
+        site.send(person("bia", "new"))
+        assert site.opened() == [whole("bia", "new")]
 
 
 def test_the_ledger_can_live_in_a_database_of_its_own():
