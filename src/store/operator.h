@@ -137,7 +137,7 @@ enum {
   X(person_applied, true, "") /* the same */ \
   /* The registry, in queries/registry_applied.sql. */ \
   X(registry_has_type, false, "n") /* tipo: 1, or no row */ \
-  X(registry_applied, false, "nn") /* digest: the revision, and nonzero if the digest is recorded */ \
+  X(registry_applied, false, "n") /* digest: nonzero if it is recorded */ \
   X(registry_note_applied, true, "") /* digest, revision, characters to keep */ \
   /* Delayed messages, in queries/delayed.sql. */ \
   X(delayed_next, false, "n") /* microseconds until one is due; NULL: none can be promoted */ \

@@ -168,11 +168,11 @@ typedef struct trilha_store_operations {
   trilha_status (*type_read)(trilha_store *store, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
                              trilha_type_visit visit, void *user, trilha_error *err);
   /* One transaction: inserts the absent versions, updates descricao and status of present ones (never the schema),
-   * raises the registry revision and writes the audit rows. CONFLICT when the registry is no longer at `revision`
-   * (negative: any), or a present version has another schema text. */
-  trilha_status (*types_apply)(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
-                               const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
-                               trilha_error *err);
+   * raises the registry revision to at least `next` and writes the audit rows. CONFLICT when the registry is no longer
+   * at `revision` (negative: any), or a present version has another schema text. */
+  trilha_status (*types_apply)(trilha_store *store, int64_t revision, int64_t next, const trilha_type_row *rows,
+                               size_t count, const trilha_audit_row *audit, size_t audit_count,
+                               trilha_deadline deadline, trilha_error *err);
   /* Call it before reporting success for a change that a read found already made: waits until a synchronous standby
    * has everything that is visible. NULL where there are no standbys. */
   trilha_status (*confirm)(trilha_store *store, trilha_deadline deadline, trilha_error *err);

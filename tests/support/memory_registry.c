@@ -74,8 +74,8 @@ static void write_row(memory_registry *m, const trilha_type_row *row) {
   present->status = keep(m, row->status);
 }
 
-static trilha_status apply_locked(memory_registry *m, int64_t revision, const trilha_type_row *rows, size_t count,
-                                  const trilha_audit_row *audit, size_t audit_count, trilha_error *err) {
+static trilha_status apply_locked(memory_registry *m, int64_t revision, int64_t next, const trilha_type_row *rows,
+                                  size_t count, const trilha_audit_row *audit, size_t audit_count, trilha_error *err) {
   m->apply_calls++;
   trilha_status status = failing(m, err);
   if (status != TRILHA_OK) return status;
@@ -91,20 +91,20 @@ static trilha_status apply_locked(memory_registry *m, int64_t revision, const tr
     m->audits[m->audit_count++] =
         (trilha_audit_row){keep(m, audit[i].entity), keep(m, audit[i].entity_id), keep(m, audit[i].change_type),
                            keep(m, audit[i].action), keep(m, audit[i].user),      keep(m, audit[i].metadata)};
-  m->revision++;
+  m->revision = next;
   return TRILHA_OK;
 }
 
-static trilha_status types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
-                                 const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
-                                 trilha_error *err) {
+static trilha_status types_apply(trilha_store *store, int64_t revision, int64_t next, const trilha_type_row *rows,
+                                 size_t count, const trilha_audit_row *audit, size_t audit_count,
+                                 trilha_deadline deadline, trilha_error *err) {
   (void)deadline;
   memory_registry *m = of(store);
   void (*before)(memory_registry *) = m->before_apply;
   m->before_apply = NULL;
   if (before != NULL) before(m);
   pthread_mutex_lock(&m->lock);
-  trilha_status status = apply_locked(m, revision, rows, count, audit, audit_count, err);
+  trilha_status status = apply_locked(m, revision, next, rows, count, audit, audit_count, err);
   pthread_mutex_unlock(&m->lock);
   return status;
 }

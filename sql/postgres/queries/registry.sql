@@ -5,8 +5,9 @@
 SELECT r.revision FROM core.registry_revision r;
 
 -- name: registry_revision_raise
--- Locks the one row until commit: changes of the registry queue here, so a version and its revision become visible together.
-UPDATE core.registry_revision SET revision = revision + 1 RETURNING revision;
+-- $1 the least new revision. Locks the one row until commit: changes of the registry queue here, so a version and its revision become visible together.
+-- $2 the revision that the change was planned for, negative: any. Returns no row if the registry has another one.
+UPDATE core.registry_revision SET revision = greatest(revision + 1, $1::int8) WHERE $2::int8 < 0 OR revision = $2::int8 RETURNING revision;
 
 -- name: types_list
 -- $1 tipo, NULL: all. Byte order, so that both stores list alike. Index: event_type_version_pkey.

@@ -2,7 +2,7 @@
 
 -- name: registry_applied
 -- $1 digest. No locks.
-SELECT r.revision, pg_catalog.strpos(a.applied, $1::text)::int8 FROM core.registry_revision r, core.registry_applied a;
+SELECT pg_catalog.strpos(a.applied, $1::text)::int8 FROM core.registry_applied a;
 
 -- name: registry_note_applied
 -- $1 digest, $2 the revision that it was checked against, $3 characters to keep. Locks the rows of core.registry_revision and core.registry_applied, in that

@@ -5,8 +5,8 @@
 SELECT revision FROM core_registry_revision WHERE id = 1;
 
 -- name: registry_revision_raise
--- Needs the write transaction.
-UPDATE core_registry_revision SET revision = revision + 1 WHERE id = 1;
+-- ?1 the least new revision. Needs the write transaction.
+UPDATE core_registry_revision SET revision = max(revision + 1, ?1) WHERE id = 1;
 
 -- name: type_find
 -- Index: core_event_type_version_tipo_versao_key.

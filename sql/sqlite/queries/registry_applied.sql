@@ -2,7 +2,7 @@
 
 -- name: registry_applied
 -- ?1 digest. Index: the table itself (one row).
-SELECT revision, instr(applied, ?1) FROM core_registry_revision WHERE id = 1;
+SELECT instr(applied, ?1) FROM core_registry_revision WHERE id = 1;
 
 -- name: registry_note_applied
 -- ?1 digest, ?2 the revision that it was checked against, ?3 characters to keep. Needs the write transaction.

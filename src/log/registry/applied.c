@@ -28,8 +28,7 @@ static trilha_value digest_value(const trilha_applied *applied) {
 
 static trilha_status take_row(void *user, const trilha_cell *row, trilha_error *err) {
   trilha_applied *applied = user;
-  applied->revision = row[0].number;
-  applied->unchanged = row[1].number != 0;
+  applied->unchanged = row[0].number != 0;
   return TRILHA_OK;
 }
 
@@ -47,12 +46,12 @@ trilha_status trilha_applied_read(trilha_store *store, const trilha_type_version
   return trilha_statement_run(store, &call, err);
 }
 
-void trilha_applied_record(trilha_store *store, const trilha_applied *applied, bool wrote) {
+void trilha_applied_record(trilha_store *store, const trilha_applied *applied, int64_t revision) {
   if (store->op->statements == NULL) return;
   const trilha_deadline deadline = trilha_deadline_in_ms(RECORD_WAIT_MS);
   const trilha_statement_call call = {
       .statement = TRILHA_STATEMENT_registry_note_applied,
-      .values = TRILHA_VALUES(digest_value(applied), trilha_value_number(applied->revision + wrote),
+      .values = TRILHA_VALUES(digest_value(applied), trilha_value_number(revision),
                               trilha_value_number((int64_t)TRILHA_APPLIED_SETS_MAX * TRILHA_APPLIED_DIGEST_SIZE)),
       .value_count = 3,
       .deadline = &deadline};

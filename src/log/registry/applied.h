@@ -11,17 +11,16 @@ enum {
 };
 
 typedef struct trilha_applied {
-  bool unchanged;   /* applying these versions would change nothing */
-  int64_t revision; /* of the registry when it was read */
+  bool unchanged; /* applying these versions would change nothing */
   char digest[TRILHA_APPLIED_DIGEST_SIZE];
 } trilha_applied;
 
 trilha_status trilha_applied_read(trilha_store *store, const trilha_type_version *versions, size_t count,
                                   trilha_deadline deadline, trilha_applied *ret_applied,
                                   trilha_error *err) TRILHA_MUST_USE;
-/* Call it after the versions were applied. `wrote`: that raised the revision. It records nothing if someone else
- * changed the registry since the read. Failures are ignored, as for a read-only role: the next call then compares all
+/* Call it after the versions were applied. It records nothing if the registry no longer has the revision that this
+ * left. Failures are ignored, as for a read-only role: the next call then compares all
  * rows. */
-void trilha_applied_record(trilha_store *store, const trilha_applied *applied, bool wrote);
+void trilha_applied_record(trilha_store *store, const trilha_applied *applied, int64_t revision);
 
 #endif

@@ -2,16 +2,21 @@
  * trail. */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "registry/applied.h"
 #include "registry/plan.h"
 
-static trilha_status write_plan(trilha_registry *registry, const trilha_registry_plan *plan, int64_t revision,
-                                trilha_deadline deadline, trilha_error *err) {
+/* The revision follows the clock. A counter would repeat after a restore or a failover, and running processes would go
+ * on with the rules of a version that was lost and registered again. */
+static trilha_status write_plan(trilha_registry *registry, trilha_registry_plan *plan, trilha_deadline deadline,
+                                trilha_error *err) {
   trilha_store *store = registry->store;
   if (plan->write_count == 0) return trilha_store_confirm(store, deadline, err);
-  trilha_status status = store->op->types_apply(store, revision, plan->writes, plan->write_count, plan->audits,
-                                                plan->audit_count, deadline, err);
+  const int64_t read = plan->revision, now_ms = trilha_clock_wall_us() / 1000;
+  plan->revision = now_ms > read ? now_ms : read + 1;
+  trilha_status status = store->op->types_apply(store, read, plan->revision, plan->writes, plan->write_count,
+                                                plan->audits, plan->audit_count, deadline, err);
   /* After a failure too: an unknown outcome may have changed it. */
   trilha_registry_expire(registry);
   return status;
@@ -38,12 +43,11 @@ static trilha_status attempt(trilha_registry *registry, trilha_registry_plan *pl
                              trilha_error *err) {
   trilha_store *store = registry->store;
   const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS);
-  int64_t revision = 0;
-  trilha_status status = store->op->registry_revision(store, deadline, &revision, err);
+  trilha_status status = store->op->registry_revision(store, deadline, &plan->revision, err);
   if (status == TRILHA_OK) status = trilha_registry_plan_read(plan, store, c->tipo, deadline, err);
   if (status == TRILHA_OK) status = c->make(plan, c->user, err);
   if (status != TRILHA_OK || c->dry_run) return status;
-  status = write_plan(registry, plan, revision, deadline, err);
+  status = write_plan(registry, plan, deadline, err);
   *ret_raced = status == TRILHA_CONFLICT;
   return status;
 }
@@ -60,7 +64,7 @@ static trilha_status make_change(trilha_registry *registry, trilha_registry_plan
     fresh.arena = &arena;
     const trilha_status status = attempt(registry, &fresh, c, &raced, &failure);
     if (status == TRILHA_OK) {
-      plan->write_count = fresh.write_count;
+      plan->revision = fresh.revision;
       return status;
     }
     if (!raced || n == TRILHA_REGISTRY_APPLY_ATTEMPTS) return trilha_error_copy(err, &failure);
@@ -88,7 +92,7 @@ static trilha_status apply_unless_applied(trilha_registry *registry, trilha_regi
     return dry_run ? TRILHA_OK : trilha_store_confirm(registry->store, deadline, err);
   }
   status = make_change(registry, plan, &(change){.make = plan_versions, .dry_run = dry_run}, err);
-  if (status == TRILHA_OK && !dry_run) trilha_applied_record(registry->store, &applied, plan->write_count != 0);
+  if (status == TRILHA_OK && !dry_run) trilha_applied_record(registry->store, &applied, plan->revision);
   return status;
 }
 

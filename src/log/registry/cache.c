@@ -13,6 +13,7 @@ static trilha_registry_program *program_new(trilha_text text) {
     return NULL;
   }
   atomic_init(&program->refs, 1);
+  atomic_init(&program->refers, false);
   atomic_init(&program->ready, false);
   program->text_size = text.size;
   if (text.size != 0) memcpy(program->text, text.data, text.size);
@@ -98,9 +99,9 @@ static bool grow(trilha_registry_cache *cache) {
   return true;
 }
 
-/* The old program when its text is the same, so that a refresh never compiles anything again. */
+/* The old program when it depends only on its text, and that is the same. */
 static trilha_registry_program *program_for(const trilha_registry_entry *before, const trilha_type_row *row) {
-  if (before != NULL && before->program != NULL &&
+  if (before != NULL && before->program != NULL && !atomic_load(&before->program->refers) &&
       trilha_text_equal((trilha_text){before->program->text, before->program->text_size}, row->schema)) {
     atomic_fetch_add_explicit(&before->program->refs, 1, memory_order_relaxed);
     return before->program;

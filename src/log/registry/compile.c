@@ -114,6 +114,7 @@ trilha_status trilha_registry_compile(const trilha_json_document *document, tril
 /* What a compilation at first use looks up. Entries stay held until it ends. */
 typedef struct held {
   trilha_registry *registry;
+  trilha_registry_program *program;
   trilha_deadline deadline;
   trilha_error *unread; /* why a referenced version could not be read */
   size_t count;
@@ -123,6 +124,7 @@ typedef struct held {
 static trilha_text look_up(void *user, trilha_text tipo, trilha_text versao) {
   held *h = user;
   trilha_registry_entry *entry = NULL;
+  atomic_store(&h->program->refers, true);
   if (h->count == TRILHA_REGISTRY_REFERENCES_MAX || h->unread->status != TRILHA_OK ||
       trilha_registry_entry_get(h->registry, tipo, versao, h->deadline, &entry, h->unread) != TRILHA_OK ||
       entry == NULL)
@@ -132,7 +134,8 @@ static trilha_text look_up(void *user, trilha_text tipo, trilha_text versao) {
   return (trilha_text){entry->program->text, entry->program->text_size};
 }
 
-static trilha_status compile_text(held h, trilha_registry_program *program, trilha_error *err) {
+static trilha_status compile_text(held h, trilha_error *err) {
+  trilha_registry_program *program = h.program;
   trilha_json_document *document = NULL;
   trilha_status status = trilha_registry_parse((trilha_text){program->text, program->text_size}, &document, err);
   if (status != TRILHA_OK) return status;
@@ -168,7 +171,8 @@ trilha_status trilha_registry_entry_compile(trilha_registry *registry, trilha_re
   pthread_mutex_lock(&program->lock);
   if (!atomic_load_explicit(&program->ready, memory_order_relaxed)) {
     trilha_error failure = {0}, unread = {0};
-    status = compile_text((held){.registry = registry, .deadline = deadline, .unread = &unread}, program, &failure);
+    status = compile_text((held){.registry = registry, .program = program, .deadline = deadline, .unread = &unread},
+                          &failure);
     if (status != TRILHA_OK && (unread.status != TRILHA_OK || passing(&failure))) { /* the next publisher tries again */
       pthread_mutex_unlock(&program->lock);
       return trilha_error_copy(err, unread.status != TRILHA_OK ? &unread : &failure);

@@ -28,6 +28,7 @@ typedef struct trilha_registry_plan {
   const trilha_type_version *versions;
   size_t count;
   trilha_registry_result *results; /* count, one for each version */
+  int64_t revision;                /* of the registry when it was read; after a write, the new one */
   trilha_type_row *stored;         /* what the store holds, all of it or one type */
   size_t stored_count, stored_capacity;
   trilha_type_row *writes; /* at most count */

@@ -27,11 +27,12 @@ enum {
 /* A $ref to another registered version: "urn:trilha:<tipo>:<versao>" (the form of dataschema in docs). */
 #define TRILHA_REGISTRY_URN "urn:trilha:"
 
-/* The schema of one version and, once somebody needed it, what it compiled to. A version never changes, so its entries
- * share it. */
+/* The schema of one version and, once somebody needed it, what it compiled to. Entries with the same text share it,
+ * unless it refers to other versions: after a restore, those may be registered again with other rules. */
 typedef struct trilha_registry_program {
   atomic_uint refs;
   pthread_mutex_t lock; /* held while compiling */
+  atomic_bool refers;   /* set before the first other version is read */
   atomic_bool ready;    /* the fields below are final */
   trilha_schema *schema;
   bool needs_key;
@@ -65,7 +66,7 @@ struct trilha_registry {
   pthread_cond_t refreshed;
   trilha_registry_cache cache;
   int64_t revision;
-  uint64_t generation;              /* counts the revisions seen, which a restore can repeat; 0: none yet */
+  uint64_t generation;              /* counts the revisions seen, which a restore can lower; 0: none yet */
   int64_t checked_ns;               /* when the last good look at the store began */
   int64_t noted_revision;           /* seen by an append and not yet looked for; 0: none */
   bool expired;                     /* this process changed the registry */
@@ -81,8 +82,8 @@ void trilha_registry_cache_done(trilha_registry_cache *cache);
 /* Borrowed; NULL when there is none. */
 trilha_registry_entry *trilha_registry_cache_find(const trilha_registry_cache *cache, trilha_text tipo,
                                                   trilha_text versao);
-/* Adds or replaces the entry of a version. An unchanged schema is not compiled again. Returns the entry, borrowed, or
- * NULL when out of memory. */
+/* Adds or replaces the entry of a version. An unchanged schema without references is not compiled again. Returns the
+ * entry, borrowed, or NULL when out of memory. */
 trilha_registry_entry *trilha_registry_cache_put(trilha_registry_cache *cache, const trilha_type_row *row,
                                                  uint64_t generation);
 /* A reference to a version's entry, from the cache or the store; NULL if it is not registered. Takes registry->lock. */

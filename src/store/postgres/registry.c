@@ -98,7 +98,7 @@ static trilha_status refuse_conflict(const PGresult *conflicts, trilha_error *er
 }
 
 /* First half: opens the transaction, takes the registry's row, looks for conflicts. On OK the transaction is open. */
-static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, int64_t revision,
+static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, int64_t revision, int64_t next,
                                    const trilha_type_row *rows, size_t count, trilha_deadline deadline,
                                    trilha_error *err) {
   __attribute__((cleanup(trilha_pg_write_transaction_done))) trilha_pg_write_transaction w;
@@ -107,16 +107,19 @@ static trilha_status hold_registry(trilha_pg_store *s, trilha_pg_connection *c, 
   TYPE_COLUMN(&p, rows, count, tipo, absent);
   TYPE_COLUMN(&p, rows, count, versao, absent);
   TYPE_COLUMN(&p, rows, count, schema, absent);
+  TRILHA_PG_PARAMETERS_SCOPED revisions;
+  trilha_pg_parameters_init(&revisions);
+  trilha_pg_add_i64(&revisions, next);
+  trilha_pg_add_i64(&revisions, revision);
   trilha_pg_step steps[5];
   trilha_pg_begin_writing(s, deadline, &w, steps);
-  steps[3] = (trilha_pg_step){.sql = trilha_sql_postgres_registry_revision_raise};
+  steps[3] = (trilha_pg_step){.sql = trilha_sql_postgres_registry_revision_raise, .parameters = &revisions};
   steps[4] = (trilha_pg_step){.sql = trilha_sql_postgres_types_conflicting, .parameters = &p};
   PGresult *results[5];
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(c, steps, 5, deadline, results, &reach, err);
   if (status == TRILHA_OK && PQntuples(results[4]) > 0) status = refuse_conflict(results[4], err);
-  if (status == TRILHA_OK && revision >= 0 &&
-      (PQntuples(results[3]) != 1 || trilha_pg_get_i64(results[3], 0, 0) != revision + 1))
+  if (status == TRILHA_OK && revision >= 0 && PQntuples(results[3]) != 1)
     status = trilha_error_set(err, TRILHA_CONFLICT, "EVENT_TYPE_VERSION_CONFLICT",
                               "another process changed the registry meanwhile; try again");
   clear_all(results, 5);
@@ -156,14 +159,14 @@ static void roll_back(trilha_pg_connection *c) {
   if (trilha_pg_run(c, &step, 1, deadline, &result, &reach, NULL) != TRILHA_OK) trilha_pg_disconnect(c);
 }
 
-trilha_status trilha_pg_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows, size_t count,
-                                    const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
-                                    trilha_error *err) {
+trilha_status trilha_pg_types_apply(trilha_store *store, int64_t revision, int64_t next, const trilha_type_row *rows,
+                                    size_t count, const trilha_audit_row *audit, size_t audit_count,
+                                    trilha_deadline deadline, trilha_error *err) {
   trilha_pg_store *s = trilha_pg_of(store);
   trilha_pg_connection *c = NULL;
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = hold_registry(s, c, revision, rows, count, deadline, err);
+  status = hold_registry(s, c, revision, next, rows, count, deadline, err);
   if (status == TRILHA_OK) status = write_types(c, rows, count, audit, audit_count, deadline, err);
   if (status != TRILHA_OK) roll_back(c);
   trilha_pg_give_back(s, c);

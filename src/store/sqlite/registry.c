@@ -77,13 +77,22 @@ static trilha_status apply_type(trilha_sqlite_connection *c, const trilha_type_r
       (int)row->tipo.size, row->tipo.data, (int)row->versao.size, row->versao.data);
 }
 
-static trilha_status apply_all(trilha_sqlite_connection *c, const trilha_type_row *rows, size_t count,
+static trilha_status raise_revision(trilha_sqlite_connection *c, int64_t next, trilha_error *err) {
+  sqlite3_stmt *statement = NULL;
+  bool row = false;
+  const trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_REGISTRY_REVISION_RAISE, &statement, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(statement, 1, next);
+  return trilha_sqlite_step(c, statement, &row, err);
+}
+
+static trilha_status apply_all(trilha_sqlite_connection *c, int64_t next, const trilha_type_row *rows, size_t count,
                                const trilha_audit_row *audit, size_t audit_count, trilha_error *err) {
   char now[TRILHA_SQLITE_TIMESTAMP_SIZE];
   trilha_sqlite_timestamp(trilha_sqlite_now_us(), now);
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < count && status == TRILHA_OK; i++) status = apply_type(c, &rows[i], now, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_run(c, TRILHA_SQLITE_REGISTRY_REVISION_RAISE, err);
+  if (status == TRILHA_OK) status = raise_revision(c, next, err);
   for (size_t i = 0; i < audit_count && status == TRILHA_OK; i++)
     status = trilha_sqlite_audit_write(c, &audit[i], now, err);
   return status;
@@ -111,16 +120,16 @@ static trilha_status check_types(const trilha_type_row *rows, size_t count, tril
   return TRILHA_OK;
 }
 
-trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows,
-                                        size_t count, const trilha_audit_row *audit, size_t audit_count,
-                                        trilha_deadline deadline, trilha_error *err) {
+trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, int64_t next,
+                                        const trilha_type_row *rows, size_t count, const trilha_audit_row *audit,
+                                        size_t audit_count, trilha_deadline deadline, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = check_types(rows, count, err);
   if (status == TRILHA_OK) status = trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   if (revision >= 0) status = check_revision(c, revision, err);
-  if (status == TRILHA_OK) status = apply_all(c, rows, count, audit, audit_count, err);
+  if (status == TRILHA_OK) status = apply_all(c, next, rows, count, audit, audit_count, err);
   if (status == TRILHA_OK) return trilha_sqlite_write_commit(s, err);
   trilha_sqlite_write_abort(s);
   return status;

@@ -340,9 +340,9 @@ trilha_status trilha_sqlite_types_list(trilha_store *store, trilha_text tipo, tr
                                        trilha_type_visit visit, void *user, trilha_error *err);
 trilha_status trilha_sqlite_type_read(trilha_store *store, trilha_text tipo, trilha_text versao,
                                       trilha_deadline deadline, trilha_type_visit visit, void *user, trilha_error *err);
-trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, const trilha_type_row *rows,
-                                        size_t count, const trilha_audit_row *audit, size_t audit_count,
-                                        trilha_deadline deadline, trilha_error *err);
+trilha_status trilha_sqlite_types_apply(trilha_store *store, int64_t revision, int64_t next,
+                                        const trilha_type_row *rows, size_t count, const trilha_audit_row *audit,
+                                        size_t audit_count, trilha_deadline deadline, trilha_error *err);
 /* audit.c */
 trilha_status trilha_sqlite_audit_list(trilha_store *store, const trilha_audit_query *query, int64_t limit,
                                        trilha_deadline deadline, trilha_audit_visit visit, void *user,

@@ -45,6 +45,33 @@ def test_more_than_a_thousand_versions_are_applied():
         assert apply(store, versions(2100)).count("added") == 1098
 
 
+def test_a_running_publisher_follows_a_version_that_is_registered_again_after_a_restore():
+    """SQL takes the registry back to an earlier state, as a failover to a lagging standby does."""
+    def register(rule):
+        field = {"type": "string", "x-redacao": rule}
+        referring = {"id": {"x-redacao": "manter"}, "name": {"$ref": "urn:trilha:name:1.0.0"}}
+        apply(store, [{"tipo": "name", "versao": "1.0.0", "schema": field},
+                      {"tipo": "direct", "versao": "1.0.0", "schema": {"type": "object", "properties": {"name": field}}},
+                      {"tipo": "referring", "versao": "1.0.0", "schema": {"type": "object", "properties": referring}}])
+
+    def publish():
+        for tipo in ("direct", "referring"):
+            publisher.stdin.write(json.dumps({"tipo": tipo, "origem": "test", "payload": {"name": "Ana"}}).encode() + b"\n")
+            publisher.stdin.flush()
+            assert "code" not in json.loads(publisher.stdout.readline())
+        return [json.loads(line)["payload"] for line in store.run("events", "replay", "--json").out.splitlines()][-2:]
+
+    with scene() as store:
+        register("manter")
+        with store.start("publish", "--ndjson", "--json") as publisher:
+            assert publish() == [{"name": "Ana"}] * 2
+            execute(store, f"DELETE FROM {TABLE}")
+            execute(store, f"UPDATE {TABLE.replace('event_type_version', 'registry_revision')} SET revision = 0")
+            register("remover")
+            time.sleep(1.1)  # a publisher's view of the registry may be one second old
+            assert publish() == [{}] * 2
+
+
 def test_a_set_that_was_applied_is_compared_again_after_any_change():
     active = versions(1, status="ativo", descricao="a")
     with scene() as store:

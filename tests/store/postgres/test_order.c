@@ -270,7 +270,7 @@ static void the_writer_role_appends_and_can_do_no_harm(void **state) {
                                   .change_type = TRILHA_TEXT("Created"),
                                   .user = TRILHA_TEXT("t")};
   trilha_error err = {0};
-  if (store->op->types_apply(store, -1, &type, 1, &audit, 1, trilha_deadline_in_ms(FIXTURE_PATIENCE_MS), &err) !=
+  if (store->op->types_apply(store, -1, 0, &type, 1, &audit, 1, trilha_deadline_in_ms(FIXTURE_PATIENCE_MS), &err) !=
       TRILHA_OK)
     fail_msg("%s", err.text);
   store->op->close(store);

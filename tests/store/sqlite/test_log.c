@@ -423,7 +423,7 @@ static void versions_are_applied_together_with_their_audit_or_not_at_all(void **
                                   .user = TRILHA_TEXT("ana")};
   char listed[256] = "";
   int64_t revision = -1;
-  assert_int_equal(f->store->op->types_apply(f->store, -1, rows, 3, &audit, 1, TRILHA_NO_DEADLINE, NULL), TRILHA_OK);
+  assert_int_equal(f->store->op->types_apply(f->store, -1, 0, rows, 3, &audit, 1, TRILHA_NO_DEADLINE, NULL), TRILHA_OK);
   assert_int_equal(f->store->op->registry_revision(f->store, TRILHA_NO_DEADLINE, &revision, NULL), TRILHA_OK);
   assert_int_equal(revision, 1);
   f->store->op->types_list(f->store, (trilha_text){0}, TRILHA_NO_DEADLINE, see_type, listed, NULL);
@@ -433,14 +433,15 @@ static void versions_are_applied_together_with_their_audit_or_not_at_all(void **
   changed[0].status = TRILHA_TEXT("deprecated");
   changed[1].schema = TRILHA_TEXT("{}");
   trilha_error err = {0};
-  assert_int_equal(f->store->op->types_apply(f->store, -1, changed, 2, &audit, 1, TRILHA_NO_DEADLINE, &err),
+  assert_int_equal(f->store->op->types_apply(f->store, -1, 0, changed, 2, &audit, 1, TRILHA_NO_DEADLINE, &err),
                    TRILHA_CONFLICT);
   assert_non_null(strstr(err.text, "a@1.0.0"));
   assert_int_equal(fixture_number(f->path, "SELECT count(*) FROM core_audit_log"), 1);
   /* So is a change that was planned for an earlier revision. */
-  assert_int_equal(f->store->op->types_apply(f->store, 0, changed, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL),
+  assert_int_equal(f->store->op->types_apply(f->store, 0, 0, changed, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL),
                    TRILHA_CONFLICT);
-  assert_int_equal(f->store->op->types_apply(f->store, 1, changed, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL), TRILHA_OK);
+  assert_int_equal(f->store->op->types_apply(f->store, 1, 0, changed, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL),
+                   TRILHA_OK);
   listed[0] = '\0';
   f->store->op->types_list(f->store, TRILHA_TEXT("b"), TRILHA_NO_DEADLINE, see_type, listed, NULL);
   assert_string_equal(listed, "b@1.0.0:deprecated:{} ");

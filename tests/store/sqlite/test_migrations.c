@@ -390,7 +390,8 @@ static void the_audit_log_and_published_schemas_cannot_be_changed(void **state) 
                                   .change_type = TRILHA_TEXT("Created"),
                                   .user = TRILHA_TEXT("ana"),
                                   .metadata = TRILHA_TEXT("{}")};
-  assert_int_equal(f->store->op->types_apply(f->store, -1, &type, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL), TRILHA_OK);
+  assert_int_equal(f->store->op->types_apply(f->store, -1, 0, &type, 1, &audit, 1, TRILHA_NO_DEADLINE, NULL),
+                   TRILHA_OK);
   static const char *const ways[] = {
       "UPDATE core_audit_log SET user_name = 'x'",
       "DELETE FROM core_audit_log",

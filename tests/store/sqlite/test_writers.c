@@ -152,7 +152,7 @@ static void apply_types_until_stopped(const fixture *f, shared *s, int me) {
                                  .status = TRILHA_TEXT("ativo"),
                                  .schema = TRILHA_TEXT("{}")};
     trilha_error err = {0};
-    if (store->op->types_apply(store, -1, &row, 1, NULL, 0, TRILHA_NO_DEADLINE, &err) != TRILHA_OK) {
+    if (store->op->types_apply(store, -1, 0, &row, 1, NULL, 0, TRILHA_NO_DEADLINE, &err) != TRILHA_OK) {
       fprintf(stderr, "# applier %d: %s: %s\n", me, err.code, err.text);
       raise_by_one(&s->failed);
       break;
