@@ -14,7 +14,7 @@ static trilha_status write_unflushed(trilha_pg_store *s, trilha_pg_parameters *p
   PGresult *results[STEPS] = {NULL};
   trilha_pg_connection *c = NULL;
   trilha_pg_reach reach = TRILHA_PG_NOT_SENT;
-  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
+  trilha_status status = trilha_pg_take_for(s, TRILHA_PG_WRITE, p->colony, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   const int64_t left_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms); /* after the wait for the pool */
   trilha_pg_add_i64(p, left_ms > 0 ? left_ms : 1);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "base/uuid.h"
 #include "delivery.h"
 #include "store/colony.h"
@@ -22,6 +23,7 @@ static void add_sequences(trilha_pg_parameters *p, const trilha_cursor *cursors,
 }
 
 void trilha_pg_add_lease(trilha_pg_parameters *p, const trilha_lease *lease) {
+  p->colony = trilha_hash_bytes(lease->colonia.data, lease->colonia.size, 0);
   trilha_pg_add_text(p, lease->colonia);
   trilha_pg_add_text(p, lease->grupo);
   trilha_pg_add_i64(p, lease->token);

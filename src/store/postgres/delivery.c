@@ -38,7 +38,9 @@ trilha_status trilha_pg_write_on(trilha_pg_store *s, trilha_pg_connection *c, co
 trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *given, size_t count, size_t with_rows,
                                     trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
   trilha_pg_connection *c = NULL;
-  trilha_status status = trilha_pg_take(s, given[0].renews ? TRILHA_PG_RENEW : TRILHA_PG_WRITE, deadline, &c, err);
+  const uint64_t colony = given[0].parameters == NULL ? 0 : given[0].parameters->colony;
+  trilha_status status =
+      trilha_pg_take_for(s, given[0].renews ? TRILHA_PG_RENEW : TRILHA_PG_WRITE, colony, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   status = trilha_pg_write_on(s, c, given, count, with_rows, deadline, ret_result, err);
   trilha_pg_give_back(s, c);

@@ -5,7 +5,8 @@
  * connection, for one short transaction in which no application code runs, so waiting for one cannot deadlock.
  *
  * A blocked statement keeps its connection, and one cause usually blocks all callers with the same use of the same
- * schema. Such a group therefore gets another connection only while more are free than it already holds. */
+ * schema. Such a group therefore gets another connection only while more are free than it already holds. All colonies'
+ * cursors are one group, so a colony has a limit within it. */
 #include "pool.h"
 
 #include <string.h>
@@ -16,6 +17,7 @@
 
 enum {
   SCHEMA_MAX = 7,     /* connections for the log or for one outbox, renewals aside */
+  COLONY_MAX = 2,     /* for the cursors of one colony, however many groups it has */
   RENEWALS_MAX = 2,   /* of one store */
   MIGRATIONS_MAX = 2, /* of all schemas together: they wait for each other's locks */
   SLOW_MS = 250,      /* a use or a wait this long is no longer ordinary */
@@ -26,6 +28,7 @@ typedef struct trilha_pg_waiter {
   struct trilha_pg_waiter *next;
   const trilha_pg_store *store;
   trilha_pg_use use;
+  uint64_t colony;
   trilha_deadline slow_at;
   pthread_cond_t decided;
   trilha_pg_slot *slot; /* assigned */
@@ -58,7 +61,7 @@ static bool store_may_take(const trilha_pg_pool *pool, const trilha_pg_store *s,
 /* A renewal and a read each find one connection that the other uses cannot take. A caller that has waited long does
  * not count other groups' recent uses, or a steady stream of those would keep it out for ever. */
 static bool group_may_take(const trilha_pg_pool *pool, const waiter *w, trilha_pg_use use, int64_t now_ns) {
-  unsigned group = 0, others = 0, in_schema = 0, not_renewing = 0, not_reading = 0, writers = 0;
+  unsigned group = 0, others = 0, in_schema = 0, in_colony = 0, not_renewing = 0, not_reading = 0, writers = 0;
   for (const trilha_pg_slot *slot = pool->slots; slot < pool->slots + TRILHA_PG_POOL_SIZE; slot++) {
     if (slot->holder == NULL) continue;
     const bool same_schema = strcmp(slot->holder->schema, w->store->schema) == 0;
@@ -67,12 +70,14 @@ static bool group_may_take(const trilha_pg_pool *pool, const waiter *w, trilha_p
     else if (now_ns < w->slow_at.monotonic_ns || now_ns >= slot->slow_at.monotonic_ns)
       others++;
     in_schema += same_schema && slot->use != TRILHA_PG_RENEW;
+    in_colony += w->colony != 0 && slot->colony == w->colony;
     not_renewing += slot->use != TRILHA_PG_RENEW;
     not_reading += !reads(slot->use);
     writers += is_writer(slot->use);
   }
   const unsigned limit = use == TRILHA_PG_RENEW ? TRILHA_PG_POOL_SIZE : TRILHA_PG_POOL_SIZE - 1;
-  if (use != TRILHA_PG_RENEW && (not_renewing >= limit || in_schema >= SCHEMA_MAX)) return false;
+  if (use != TRILHA_PG_RENEW && (not_renewing >= limit || in_schema >= SCHEMA_MAX || in_colony >= COLONY_MAX))
+    return false;
   if (!reads(use) && not_reading >= TRILHA_PG_POOL_SIZE - 1) return false;
   if (is_writer(use) && writers >= TRILHA_PG_POOL_SIZE - 2) return false;
   if (use == TRILHA_PG_MIGRATE && group >= MIGRATIONS_MAX) return false;
@@ -120,6 +125,7 @@ static bool admit(trilha_pg_pool *pool, waiter *w, int64_t now_ns) {
   if (w->slot == NULL) return false;
   w->slot->holder = w->store;
   w->slot->use = use;
+  w->slot->colony = w->colony;
   w->slot->slow_at.monotonic_ns = now_ns + (int64_t)SLOW_MS * 1000000;
   return true;
 }
@@ -160,6 +166,7 @@ static void wait_in_queue(trilha_pg_pool *pool, waiter *w, trilha_deadline deadl
 
 static void release(trilha_pg_slot *slot) {
   slot->holder = NULL;
+  slot->colony = 0;
   slot->connected = slot->connection.pg != NULL;
   slot->profile = slot->connection.profile;
 }
@@ -167,11 +174,11 @@ static void release(trilha_pg_slot *slot) {
 /* --- taking ------------------------------------------------------------------------------------------------------- */
 
 /* Everybody in the queue has been refused since the last change, so a newcomer that is admitted overtakes nobody. */
-static trilha_pg_slot *acquire(const trilha_pg_store *s, trilha_pg_use use, trilha_deadline deadline,
+static trilha_pg_slot *acquire(const trilha_pg_store *s, trilha_pg_use use, uint64_t colony, trilha_deadline deadline,
                                bool *ret_outdated, trilha_error *err) {
   trilha_pg_pool *pool = s->pool;
   const int64_t now_ns = trilha_clock_monotonic_ns();
-  waiter w = {.store = s, .use = use, .slow_at = {now_ns + (int64_t)SLOW_MS * 1000000}, .err = err};
+  waiter w = {.store = s, .use = use, .colony = colony, .slow_at = {now_ns + (int64_t)SLOW_MS * 1000000}, .err = err};
   pthread_mutex_lock(&pool->lock);
   if (!admit(pool, &w, now_ns)) wait_in_queue(pool, &w, deadline);
   if (w.slot != NULL) {
@@ -261,13 +268,13 @@ static trilha_status prepare_for(trilha_pg_store *s, trilha_pg_slot *slot, trilh
   return status;
 }
 
-trilha_status trilha_pg_take(trilha_pg_store *s, trilha_pg_use use, trilha_deadline deadline,
-                             trilha_pg_connection **ret_connection, trilha_error *err) {
+trilha_status trilha_pg_take_for(trilha_pg_store *s, trilha_pg_use use, uint64_t colony, trilha_deadline deadline,
+                                 trilha_pg_connection **ret_connection, trilha_error *err) {
   trilha_pg_slot *slot = NULL;
   for (;;) {
     trilha_error cause = {0};
     bool outdated = false;
-    slot = acquire(s, use, deadline, &outdated, &cause);
+    slot = acquire(s, use, colony, deadline, &outdated, &cause);
     if (slot == NULL) return trilha_error_copy(err, &cause);
     if (outdated || use == TRILHA_PG_INSPECT) trilha_pg_disconnect(&slot->connection);
     if (connect_slot(s->pool, slot, deadline, &cause) == TRILHA_OK) break;

@@ -14,6 +14,7 @@ typedef struct trilha_pg_slot {
   trilha_pg_connection connection; /* first */
   const trilha_pg_store *holder;   /* NULL: free */
   trilha_pg_use use;
+  uint64_t colony;         /* of the holder's use, as in trilha_pg_parameters */
   trilha_deadline slow_at; /* of the holder's use */
   bool connected;          /* when it was last taken or given back */
   int64_t profile;         /* connection.profile when it was given back */

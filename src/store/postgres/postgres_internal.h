@@ -77,6 +77,7 @@ typedef struct trilha_pg_parameters {
   size_t starts[TRILHA_PG_PARAMETERS_MAX]; /* in bytes */
   int sizes[TRILHA_PG_PARAMETERS_MAX];     /* -1: NULL */
   uint32_t array_left;                     /* elements still to come of the array begun last */
+  uint64_t colony;                         /* a hash of the colony whose lease is among them, for the pool; 0: none */
 } trilha_pg_parameters;
 
 typedef enum trilha_pg_type {
@@ -296,8 +297,13 @@ typedef enum trilha_pg_use {
 /* pool.c. Lends a connected connection; TIMEOUT (STORE_BUSY) when none is free before the deadline. Other stores use
  * it afterwards. So take no second one before giving it back, leave no session lock on it, and before changing a
  * setting of the session set c->profile to s->profile and list that setting in the query session_reset. */
-trilha_status trilha_pg_take(trilha_pg_store *s, trilha_pg_use use, trilha_deadline deadline,
-                             trilha_pg_connection **ret_connection, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pg_take_for(trilha_pg_store *s, trilha_pg_use use, uint64_t colony, trilha_deadline deadline,
+                                 trilha_pg_connection **ret_connection, trilha_error *err) TRILHA_MUST_USE;
+static inline TRILHA_MUST_USE trilha_status trilha_pg_take(trilha_pg_store *s, trilha_pg_use use,
+                                                           trilha_deadline deadline,
+                                                           trilha_pg_connection **ret_connection, trilha_error *err) {
+  return trilha_pg_take_for(s, use, 0, deadline, ret_connection, err);
+}
 static inline TRILHA_MUST_USE trilha_status trilha_pg_take_writer(trilha_pg_store *s, trilha_deadline deadline,
                                                                   trilha_pg_connection **ret_connection,
                                                                   trilha_error *err) {

@@ -296,6 +296,59 @@ static void a_locked_outbox_starves_neither_another_nor_the_log(void **state) {
   log->op->close(log);
 }
 
+typedef struct member {
+  pthread_t thread;
+  trilha_store *log;
+  trilha_lease lease;
+  trilha_cursor cursor;
+  char name[16];
+  trilha_status status;
+} member;
+
+static void *advance(void *user) {
+  member *m = user;
+  const trilha_event_row event = fixture_row(1, "a.b");
+  m->cursor.last_sequence = 1;
+  m->status =
+      m->log->delivery->cursors_advance(m->log, &m->lease, &m->cursor, 1, &event.event_id, 1, patiently(), NULL);
+  return NULL;
+}
+
+static void a_locked_colony_with_many_groups_starves_no_other_colony(void **state) {
+  fixture *f = *state;
+  member members[POOL] = {0};
+  for (int i = 0; i < POOL; i++) {
+    member *m = &members[i];
+    char holder[128];
+    snprintf(m->name, sizeof m->name, "g%d", i);
+    m->log = open_log(f->url);
+    if (i == 0) assert_int_equal(fixture_append_one(m->log, 1), 1);
+    m->cursor.tipo = trilha_text_of(m->name);
+    m->lease = (trilha_lease){
+        .colonia = trilha_text_of(i == 0 ? "free" : "locked"), .grupo = m->cursor.tipo, .holder = TRILHA_TEXT("h")};
+    const trilha_delivery_operations *op = m->log->delivery;
+    assert_int_equal(op->cursors_prepare(m->log, m->lease.colonia, patiently(), NULL), TRILHA_OK);
+    assert_int_equal(op->lease_acquire(m->log, &m->lease, &m->cursor.tipo, 1, LONG_MS, holder, patiently(), NULL),
+                     TRILHA_OK);
+    assert_int_equal(op->cursors_seed(m->log, &m->lease, &m->cursor, 1, NULL, patiently(), NULL), TRILHA_OK);
+  }
+  PGconn *locker = fixture_session(f->url);
+  fixture_run(locker, "BEGIN; LOCK TABLE locked.consumer_offset IN EXCLUSIVE MODE");
+  for (int i = 1; i < POOL; i++) assert_int_equal(pthread_create(&members[i].thread, NULL, advance, &members[i]), 0);
+  await_blocked(f, 2);
+  for (int round = 0; round < CROWD; round++) {
+    advance(&members[0]);
+    assert_int_equal(members[0].status, TRILHA_OK);
+  }
+  assert_int_equal(fixture_number(f->sql, SESSIONS " AND wait_event_type = 'Lock'"), 2);
+  PQfinish(locker);
+  for (int i = 0; i < POOL; i++) {
+    if (i > 0) pthread_join(members[i].thread, NULL);
+    assert_int_equal(members[i].status, TRILHA_OK);
+    members[i].log->op->close(members[i].log);
+  }
+}
+
 /* As when a synchronous standby is away, and the writes of many outboxes hang. */
 static void a_renewal_and_a_read_find_a_connection_whatever_writers_hold(void **state) {
   fixture *f = *state;
@@ -543,6 +596,7 @@ int main(void) {
       ON_MIGRATED(the_open_connections_serve_everybody_after_the_password_has_changed),
       ON_MIGRATED(blocked_appends_and_reads_starve_no_renewal_and_no_outbox),
       ON_MIGRATED(a_locked_outbox_starves_neither_another_nor_the_log),
+      ON_MIGRATED(a_locked_colony_with_many_groups_starves_no_other_colony),
       ON_MIGRATED(a_renewal_and_a_read_find_a_connection_whatever_writers_hold),
       ON_MIGRATED(the_slow_reads_of_one_store_leave_connections_for_the_others),
       ON_MIGRATED(no_setting_lock_or_transaction_reaches_the_next_store),
