@@ -1,11 +1,14 @@
 /* seal/sealer: a sealer's life and configuration, and which key store it uses. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "audit/audit.h"
 #include "seal/seal_internal.h"
 #include "store/operator.h"
 
-#define COPIED_KEYS "key_store_detached" /* in the log's state: it was detached before the log's first sealed event */
+#define COPIED_KEYS                                                                                               \
+  "key_store_detached" /* in the log's state: how much more often than the log it was detached when the log first \
+                          sealed; absent: 0 */
 
 void trilha_seal_scratch_done(trilha_seal_scratch *scratch) {
   trilha_aead_done(&scratch->aead);
@@ -136,43 +139,53 @@ static trilha_status read_binding(trilha_store *log, const char *id, trilha_buff
   return trilha_seal_query_text(log, call, bound, err);
 }
 
-/* A log that was created beside a detached key database, as a new service in staging is, may go on using it. */
+typedef struct detachments {
+  int64_t log, keys;
+} detachments;
+
+static trilha_status count_both(trilha_store *log, trilha_store *keys, detachments *ret_times, trilha_error *err) {
+  const trilha_status status = count_detachments(log, &ret_times->log, err);
+  return status == TRILHA_OK ? count_detachments(keys, &ret_times->keys, err) : status;
+}
+
+/* A log may be created beside a detached key database, as a new service in staging is. */
 static trilha_status note_copied_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  detachments times = {0};
+  char lead[24];
+  const trilha_status status = count_both(log, keys, &times, err);
+  if (status != TRILHA_OK || times.keys <= times.log) return status;
+  (void)snprintf(lead, sizeof lead, "%lld", (long long)(times.keys - times.log));
   const trilha_statement_call call = {
       TRILHA_STATEMENT_state_add,
-      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}, {.text = TRILHA_TEXT("yes")}), .value_count = 2};
-  bool detached = false;
-  const trilha_status status = trilha_log_is_detached(keys, &detached, err);
-  return status == TRILHA_OK && detached ? trilha_statement_run(log, &call, err) : status;
+      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}, {.text = trilha_text_of(lead)}), .value_count = 2};
+  return trilha_statement_run(log, &call, err);
 }
 
-/* An original would write its new keys to the copy, and its erasures would leave the real keys. */
-static trilha_status refuse_copied_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED bound = {0}, noted = {0};
+/* Each copy of the log needs a copy of the key database, so the two are detached equally often. A copy would otherwise
+ * erase, rewrap and create keys in its original's key database. An original would write its new keys to the copy's, and
+ * its erasures would leave the real keys. */
+static trilha_status require_own_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED bound = {0}, lead = {0};
   const trilha_statement_call call = {TRILHA_STATEMENT_state_get,
                                       .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}), .value_count = 1};
-  trilha_status status = read_binding(log, NULL, &bound, err);
-  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &noted, err);
-  if (status != TRILHA_OK || bound.size == 0 || noted.size != 0) return status;
+  detachments times = {0};
+  trilha_status status = count_both(log, keys, &times, err);
+  if (status != TRILHA_OK || times.log + times.keys == 0) return status;
+  status = read_binding(log, NULL, &bound, err); /* first, because it is written last */
+  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &lead, err);
+  if (status != TRILHA_OK) return status;
+  const int64_t expected = times.log + (lead.size == 0 ? 0 : strtoll(lead.data, NULL, 10));
+  if (times.log == 0 && bound.size != 0 && times.keys > expected)
+    return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+                            "%s is a detached copy, and this log is not: set key_database (TRILHA_KEY_DATABASE) to the "
+                            "original or, if this log is a copy too, run `trilha restore detach` on it",
+                            keys->op->display_url(keys));
+  if (times.keys >= expected) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
-                          "%s is a detached copy, and this log is not: set key_database (TRILHA_KEY_DATABASE) to the "
-                          "original or, if this log is a copy too, run `trilha restore detach` on it",
-                          keys->op->display_url(keys));
-}
-
-/* A detached copy would erase, rewrap and create keys in its original's key database. That may be a copy too, so the
- * key database must have been detached at least as often as the log. */
-static trilha_status require_own_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
-  int64_t log_times = 0, keys_times = 0;
-  trilha_status status = count_detachments(log, &log_times, err);
-  if (status == TRILHA_OK) status = count_detachments(keys, &keys_times, err);
-  if (status == TRILHA_OK && log_times == 0 && keys_times != 0) return refuse_copied_keys(log, keys, err);
-  if (status != TRILHA_OK || keys_times >= log_times) return status;
-  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
-                          "this log is a detached copy, and %s may hold its original's keys: set key_database "
-                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy "
-                          "(times detached: the log %lld, the key database %lld)",
-                          keys->op->display_url(keys), (long long)log_times, (long long)keys_times);
+                          "this log is a copy, and %s may hold its original's keys: set key_database "
+                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy. It "
+                          "was detached %lld times and needs %lld; --force detaches a copy again",
+                          keys->op->display_url(keys), (long long)times.keys, (long long)expected);
 }
 
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {

@@ -287,6 +287,8 @@ def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
         site.grant("open")
         site.send(person("bia", "new"))
         assert site.opened() == [whole("bia", "new")]
+        site.db = detach_copy_of(site.db, "copy_of_new")
+        assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_ERASURE_LEDGER="copy").err
 
 
 def test_the_ledger_can_live_in_a_database_of_its_own():
