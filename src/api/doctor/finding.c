@@ -35,6 +35,7 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
 /* The duty reader suffices for every quick check. */
 static void report_denied(trilha_doctor *d) {
   const bool needs_owner = strcmp(d->check, "rights") == 0 || strcmp(d->check, "migrations") == 0 ||
+                           strcmp(d->check, "subject keys") == 0 ||
                            (strcmp(d->check, "counters") == 0 && !d->options->quick);
   trilha_buffer_clear(&d->fix);
   d->about.kind = "denied";
