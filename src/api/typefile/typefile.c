@@ -2,7 +2,6 @@
 #include "typefile/typefile.h"
 
 #include <errno.h>
-#include <fts.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -197,44 +196,29 @@ static trilha_status read_one(const char *path, trilha_type_files *files, trilha
   return trilha_type_files_take(files, path, trilha_buffer_text(&text), error);
 }
 
-static int by_name(const FTSENT **a, const FTSENT **b) {
-  return strcmp((*a)->fts_name, (*b)->fts_name);
-}
+typedef struct folder_reading {
+  const char *folder;
+  trilha_type_files *files;
+  size_t seen;
+} folder_reading;
 
-static bool is_type_file(const FTSENT *entry) {
-  const char *name = entry->fts_name;
-  return name[0] != '.' && (trilha_input_has_extension(name, ".json") || trilha_input_is_yaml(name));
+static trilha_status read_entry(void *user, const char *path, const char *name, int problem, trilha_error *error) {
+  folder_reading *r = user;
+  if (name[0] == '.' || !(trilha_input_has_extension(name, ".json") || trilha_input_is_yaml(name))) {
+    if (r->files->skipped != NULL) r->files->skipped(r->files->user, path);
+    return TRILHA_OK;
+  }
+  if (problem != 0) return trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", problem, "cannot read %s", path);
+  if (++r->seen <= TRILHA_TYPE_FILES_MAX) return read_one(path, r->files, error);
+  return trilha_error_set(error, TRILHA_LIMIT, "TYPE_FILES", "more than %d files below %s", TRILHA_TYPE_FILES_MAX,
+                          r->folder);
 }
 
 /* Kubernetes keeps the files of a mounted volume in "..data" and a dated twin, and links to them from the top. */
-static bool is_volume_internal(const FTSENT *entry) {
-  return entry->fts_level > 0 && entry->fts_info == FTS_D && strncmp(entry->fts_name, "..", 2) == 0;
-}
-
 static trilha_status read_folder(const char *path, trilha_type_files *files, trilha_error *error) {
-  char *name = strdup(path), *roots[] = {name, NULL};
-  size_t before = files->count, seen = 0;
-  trilha_status status = TRILHA_OK;
-  FTS *walk = name == NULL ? NULL : fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, by_name);
-  for (FTSENT *entry; walk != NULL && status == TRILHA_OK && (entry = fts_read(walk)) != NULL;) {
-    int kind = entry->fts_info;
-    if (is_volume_internal(entry)) (void)fts_set(walk, entry, FTS_SKIP);
-    if (kind == FTS_D || kind == FTS_DP || kind == FTS_DC) continue;
-    if (kind == FTS_DNR || kind == FTS_ERR || (kind != FTS_F && is_type_file(entry))) {
-      int reason = kind == FTS_SLNONE ? ENOENT : kind == FTS_DEFAULT ? EINVAL : entry->fts_errno;
-      status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", reason, "cannot read %s", entry->fts_path);
-    } else if (!is_type_file(entry)) {
-      if (files->skipped != NULL) files->skipped(files->user, entry->fts_path);
-    } else {
-      status = ++seen > TRILHA_TYPE_FILES_MAX
-                   ? trilha_error_set(error, TRILHA_LIMIT, "TYPE_FILES", "more than %d files below %s",
-                                      TRILHA_TYPE_FILES_MAX, path)
-                   : read_one(entry->fts_accpath, files, error);
-    }
-  }
-  if (walk == NULL) status = trilha_error_no_memory(error);
-  if (walk != NULL) fts_close(walk);
-  free(name);
+  const size_t before = files->count;
+  const trilha_input_walker walker = {"..", read_entry, &(folder_reading){.folder = path, .files = files}};
+  trilha_status status = trilha_input_walk(path, &walker, error);
   if (status == TRILHA_OK && files->count == before) {
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "TYPE_FILES", "no .json, .yaml or .yml file below %s", path);
   }

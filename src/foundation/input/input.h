@@ -52,4 +52,17 @@ bool trilha_input_is_private(const struct stat *about);
 /* The fix for a file that is not private, for error messages. */
 #define TRILHA_INPUT_PRIVATE_FIX "chmod 600, or mount it owned by root with mode 0440"
 
+typedef struct trilha_input_walker {
+  const char *skipped_folders; /* the beginning of their names */
+  /* Called for everything but folders. `problem` is 0 for a regular file, EINVAL for any other kind, and otherwise the
+   * errno of stat(), as for a broken link. */
+  trilha_status (*visit)(void *user, const char *path, const char *name, int problem, trilha_error *err);
+  void *user;
+} trilha_input_walker;
+
+/* Visits what is below a folder, depth first and by name. It follows links, except those that form a cycle.
+ * Errors: IO (FILE_READ) for a folder that cannot be read; NO_MEMORY; the visitor's. */
+trilha_status trilha_input_walk(const char *folder, const trilha_input_walker *walker,
+                                trilha_error *err) TRILHA_MUST_USE;
+
 #endif

@@ -45,6 +45,21 @@ def test_more_than_a_thousand_versions_are_applied():
         assert apply(store, versions(2100)).count("added") == 1098
 
 
+@tap.only_if(KIND == "sqlite")
+def test_a_folder_is_read_by_name_through_links_and_without_cycles():
+    with scene() as store:
+        for name, version in zip(("types/b/x.json", "types/a.json", "elsewhere/c.json", "types/..data/d.json"), versions(4), strict=True):
+            (store.path / name).parent.mkdir(parents=True, exist_ok=True)
+            store.write(name, json.dumps(version))
+        for name, target in (("c", "../elsewhere"), ("b/again", ".."), ("d.json", "..data/d.json"), ("notes", "gone")):
+            (store.path / "types" / name).symlink_to(target)
+        done = store.run("registry", "apply", "--json", "types/")
+        assert [json.loads(line)["tipo"] for line in done.out.splitlines()] == ["t1", "t0", "t2", "t3"], done
+        (store.path / "types/b/broken.json").symlink_to("gone")
+        done = store.run("registry", "apply", "types/")
+        assert done.status != 0 and "cannot read types/b/broken.json" in done.err, done
+
+
 def test_a_running_publisher_follows_a_version_that_is_registered_again_after_a_restore():
     """SQL takes the registry back to an earlier state, as a failover to a lagging standby does."""
     def register(rule):

@@ -2,7 +2,6 @@
 #include "cli/log/schema_files.h"
 
 #include <errno.h>
-#include <fts.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -75,31 +74,18 @@ static trilha_status add_file(trilha_cli_schema_files *files, trilha_text base, 
   return file->error.status == TRILHA_NO_MEMORY ? trilha_error_copy(error, &file->error) : TRILHA_OK;
 }
 
-static int by_name(const FTSENT **a, const FTSENT **b) {
-  return strcmp((*a)->fts_name, (*b)->fts_name);
-}
+typedef struct folder_reading {
+  trilha_cli_schema_files *files;
+  trilha_text base;
+  size_t prefix; /* bytes of a path that name the folder */
+} folder_reading;
 
-static trilha_status walk_folder(trilha_cli_schema_files *files, trilha_text base, char *folder, trilha_error *error) {
-  char *roots[] = {folder, NULL};
-  size_t prefix = strlen(folder);
-  trilha_status status = TRILHA_OK;
-  FTS *walk = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, by_name);
-  if (walk == NULL) return trilha_error_no_memory(error);
-  for (FTSENT *entry; status == TRILHA_OK && (entry = fts_read(walk)) != NULL;) {
-    bool hidden = entry->fts_level > 0 && entry->fts_name[0] == '.';
-    if (hidden) {
-      (void)fts_set(walk, entry, FTS_SKIP);
-    } else if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS) {
-      status =
-          trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", entry->fts_errno, "cannot read %s", entry->fts_path);
-    } else if (entry->fts_info == FTS_F) {
-      const char *below = entry->fts_path + prefix;
-      while (*below == '/') below++;
-      status = add_file(files, base, entry->fts_path, below, error);
-    }
-  }
-  fts_close(walk);
-  return status;
+static trilha_status add_entry(void *user, const char *path, const char *name, int problem, trilha_error *error) {
+  const folder_reading *r = user;
+  if (name[0] == '.' || problem == EINVAL || problem == ENOENT || problem == ELOOP) return TRILHA_OK;
+  if (problem != 0) return trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", problem, "cannot read %s", path);
+  const char *below = path + r->prefix;
+  return add_file(r->files, r->base, path, below + strspn(below, "/"), error);
 }
 
 trilha_status trilha_cli_schema_files_add(trilha_cli_schema_files *files, trilha_text base_and_folder,
@@ -114,10 +100,8 @@ trilha_status trilha_cli_schema_files_add(trilha_cli_schema_files *files, trilha
     return trilha_error_set_errno(error, TRILHA_USAGE, "REF_DIR", errno, "cannot open %s", equals + 1);
   if (!S_ISDIR(about.st_mode))
     return trilha_error_set(error, TRILHA_USAGE, "REF_DIR", "%s is not a folder", equals + 1);
-  char *folder = strdup(equals + 1);
-  trilha_status status = folder == NULL ? trilha_error_no_memory(error) : walk_folder(files, base, folder, error);
-  free(folder);
-  return status;
+  const trilha_input_walker walker = {".", add_entry, &(folder_reading){files, base, strlen(equals + 1)}};
+  return trilha_input_walk(equals + 1, &walker, error);
 }
 
 void trilha_cli_schema_files_done(trilha_cli_schema_files *files) {
