@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -173,14 +173,22 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
 
-node-package: ## build the npm package with a prebuilt addon (build/trilha-node.tgz), and the program
+node-package: ## build the npm package for this machine and its libraries (build/trilha-node.tgz), and the program
 	@tools/install-deps build
 	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
 	@bindings/node/scripts/prepare $(abspath $(BUILD))
-	@ninja -C $(BUILD) --quiet trilha
-	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz
+	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
+
+dist: ## build the self-contained npm package and program for every Linux target into build/dist (T=linux-x64: one)
+	@tools/install-deps build dist
+	@tools/install-tools dist
+	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(T)
+
+test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu
+	@tools/install-deps core roots
+	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
 
 test-node: ## run the npm package's tests on Node 20, 22 and 24 (T=MAJOR: one), after `make test`; needs micromamba
 	@tools/test-on-node build-test $(T)

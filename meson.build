@@ -45,6 +45,7 @@ dep_crypto = dependency('libcrypto')
 dep_pcre2 = dependency('libpcre2-8')
 dep_zstd = dependency('libzstd')
 dep_utf8proc = dependency('libutf8proc')
+dep_utf8proc_here = dependency('libutf8proc', native : true) # for a program that runs during the build
 dep_idn2 = dependency('libidn2')
 dep_sqlite = dependency('sqlite3', version : '>=3.37.0')
 dep_pq = dependency('libpq') # for tests and examples, which bring connections of their own
@@ -61,7 +62,10 @@ foreach library : [['pq', 'LIBPQ', dep_pq], ['curl', 'CURL', dep_curl], ['microh
     ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2], ['zstd', 'ZSTD', dep_zstd],
     ['rdkafka', 'RDKAFKA', dep_rdkafka]]
   file = library[0] == 'pcre2' ? 'pcre2-8' : library[0] # by the width of its characters
-  soname = run_command(tool_soname, library[2].get_variable('libdir'), file, check : true).stdout().strip()
+  soname = library[2].get_variable('soname', default_value : '') # tools/dist sets it
+  if soname == ''
+    soname = run_command(tool_soname, library[2].get_variable('libdir'), file, check : true).stdout().strip()
+  endif
   # Not its dependency object: trilha.pc would ask whoever links libtrilha.a for it.
   set_variable('dep_late_' + library[0], declare_dependency(compile_args : ['-DTRILHA_@0@_FILE="@1@"'.format(library[1], soname),
     '-I' + library[2].get_variable('includedir')]))
@@ -73,8 +77,12 @@ subdir('src')
 # Here and not in its module, so that it is found as build/trilha.
 exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],
   # Relocating an instrumented program's tables takes a quarter of each start, and the tests start it thousands of times.
-  link_args : get_option('b_sanitize').startswith('address') ? ['-no-pie'] : [], install : true)
-subdir('man')
+  link_args : (get_option('b_sanitize').startswith('address') ? ['-no-pie'] : [])
+    # tools/dist links OpenSSL only to the program. The addon uses Node's.
+    + dep_crypto.get_variable('program_libs', default_value : '').split(), install : true)
+if meson.can_run_host_binaries() # the program writes its own pages
+  subdir('man')
+endif
 subdir('tests')
 subdir('examples')
 subdir('bindings/node')

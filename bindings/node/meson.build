@@ -20,7 +20,8 @@ if import('fs').is_dir(node_headers)
     ),
     c_args : ['-isystem', node_headers], dependencies : [dep_doctor, dep_typefile, dep_view, dep_trilha_static],
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
-    link_args : ['-Wl,-z,nodelete', '-Wl,--exclude-libs,ALL', '-Wl,--gc-sections'],
+    link_args : ['-Wl,-z,nodelete', '-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections'],
+    link_depends : 'native/exports.map',
     build_by_default : get_option('tests'))
 endif
 

@@ -1,8 +1,21 @@
 /* The functions that the addon exports. */
 #include "addon.h"
 
+#include <pthread.h>
+
 /* The macro below defines it without a prototype. */
 NAPI_MODULE_EXPORT int32_t NODE_API_MODULE_GET_API_VERSION(void);
+
+/* musl gives a thread 128 KiB of stack, and only the program's own file can ask for more. glibc gives 8 MiB. musl never
+ * lowers the default. */
+static void raise_thread_stack(void) {
+#ifndef __GLIBC__
+  pthread_attr_t attributes;
+  if (pthread_attr_init(&attributes) != 0) return;
+  if (pthread_attr_setstacksize(&attributes, 8 << 20) == 0) (void)pthread_setattr_default_np(&attributes);
+  (void)pthread_attr_destroy(&attributes);
+#endif
+}
 
 NAPI_MODULE_INIT() {
   static const napi_property_descriptor functions[] = {
@@ -27,6 +40,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "startRelay", .method = node_relay_start},
       {.utf8name = "wakeRelay", .method = node_relay_wake},
   };
+  raise_thread_stack();
   napi_status status = napi_define_properties(env, exports, sizeof functions / sizeof functions[0], functions);
   return status == napi_ok ? exports : NULL;
 }

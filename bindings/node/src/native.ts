@@ -1,7 +1,8 @@
 // Loads the addon and declares its functions. A function that can fail returns the JSON of its error as a string.
 import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { TrilhaError, invalidArgument, parseError } from './errors.js';
+import { prebuilt } from './platform.js';
 
 export type Handle = { readonly session: unique symbol };
 /** [name, value, name, value...]; a list repeats its name. */
@@ -131,32 +132,15 @@ function loadError(cause: unknown): TrilhaError {
     const message = `Trilha needs ${file}: install it (Debian's package ${DEBIAN_PACKAGES[library]})`;
     return new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   }
-  const message = `Trilha's addon cannot be loaded (${reason}): run 'make node-package' on a system like this one`;
+  const message = `Trilha's addon cannot be loaded (${reason}): install the package that 'make dist' builds, or run 'make node-package' on a system like this one`;
   return new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message }, { cause });
-}
-
-/** The folder of the prebuilt addons. A bundle has no way to find it. */
-function prebuilds(): string {
-  const unusable = (message: string): TrilhaError =>
-    new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message });
-  if (process.platform !== 'linux')
-    throw unusable(
-      `Trilha's addon runs only on Linux, and this is ${process.platform}: use a Linux container, or mock the bus`,
-    );
-  if (typeof __filename !== 'string' || !__filename.endsWith('/dist/src/native.js')) {
-    throw unusable(
-      'the package trilha was bundled, so its addon cannot be found: keep it external (esbuild: --external:trilha; webpack: externals: [/^trilha(\\/|$)/]) and install it beside the bundle',
-    );
-  }
-  return join(__dirname, '../../prebuilds');
 }
 
 let loaded: Addon | undefined;
 
 export function loadAddon(): Addon {
   if (loaded !== undefined) return loaded;
-  const platform = `${process.platform}-${process.arch}`;
-  const path = resolve(process.env.TRILHA_NODE_ADDON || join(prebuilds(), platform, 'trilha.node'));
+  const path = resolve(process.env.TRILHA_NODE_ADDON || prebuilt('trilha.node'));
   const addon = { exports: {} as Addon };
   try {
     if (!existsSync(path)) throw new Error(`there is no ${path}`);

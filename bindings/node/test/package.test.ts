@@ -1,10 +1,11 @@
 // The tarball, installed and used outside the checkout. TRILHA_TEST_GIT=1 also builds from a git URL, which takes minutes.
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { PACKAGE, scratch } from './fixture.js';
+import { PACKAGE, counterType, scratch } from './fixture.js';
 
 const { TRILHA_NODE_ADDON: addon = '', ...env } = process.env;
 const readme = readFileSync(join(PACKAGE, 'README.md'), 'utf8');
@@ -34,7 +35,7 @@ function run(folder: string, file: string, source: string, variables = {}): stri
 }
 
 const tarball = join(scratch, 'trilha-node.tgz');
-execFileSync(join(PACKAGE, 'scripts/pack'), [addon, tarball]);
+execFileSync(join(PACKAGE, 'scripts/pack'), [addon, tarball, join(addon, '../../../trilha')]);
 const app = install('app', '--offline', '--ignore-scripts', `--cache=${join(scratch, 'npm-cache')}`, tarball);
 
 test("the README's first program prints what the README says, with nothing but the tarball", () => {
@@ -79,9 +80,26 @@ test('the package excludes no platform and no version of an ORM, and explains wh
   const open = '.openBus().catch((error) => console.log(error.code, error.message))';
   const darwin = `Object.defineProperty(process, 'platform', { value: 'darwin' }); require('trilha')${open}`;
   assert.match(run(app, 'darwin.cjs', darwin), /^ADDON_UNUSABLE .*only on Linux, and this is darwin/);
+  const other = `Object.defineProperty(process, 'arch', { value: 's390x' }); require('trilha')${open}`;
+  assert.match(run(app, 's390x.cjs', other), /^ADDON_UNUSABLE .*no trilha.node for linux-s390x, only for linux-/);
   // A bundle has the same code at another path.
   cpSync(join(app, 'node_modules/trilha/dist/src'), join(app, 'bundle'), { recursive: true });
   assert.match(run(app, 'bundled.cjs', `require('./bundle/index.js')${open}`), /^ADDON_UNUSABLE .*keep it external/);
+});
+
+test("the package's command runs the program with its input, status and signals", async () => {
+  const command = join(app, 'node_modules/.bin/trilha');
+  const options = { cwd: app, env: { ...env, TRILHA_STORE: 'sqlite:command.db' }, encoding: 'utf8' } as const;
+  assert.equal(spawnSync(command, ['init'], options).status, 0);
+  assert.equal(spawnSync(command, ['no-such-command'], options).status, 2);
+  const input = JSON.stringify(counterType('a'));
+  assert.match(spawnSync(command, ['registry', 'apply', '-'], { ...options, input }).stdout, /a@1\.0\.0/);
+  const publisher = spawn(command, ['publish', '--ndjson', '--json'], options);
+  publisher.stdin.write('{"tipo": "a", "origem": "test", "payload": {"n": 1}}\n');
+  await once(publisher.stdout, 'data');
+  publisher.kill('SIGTERM');
+  // The program shares the pipes, so they close only when it has ended too.
+  assert.equal((await once(publisher, 'close'))[1], null);
 });
 
 if (process.env.TRILHA_TEST_GIT === '1') {

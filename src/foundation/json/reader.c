@@ -1,5 +1,9 @@
 /* json: readers and documents: their memory, limits and the choice of a scanning core. */
+#include <stdatomic.h>
 #include <stdlib.h>
+#if defined(__x86_64__)
+#include <cpuid.h>
+#endif
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -19,11 +23,23 @@ struct trilha_json_reader {
 
 /* --- cores ---------------------------------------------------------------------------------------------- */
 
+#if defined(__x86_64__)
+static atomic_int known_isa = -1; /* cpuid takes microseconds in a virtual machine */
+
+/* Not every compiler's runtime has __builtin_cpu_supports(). XCR0 says whether the system saves the AVX registers. */
+static bool has_avx2(void) {
+  unsigned a = 0, b = 0, c = 0, d = 0;
+  if (!__get_cpuid(1, &a, &b, &c, &d) || (c & bit_OSXSAVE) == 0) return false;
+  __asm__ volatile("xgetbv" : "=a"(a), "=d"(d) : "c"(0));
+  const unsigned needed = bit_AVX2 | bit_BMI | bit_BMI2;
+  return (a & 6) == 6 && __get_cpuid_count(7, 0, &a, &b, &c, &d) && (b & needed) == needed;
+}
+#endif
+
 trilha_json_isa trilha_json_isa_best(void) {
 #if defined(__x86_64__)
-  if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2"))
-    return TRILHA_JSON_AVX2;
-  return TRILHA_JSON_SSE2;
+  if (known_isa < 0) known_isa = has_avx2() ? TRILHA_JSON_AVX2 : TRILHA_JSON_SSE2;
+  return (trilha_json_isa)known_isa;
 #else
   return TRILHA_JSON_PORTABLE;
 #endif

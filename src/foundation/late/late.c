@@ -2,12 +2,44 @@
 #include "late/late.h"
 
 #include <dlfcn.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 
+static bool is_bundled(const trilha_late_library *library) {
+  return strncmp(library->file, "./", 2) == 0;
+}
+
+/* In the folder of the file that has this code: the program, or the addon. The loader knows a program only by the name
+ * that it was started with. */
+static void *open_bundled(const trilha_late_library *library, int flags) {
+  static const char here = 0;
+  char own[PATH_MAX] = "", path[PATH_MAX + NAME_MAX];
+  Dl_info code = {0}, program = {0};
+  if (dladdr(&here, &code) == 0) return NULL;
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel passes this address as a number
+  const bool is_program = dladdr((void *)getauxval(AT_PHDR), &program) != 0 && program.dli_fbase == code.dli_fbase;
+  if (realpath(is_program ? "/proc/self/exe" : code.dli_fname, own) == NULL) return NULL;
+  (void)snprintf(path, sizeof path, "%.*s/%s", (int)(strrchr(own, '/') - own), own, library->file + 2);
+  return dlopen(path, flags);
+}
+
 static trilha_status missing(const trilha_late_library *library, const char *why, trilha_error *err) {
+  if (strcmp(library->file, "./") == 0)
+    return trilha_error_set(
+        err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
+        "this build of Trilha lacks the library for %s: use the Debian packages, or build from source",
+        library->needed_for);
+  if (is_bundled(library))
+    return trilha_error_set(
+        err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
+        "%s, which is needed for %s, cannot be loaded: keep all files of Trilha's folder together: %s",
+        library->file + 2, library->needed_for, why == NULL ? "no reason given" : why);
   return trilha_error_set(err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
                           "%s, which is needed for %s, cannot be loaded: install it (Debian's package %s): %s",
                           library->file, library->needed_for, library->package, why == NULL ? "no reason given" : why);
@@ -39,8 +71,10 @@ static trilha_status find_all(const trilha_late_library *library, void *handle, 
  * the process at some call. */
 static void *open_library(const trilha_late_library *library) {
   bool stays = !library->passing || STAYS_FOR_CHECKERS;
+  const int flags = RTLD_NOW | RTLD_LOCAL | (stays ? RTLD_NODELETE : 0);
+  if (is_bundled(library)) return open_bundled(library, flags);
   if (dlsym(RTLD_DEFAULT, library->names[0]) != NULL) return dlopen(NULL, RTLD_NOW);
-  return dlopen(library->file, RTLD_NOW | RTLD_LOCAL | (stays ? RTLD_NODELETE : 0));
+  return dlopen(library->file, flags);
 }
 
 static trilha_status load(const trilha_late_library *library, void **ret_handle, void *functions, trilha_error *err) {

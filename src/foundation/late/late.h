@@ -24,6 +24,7 @@
 #define TRILHA_LATE_MEMBER(name) __typeof__(name) *name;
 #define TRILHA_LATE_NAME(name)   #name,
 
+/* A file "./libx.so" is bundled: it stands beside the program or the addon. "./" alone was left out of this build. */
 typedef struct trilha_late_library {
   const char *file;       /* the name the dynamic linker knows it by: "libx.so.4" */
   const char *package;    /* Debian's, which holds it */

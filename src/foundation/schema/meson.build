@@ -1,6 +1,6 @@
 # Rows of Unicode general categories, printed by a small program that asks libutf8proc on the machine that builds.
-schema_category_program = executable('pattern_category_table', 'pattern_category_table.c', dependencies : dep_utf8proc,
-  native : false, install : false)
+schema_category_program = executable('pattern_category_table', 'pattern_category_table.c', dependencies : dep_utf8proc_here,
+  native : meson.is_cross_build(), install : false)
 schema_category_table = custom_target('pattern_category_table.inc', output : 'pattern_category_table.inc',
   command : [schema_category_program], capture : true)
 

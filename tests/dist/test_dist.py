@@ -1,0 +1,166 @@
+# dist: the self-contained package and program, on each target, in a root that has nothing else.
+"""test_dist.py FOLDER [TARGET...], after `make dist`. It needs an x86-64 host, user namespaces and TRILHA_TEST_POSTGRES_URL."""
+import contextlib
+import functools
+import http.server
+import json
+import os
+import pathlib
+import queue
+import re
+import secrets
+import shutil
+import socket
+import ssl
+import sys
+import tempfile
+import threading
+import time
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
+import postgres
+import tap
+from roots import NODE, PACKAGE, PROGRAM, TIMEOUT_S, Root, run
+
+from dist_steps.toolchain import TARGETS  # isort: skip
+
+DIST = pathlib.Path(sys.argv[1]).resolve()
+SERVER = os.environ["TRILHA_TEST_POSTGRES_URL"]
+STACK = contextlib.ExitStack()
+TYPE = "tipo: order.placed\nversao: 1.0.0\nschema: {type: object, x-redacao: manter}\n"
+
+
+@functools.cache
+def root_of(name):
+    return Root(pathlib.Path(STACK.enter_context(tempfile.TemporaryDirectory())), TARGETS[name], DIST)
+
+
+def stores():
+    name = "dist_" + secrets.token_hex(6)
+    postgres.query(SERVER, f"CREATE DATABASE {name}")
+    STACK.callback(postgres.query, SERVER, f"DROP DATABASE {name} WITH (FORCE)")
+    return f"sqlite:/tmp/{name}.db", f"{SERVER.rsplit('/', 1)[0]}/{name}"
+
+
+def no_file_needs_more_than_the_oldest_c_library(root):
+    files = [path for path in (root.path / PACKAGE[1:] / "prebuilds" / root.target.name).iterdir() if path.suffix != ".txt"]
+    for path in files:
+        described = run("readelf", "--dynamic", "--version-info", "--wide", path)
+        assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", described)), default=0) <= 28 and "GLIBC_ABI" not in described, path
+        assert set(re.findall(r"R(?:UN)?PATH\).*\[(.*)\]", described)) <= {"$ORIGIN"}, path
+    [addon] = (path for path in files if path.name == "trilha.node")
+    assert "openssl" not in run("readelf", "--dynamic", addon)
+    exported = {line.split()[-1] for line in run("nm", "--dynamic", "--defined-only", addon).splitlines()}
+    assert exported - {"_init", "_fini"} == {"napi_register_module_v1", "node_api_module_get_api_version_v1"}, sorted(exported)[:20]
+
+
+def this_machines_node_has_all_of_openssl_that_is_used(root):
+    """The roots have Node 22, whose OpenSSL is newer than Node 20's."""
+    def symbols(path, which):
+        return {line.split()[-1].partition("@")[0] for line in run("nm", "--dynamic", which, path).splitlines()}
+    folder, node = root.path / PACKAGE[1:] / "prebuilds" / root.target.name, shutil.which("node")
+    provided = symbols(node, "--defined-only").union(*(symbols(path, "--defined-only") for path in re.findall(r"=> (/\S+)", run("ldd", node))))
+    for name in ("trilha.node", "libtrilha-pq.so", "libtrilha-curl.so"):
+        used = symbols(folder / name, "--undefined-only") & symbols(folder / "libtrilha-openssl.so", "--defined-only")
+        assert used and used <= provided, (name, used - provided)
+
+
+def the_packages_tests_pass(root):
+    """Under qemu a program cannot start another."""
+    suites = {"sqlite": ["bus", "subjects", "search"], "postgresql": ["bus"]}
+    if not root.emulated:
+        suites = {"sqlite": [*suites["sqlite"], "threads", "concurrency"], "postgresql": ["bus", "signals"]}
+    for store, names in suites.items():
+        for name in names:
+            output = root.run(NODE, "--test-reporter=tap", f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
+            assert re.search(r"^# pass [1-9]", output, re.MULTILINE), output
+
+
+def yaml_patterns_host_names_and_sealed_fields_work(root):
+    shutil.copy(pathlib.Path(__file__).with_name("bundled.cjs"), root.path / "tmp")
+    for store in stores():
+        assert json.loads(root.run(NODE, "bundled.cjs", store)) == [["stored", *["PAYLOAD_INVALID"] * 2], [{"host": "ação.example", "twice": "é-é"}]]
+
+
+def the_program_publishes_archives_and_replays(root):
+    for store in stores():
+        trilha = functools.partial(root.run, PROGRAM, TRILHA_STORE=store)
+        trilha("init")
+        trilha("registry", "apply", root.write("order.yaml", TYPE))
+        trilha("publish", "--ndjson", stdin="".join(json.dumps({"tipo": "order.placed", "origem": "shop", "payload": {"n": n}}) + "\n" for n in range(3)))
+        trilha("archive", "run", "--to", (cold := secrets.token_hex(4)), "--before", "now", "--yes")
+        assert list((root.path / "tmp" / cold).glob("*/*.parquet"))
+        assert [json.loads(line)["payload"]["n"] for line in trilha("events", "replay", "--json").splitlines()] == [0, 1, 2]
+    kafka = root.write("kafka.yaml", "kafka: {brokers: '127.0.0.1:1', topics: [{name: all, types: [order.placed]}], forward: {types: [order.placed]}}")
+    assert "librdkafka.so.1" in trilha("kafka", "forward", "--once", "--config", kafka, status=1)
+
+
+def npx_runs_the_program_with_its_status(root):
+    program = json.loads((root.path / PACKAGE[1:] / "package.json").read_text())["bin"]["trilha"]
+    assert root.run(NODE, f"{PACKAGE}/{program}", "--version") == root.run(PROGRAM, "--version")
+    root.run(NODE, f"{PACKAGE}/{program}", "no-such-command", status=2)
+
+
+def receiver(root):
+    """An HTTPS server whose certificate the root trusts, where Debian's and Alpine's ca-certificates put theirs. Returns its port and its requests."""
+    key, certificate, bodies = root.path / "tmp/receiver.key", root.path / "etc/ssl/cert.pem", queue.Queue()
+    certificate.parent.mkdir()
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=receiver",
+        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate)
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            bodies.put(self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response(204)
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+    server, context = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    STACK.callback(server.shutdown)
+    return server.server_port, bodies
+
+
+def the_service_answers_and_sends_a_webhook_over_tls(root):
+    (port, bodies), store = receiver(root), stores()[1]
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        status_port = free.getsockname()[1]
+    root.run(PROGRAM, "init", TRILHA_STORE=store)
+    root.run(PROGRAM, "outbox", "install", "--schema", "billing", TRILHA_STORE=store)
+    root.run(PROGRAM, "outbox", "route", "--schema", "billing", "*", "erp", TRILHA_STORE=store)
+    postgres.query(store, """SELECT billing.outbox_enqueue('acme', 'order', '1', 'order.placed', '1.0.0', '{"n":7}', 'shop', gen_random_uuid())""")
+    postgres.disconnect(store)
+    webhook = {"url": f"https://127.0.0.1:{port}/", "allow_networks": ["127.0.0.1/32"], "secret_file": root.write("secret", "whsec_" + "A" * 43 + "=")}
+    configuration = {"store": store, "serve": {"status": {"port": status_port}}, "sources": [{"name": "billing", "store": store, "schema": "billing"}],
+                     "destinations": [{"name": "erp", "webhook": webhook}]}
+    with root.start(PROGRAM, "serve", "--config", root.write("serve.yaml", json.dumps(configuration))) as service:
+        try:
+            end, body, parts = time.monotonic() + TIMEOUT_S, None, None
+            while body is None or parts is None:
+                assert service.poll() is None, service.stdout.read()
+                assert time.monotonic() < end
+                with contextlib.suppress(queue.Empty):
+                    body = bodies.get(timeout=0.1)
+                with contextlib.suppress(OSError):
+                    parts = json.load(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{status_port}/statusz"))["parts"]
+        finally:
+            service.terminate()
+    assert service.returncode == 0 and b'"n":7' in body.replace(b" ", b"") and "worker/billing/erp" in [part["name"] for part in parts]
+
+
+def test_the_checksums_match_and_the_package_is_small():
+    run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
+    assert (DIST / "trilha-node.tgz").stat().st_size < 40e6
+
+
+for target in sys.argv[2:] or TARGETS:
+    for check in (no_file_needs_more_than_the_oldest_c_library, yaml_patterns_host_names_and_sealed_fields_work, the_program_publishes_archives_and_replays,
+                  the_service_answers_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
+                  *[npx_runs_the_program_with_its_status] * (TARGETS[target].cpu == "x86_64")):
+        globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(root_of(target))
+with STACK:
+    tap.run(globals())

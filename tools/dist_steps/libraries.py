@@ -1,0 +1,195 @@
+"""Builds the bundled libraries for a target. SQLite and utf8proc are linked in; the others are shared libraries beside the addon and the program.
+
+libpq and libcurl name no OpenSSL. They use the one that the process has: Node's, or the program's."""
+import concurrent.futures
+import hashlib
+import inspect
+import pathlib
+import shutil
+from collections.abc import Callable, Iterable
+
+from . import sources
+from .toolchain import JOBS, TOOLS, Target, Word, programs, run, say, write_if_changed
+
+# Not bundled, so their headers are the build machine's. The system's GnuTLS would not help: the bundled libmicrohttpd has no TLS.
+OF_THE_SYSTEM = {"rdkafka": ("librdkafka", "librdkafka.so.1"), "gnutls": ("gnutls", "./")}
+
+
+class Build:
+    """One library's source folder, and the prefix that all libraries of the target are installed into."""
+
+    def __init__(self, target: Target, name: str) -> None:
+        self.target, self.name, self.tools = target, name, programs(target)
+        self.source, self.prefix = target.home / "work" / name, target.home / "prefix"
+        self.include, self.lib = self.prefix / "include", self.prefix / "lib"
+        self.file = f"libtrilha-{name}.so"
+
+    def run(self, *words: Word, cwd: str = ".") -> None:
+        run(*words, cwd=self.source / cwd, PKG_CONFIG_LIBDIR=str(self.lib / "pkgconfig"), **self.tools)
+
+    def files(self, *patterns: str) -> list[pathlib.Path]:
+        return sorted(path for pattern in patterns for path in self.source.glob(pattern))
+
+    def compile(self, files: Iterable[pathlib.Path], *flags: str) -> list[Word]:
+        def one(path: pathlib.Path) -> Word:
+            self.run(self.tools["CC"], "-O2", "-fPIC", "-w", "-D_GNU_SOURCE", *flags, "-c", path, "-o", f"{path}.o")
+            return f"{path}.o"
+        with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
+            return list(pool.map(one, files))
+
+    def configure(self, *options: str) -> None:
+        self.run("./configure", f"--host={self.target.triple}", "--build=none", "--disable-shared", "--with-pic", "--disable-dependency-tracking",
+                 "CFLAGS=-O2 -w", *options)
+
+    def make(self, *words: str) -> None:
+        self.run("make", f"-j{JOBS}", *words)
+
+    def headers(self, *patterns: str, folder: str = ".") -> None:
+        (self.include / folder).mkdir(parents=True, exist_ok=True)
+        for path in self.files(*patterns):
+            shutil.copy(path, self.include / folder)
+
+    def static(self, package: str, version: str, objects: list[Word], cflags: str = "") -> None:
+        (self.lib / f"lib{self.name}.a").unlink(missing_ok=True)
+        self.run(self.tools["AR"], "rcs", self.lib / f"lib{self.name}.a", *objects)
+        describe(self.prefix, package, version, libs=f"-l{self.name} -lm", cflags=cflags)
+
+    def shared(self, package: str, version: str, inputs: list[Word]) -> None:
+        self.run(self.tools["CC"], "-shared", "-s", "-Wl,-Bsymbolic", f"-Wl,-soname,{self.file}", "-o", self.lib / self.file,
+                 "-Wl,--whole-archive", *inputs, "-Wl,--no-whole-archive")
+        describe(self.prefix, package, version, soname=f"./{self.file}")
+
+
+def describe(prefix: pathlib.Path, package: str, version: str, libs: str = "", cflags: str = "", soname: str = "") -> None:
+    """A pkg-config file. meson.build passes `soname` to src/foundation/late."""
+    write_if_changed(prefix / f"lib/pkgconfig/{package}.pc", f"libdir={prefix}/lib\nincludedir={prefix}/include\nsoname={soname}\n"
+                     f"program_libs=-ltrilha-openssl\nName: {package}\nDescription: bundled\nVersion: {version}\nLibs: -L${{libdir}} {libs}\nCflags: -I${{includedir}} {cflags}\n")
+
+
+def sqlite(b: Build) -> None:
+    """The options are those of Debian's build that an application's own tables, or an erasure, depend on."""
+    options = ["SECURE_DELETE", "USE_URI", "SOUNDEX", "LIKE_DOESNT_MATCH_BLOBS", "MAX_VARIABLE_NUMBER=250000", "MAX_SCHEMA_RETRY=25", "DEFAULT_MEMSTATUS=0",
+               *(f"ENABLE_{name}" for name in ("COLUMN_METADATA", "DBSTAT_VTAB", "FTS4", "FTS3_PARENTHESIS", "FTS5", "MATH_FUNCTIONS", "RTREE"))]
+    b.headers("sqlite3/sqlite3.h")
+    b.static("sqlite3", "3.55.0", b.compile(b.files("sqlite3/sqlite3.c"), "-fvisibility=hidden", "-DHAVE_FDATASYNC", *(f"-DSQLITE_{each}" for each in options)))
+
+
+def utf8proc(b: Build) -> None:
+    b.headers("utf8proc.h")
+    b.static("libutf8proc", "2.8.0", b.compile(b.files("utf8proc.c"), "-fvisibility=hidden", "-DUTF8PROC_STATIC"), "-DUTF8PROC_STATIC")
+
+
+def idn2(b: Build) -> None:
+    b.configure("--disable-doc", "--disable-nls", "--with-included-libunistring", "--disable-gcc-warnings")
+    for folder in ("gl", "unistring", "lib"):
+        b.make("-C", folder)
+    b.headers("lib/idn2.h")
+    b.shared("libidn2", "2.3.3", [*b.files("lib/.libs/libidn2.a"), "-Wl,--undefined-version", "-Wl,--version-script=lib/idn2.map"])
+
+
+def openssl(b: Build) -> None:
+    """It reads no configuration file, since the system's is written for the system's build."""
+    without = "tests apps docs module legacy engine dso autoload-config quic comp cmp cms ct ts ocsp srp dtls http idea mdc2 rc2 rc4 seed sm2 sm3 sm4 aria"
+    without += " camellia cast bf whirlpool slh-dsa ui-console shared"
+    b.run("perl", "Configure", f"linux-{b.target.cpu}", "--openssldir=/etc/ssl", "-O2", "-w", *(f"no-{name}" for name in without.split()), cwd="openssl")
+    b.make("-C", "openssl", "build_libs")
+    b.headers("openssl/include/openssl/*.h", folder="openssl")
+    b.shared("libcrypto", "3.5.5", [*b.files("openssl/libcrypto.a", "openssl/libssl.a")])
+
+
+def pq(b: Build) -> None:
+    """The default folders of sockets and service files are Debian's."""
+    for file, old, new in (("source/src/include/pg_config_manual.h", '"/tmp"', '"/var/run/postgresql"'),
+                           ("additional_include/pg_config_paths.h", "/usr/local/pgsql/etc", "/etc/postgresql-common")):
+        (b.source / file).write_text((b.source / file).read_text().replace(old, new))
+    shutil.copy(b.source / "source/src/include/port/linux.h", b.source / "additional_include/pg_config_os.h")
+    unused = {"cryptohash", "hmac", "md5", "sha1", "sha2", "open", "dirmod", "inet_aton", "logging", "rmtree", "pgfnames", "restricted_token", "percentrepl"}
+    files = [path for path in b.files("source/src/**/*.c") if "win32" not in path.name and path.stem not in unused]
+    flags = ["-DFRONTEND", "-DUSE_OPENSSL", "-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL", "-DHAVE_STRSIGNAL", "-DHAVE_TERMIOS_H", "-DHAVE_INET_PTON", "-fwrapv",
+             "-fno-strict-aliasing", '-DPG_VERSION="18.6"', "-DPG_VERSION_NUM=180006", '-DPG_MAJORVERSION="18"', "-DPG_MAJORVERSION_NUM=18",
+             "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
+    b.headers("source/src/interfaces/libpq/libpq-[fe][ev]*.h", "source/src/include/postgres_ext.h")
+    b.shared("libpq", "18.6", b.compile(files, *flags, *(["-DSTRERROR_R_INT"] if b.target.libc == "musl" else [])))
+
+
+def pcre2(b: Build) -> None:
+    for name, suffix in (("config.h", "generic"), ("pcre2.h", "generic"), ("pcre2_chartables.c", "dist")):
+        shutil.copy(b.source / f"src/{name}.{suffix}", b.source / "src" / name)
+    unused = ("test", "dftables", "fuzzsupport", "jit_match", "jit_misc", "printint", "ucptables")
+    files = [path for path in b.files("src/pcre2_*.c") if not path.stem.endswith(unused)]
+    b.headers("src/pcre2.h")
+    b.shared("libpcre2-8", "10.46", b.compile(files, "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"))
+
+
+def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
+    b.run("cmake", "-G", "Ninja", "-S", folder, "-B", "built", "-DCMAKE_SYSTEM_NAME=Linux", f"-DCMAKE_SYSTEM_PROCESSOR={b.target.cpu}",
+          f"-DCMAKE_AR={b.tools['AR']}", f"-DCMAKE_RANLIB={b.tools['RANLIB']}", "-DCMAKE_C_FLAGS=-O2 -w", "-DCMAKE_BUILD_TYPE=MinSizeRel",
+          "-DCMAKE_POSITION_INDEPENDENT_CODE=ON", "-DBUILD_SHARED_LIBS=OFF", "-DBUILD_TESTING=OFF", f"-DCMAKE_FIND_ROOT_PATH={b.prefix}",
+          *(f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY" for kind in ("INCLUDE", "LIBRARY", "PACKAGE")), *options)
+    b.run("ninja", "-C", "built", goal)
+
+
+def fyaml(b: Build) -> None:
+    cmake(b, ".", "fyaml", "-DENABLE_PORTABLE_TARGET=ON", "-DENABLE_LIBCLANG=OFF", "-DENABLE_NETWORK=OFF")
+    b.headers("include/libfyaml.h")
+    b.shared("libfyaml", "0.9.4", [*b.files("built/libfyaml.a")])
+
+
+def zstd(b: Build) -> None:
+    b.headers("zstd/lib/zstd*.h")
+    b.shared("libzstd", "1.5.7", b.compile(b.files("zstd/lib/common/*.c", "zstd/lib/*compress/*.c"), "-DZSTD_DISABLE_ASM"))
+
+
+def curl(b: Build) -> None:
+    """HTTP and HTTPS only. It trusts the certificates in OpenSSL's default places."""
+    off = ("BUILD_CURL_EXE", "BUILD_EXAMPLES", "BUILD_LIBCURL_DOCS", "BUILD_MISC_DOCS", "CURL_USE_LIBPSL", "CURL_USE_LIBSSH2", "CURL_USE_PKGCONFIG", "CURL_ZLIB",
+           "CURL_BROTLI", "CURL_ZSTD", "USE_NGHTTP2", "USE_LIBIDN2", "CURL_HIDDEN_SYMBOLS")
+    crypto = b.lib / "libtrilha-openssl.so"
+    cmake(b, "curl", "libcurl_static", "-DHTTP_ONLY=ON", "-DCURL_USE_OPENSSL=ON", "-DCURL_CA_BUNDLE=none", "-DCURL_CA_PATH=none", "-DCURL_CA_FALLBACK=ON",
+          "-DCURL_DISABLE_INSTALL=ON", "-DCMAKE_DISABLE_FIND_PACKAGE_Perl=ON",
+          "-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=50", f"-DOPENSSL_INCLUDE_DIR={b.include}",
+          f"-DOPENSSL_CRYPTO_LIBRARY={crypto}", f"-DOPENSSL_SSL_LIBRARY={crypto}", *(f"-D{name}=OFF" for name in off))
+    b.headers("curl/include/curl/*.h", folder="curl")
+    # Node 20 has OpenSSL 3.0, which lacks this function. libcurl only traces its result.
+    (b.source / "group.c").write_text("const char *SSL_get0_group_name(void *ssl) { return 0; }")
+    b.shared("libcurl", "8.22.0", [*b.files("built/lib/libcurl.a"), *b.compile(b.files("group.c"), "-fvisibility=hidden")])
+
+
+def microhttpd(b: Build) -> None:
+    b.configure(*(f"--disable-{name}" for name in ("doc", "examples", "tools", "curl", "https", "dauth", "postprocessor")))
+    b.make("-C", "src/microhttpd", "libmicrohttpd.la")
+    b.headers("src/include/microhttpd.h")
+    b.shared("libmicrohttpd", "1.0.1", [*b.files("src/microhttpd/.libs/libmicrohttpd.a")])
+
+
+RECIPES: tuple[Callable[[Build], None], ...] = (openssl, sqlite, utf8proc, idn2, pq, pcre2, fyaml, zstd, curl, microhttpd)
+
+
+def mark_of(b: Build, recipe: Callable[[Build], None]) -> pathlib.Path:
+    """The file that exists if the library was built from this source, by this recipe and with this compiler."""
+    inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), pathlib.Path(b.tools["CC"]).read_text(),
+              inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake)]
+    return b.prefix / "built" / f"{b.name}-{hashlib.sha256(''.join(inputs).encode()).hexdigest()[:16]}"
+
+
+def build(target: Target) -> pathlib.Path:
+    """Builds the libraries that are not up to date. Returns the prefix."""
+    for recipe in RECIPES:
+        b, source = Build(target, recipe.__name__), sources.SOURCES[recipe.__name__]
+        mark = mark_of(b, recipe)
+        if mark.exists():
+            continue
+        say(f"building {source.title} for {target.name}")
+        sources.unpack(source, b.source)
+        for folder in (b.lib, mark.parent):
+            folder.mkdir(parents=True, exist_ok=True)
+        for old in mark.parent.glob(f"{b.name}-*"):
+            old.unlink()
+        recipe(b)
+        write_if_changed(b.prefix / "notices" / b.name, "\n".join((b.source / name).read_text() for name in source.notices))
+        shutil.rmtree(b.source)
+        mark.touch()
+    for package, (headers, soname) in OF_THE_SYSTEM.items():
+        shutil.copytree(f"/usr/include/{headers}", b.include / headers, dirs_exist_ok=True)
+        describe(b.prefix, package, run("pkg-config", "--modversion", package).strip(), soname=soname)
+    return b.prefix

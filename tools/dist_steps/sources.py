@@ -1,0 +1,87 @@
+"""The sources of the bundled libraries, pinned by digest. They come from the registries that cargo and apt are configured with."""
+import dataclasses
+import hashlib
+import pathlib
+import shutil
+import sys
+import tempfile
+import urllib.request
+
+from .toolchain import CACHE, run, say
+
+
+@dataclasses.dataclass(frozen=True)
+class Source:
+    title: str
+    origin: str  # a crate as NAME@VERSION, or a path below Debian's pool/main
+    sha256: str
+    licence: str
+    notices: tuple[str, ...]  # files with the licence's text, in the source or, if absolute, on this system
+
+
+SOURCES = {
+    "sqlite": Source("SQLite 3.55.0", "libsqlite3-sys@0.41.0", "7afda52a0fe64b054cb7027592478e1121f85e3a81cb767e9920eeb4578572aa", "public domain", ()),
+    # Debian 12's version, so that both builds give a subject the same canonical form.
+    "utf8proc": Source("utf8proc 2.8.0", "u/utf8proc/utf8proc_2.8.0.orig.tar.gz",
+                       "a0a60a79fe6f6d54e7d411facbfcc867a6e198608f2cd992490e46f04b1bcecc", "MIT and Unicode", ("LICENSE.md",)),
+    "idn2": Source("libidn2 2.3.3", "libi/libidn2/libidn2_2.3.3.orig.tar.gz", "f3ac987522c00d33d44b323cae424e2cffcb4c63c6aa6cd1376edacbf1c36eb0",
+                   "LGPL 3 or later, and Unicode", ("COPYING.LESSERv3", "COPYING", "COPYING.unicode")),
+    "openssl": Source("OpenSSL 3.5.5", "openssl-src@300.5.5+3.5.5", "3f1787d533e03597a7934fd0a765f0d28e94ecc5fb7789f8053b1e699a56f709",
+                      "Apache 2.0", ("openssl/LICENSE.txt",)),
+    "pq": Source("libpq 18.6", "pq-src@0.3.14+libpq-18.6", "b335e98a4cdac5e3bff3fa043a45142a4b6dc9bc02885fc769ba4d30282c4dec",
+                 "PostgreSQL", ("/usr/share/doc/libpq5/copyright",)),
+    "pcre2": Source("PCRE2 10.46", "p/pcre2/pcre2_10.46.orig.tar.gz", "8d28d7f2c3b970c3a4bf3776bcbb5adfc923183ce74bc8df1ebaad8c1985bd07",
+                    "BSD", ("LICENCE.md",)),
+    # Versions before 0.9 contain a header under the GPL.
+    "fyaml": Source("libfyaml 0.9.4", "libf/libfyaml/libfyaml_0.9.4.orig.tar.gz", "e76b79f0e98dc9a143c57bc4b7dfce27e0155deee4c373a86059d0599cbcc29e",
+                    "MIT", ("LICENSE",)),
+    "zstd": Source("Zstandard 1.5.7", "zstd-sys@2.1.3+zstd.1.5.7", "f729a06d0257428fd9d997ac8db7e1407bd0262ab016b085b36bc52957c0052d",
+                   "BSD", ("zstd/LICENSE",)),
+    "curl": Source("libcurl 8.22.0", "curl-sys@0.4.91+curl-8.22.0", "cd39579123e45bf762716bb893d43886ed1cabe6289455be29a4f1d4e37afb06",
+                   "curl", ("curl/COPYING",)),
+    "microhttpd": Source("libmicrohttpd 1.0.1", "libm/libmicrohttpd/libmicrohttpd_1.0.1.orig.tar.gz",
+                         "a89e09fc9b4de34dde19f4fcb4faaa1ce10299b9908db1132bbfa1de47882b94", "LGPL 2.1 or later", ("COPYING",)),
+}
+
+
+def from_cargo(origin: str, scratch: pathlib.Path) -> bytes:
+    name, version = origin.split("@")
+    (scratch / "Cargo.toml").write_text(f'[package]\nname = "fetch"\nversion = "0.0.0"\n[lib]\npath = "none.rs"\n[workspace]\n[dependencies]\n'
+                                        f'{name} = {{ version = "={version.partition("+")[0]}", default-features = false }}\n')
+    for configuration in pathlib.Path.home().glob(".cargo/config*"):
+        shutil.copy(configuration, scratch)
+    run("cargo", "fetch", cwd=scratch, CARGO_HOME=str(scratch))
+    return next(scratch.glob(f"registry/cache/*/{name}-{version}.crate")).read_bytes()
+
+
+def from_debian(origin: str, scratch: pathlib.Path) -> bytes:
+    mirror = run("apt-get", "download", "--print-uris", "hostname", cwd=scratch).rpartition("/pool/")[0].rpartition("'")[2]
+    if not mirror.startswith("http"):
+        sys.exit("dist: apt has no Debian mirror over HTTP; run `apt-get update`")
+    with urllib.request.urlopen(f"{mirror}/pool/main/{origin}", timeout=120) as answer:
+        return bytes(answer.read())
+
+
+def archive(source: Source) -> pathlib.Path:
+    path = CACHE / "sources" / source.origin.rpartition("/")[2]
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if path.exists():
+        content = path.read_bytes()
+    else:
+        say(f"downloading {source.title}")
+        with tempfile.TemporaryDirectory() as scratch:
+            try:
+                content = (from_cargo if "@" in source.origin else from_debian)(source.origin, pathlib.Path(scratch))
+            except OSError as error:
+                sys.exit(f"dist: cannot download {source.origin}: {error}. A copy of it can be put at {path}")
+    if hashlib.sha256(content).hexdigest() != source.sha256:
+        path.unlink(missing_ok=True)
+        sys.exit(f"dist: {source.origin} does not have the pinned SHA-256, and was not used; run again to download it anew")
+    path.write_bytes(content)
+    return path
+
+
+def unpack(source: Source, folder: pathlib.Path) -> None:
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    run("tar", "-x", "--no-same-owner", "--strip-components=1", "-f", archive(source), "-C", folder)

@@ -1,0 +1,65 @@
+"""The targets, and the compiler for each."""
+import dataclasses
+import os
+import pathlib
+import shlex
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+TOOLS = ROOT / "build-tools/dist"
+CACHE = ROOT / "build-tools/dist-cache"
+JOBS = len(os.sched_getaffinity(0))
+Word = str | pathlib.Path
+
+
+@dataclasses.dataclass(frozen=True)
+class Target:
+    name: str  # as bindings/node/src/platform.ts has it
+    cpu: str
+    libc: str
+
+    @property
+    def triple(self) -> str:
+        return f"{self.cpu}-linux-{self.libc}"
+
+    @property
+    def home(self) -> pathlib.Path:
+        return CACHE / self.name
+
+
+TARGETS = {target.name: target for target in (
+    Target("linux-x64", "x86_64", "gnu"), Target("linux-x64-musl", "x86_64", "musl"),
+    Target("linux-arm64", "aarch64", "gnu"), Target("linux-arm64-musl", "aarch64", "musl"))}
+
+
+def say(text: str) -> None:
+    print(f"dist: {text}", flush=True)
+
+
+def run(*words: Word, cwd: pathlib.Path | None = None, **variables: str) -> str:
+    """Returns the output. On a failure, prints its end and exits."""
+    done = subprocess.run(words, cwd=cwd, env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace", check=False)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout[-4000:]}\ndist: this failed in {cwd or '.'}: {shlex.join(map(str, words))[:300]}")
+    return done.stdout
+
+
+def write_if_changed(path: pathlib.Path, text: str) -> None:
+    if not path.exists() or path.read_text() != text:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+
+def programs(target: Target) -> dict[str, str]:
+    """CC, AR and RANLIB. Without a version, zig would link against the newest glibc."""
+    [zig] = TOOLS.glob("lib/python*/site-packages/ziglang/zig")
+    system = f"{target.triple}.2.28" if target.libc == "gnu" else f"{target.triple} -dynamic"
+    commands = {"CC": f"cc -target {system} -fno-sanitize=undefined -g0 -fstack-protector-strong", "AR": "ar", "RANLIB": "ranlib"}
+    cache = shlex.quote(str(CACHE / "zig"))
+    for name, command in commands.items():
+        script = target.home / "bin" / name.lower()
+        write_if_changed(script, f'#!/bin/sh\nZIG_GLOBAL_CACHE_DIR={cache} ZIG_LOCAL_CACHE_DIR={cache} exec {shlex.quote(str(zig))} {command} "$@"\n')
+        script.chmod(0o755)
+    return {name: str(target.home / "bin" / name.lower()) for name in commands}
