@@ -1,4 +1,5 @@
 """A root file system that has only Node, the libraries that Node needs, and Trilha's two archives."""
+import json
 import pathlib
 import shlex
 import shutil
@@ -40,6 +41,7 @@ class Root:
         self.add_c_library()
         if self.emulated:
             shutil.copy("/usr/bin/qemu-aarch64-static", path / "qemu")
+            self.add_libsql()
         [program] = dist.glob(f"trilha-*[0-9]-{target.name}.tar.gz")
         run("tar", "-xf", program, "-C", path / "opt")
         run("tar", "-xf", dist / "trilha-node.tgz", "--strip-components=1", "-C", path / PACKAGE[1:])
@@ -51,10 +53,20 @@ class Root:
             run("dpkg-deb", "-x", archive(MUSL[self.target.cpu]), self.path / "musl")
             next(self.path.glob("musl/usr/lib/*/libc.so")).rename(self.path / f"lib/ld-musl-{self.target.cpu}.so.1")
             shutil.rmtree(self.path / "musl")
+            shutil.copy(next(self.path.glob("node/*.libs/libgcc_s*")), self.path / "lib/libgcc_s.so.1")
             return
         folder = pathlib.Path("/usr/aarch64-linux-gnu/lib" if self.emulated else "/lib/x86_64-linux-gnu")
         for pattern in GLIBC:
             shutil.copy(next(folder.glob(pattern)), self.path / "lib")
+
+    def add_libsql(self):
+        """The package's tests use it as an application's own SQLite, and npm has installed only this machine's build."""
+        version = json.loads((ROOT / "bindings/node/package.json").read_text())["devDependencies"]["libsql"]
+        name = f"@libsql/linux-arm64-{self.target.libc}"
+        folder = self.path / "node_modules" / name
+        folder.mkdir(parents=True)
+        run("npm", "pack", f"{name}@{version}", cwd=folder)
+        run("tar", "-xf", next(folder.glob("*.tgz")), "--strip-components=1", "-C", folder)
 
     def start(self, *words, **variables):
         """In mounts of its own, as a user who is root only there."""

@@ -92,14 +92,13 @@ def the_program_publishes_archives_and_replays(root):
         trilha("archive", "run", "--to", (cold := secrets.token_hex(4)), "--before", "now", "--yes")
         assert list((root.path / "tmp" / cold).glob("*/*.parquet"))
         assert [json.loads(line)["payload"]["n"] for line in trilha("events", "replay", "--json").splitlines()] == [0, 1, 2]
-    kafka = root.write("kafka.yaml", "kafka: {brokers: '127.0.0.1:1', topics: [{name: all, types: [order.placed]}], forward: {types: [order.placed]}}")
+    kafka = root.write("kafka.yaml", "kafka: {brokers: ['127.0.0.1:1'], topics: [{name: all, types: [order.placed]}], forward: {types: [order.placed]}}")
     assert "librdkafka.so.1" in trilha("kafka", "forward", "--once", "--config", kafka, status=1)
 
 
-def npx_runs_the_program_with_its_status(root):
-    program = json.loads((root.path / PACKAGE[1:] / "package.json").read_text())["bin"]["trilha"]
-    assert root.run(NODE, f"{PACKAGE}/{program}", "--version") == root.run(PROGRAM, "--version")
-    root.run(NODE, f"{PACKAGE}/{program}", "no-such-command", status=2)
+def the_package_finds_its_program(root):
+    program = root.run(NODE, f"{PACKAGE}/dist/src/program.js").strip()
+    assert f"/{root.target.name}/" in program and root.run(program, "--version") == root.run(PROGRAM, "--version")
 
 
 def receiver(root):
@@ -160,7 +159,7 @@ def test_the_checksums_match_and_the_package_is_small():
 for target in sys.argv[2:] or TARGETS:
     for check in (no_file_needs_more_than_the_oldest_c_library, yaml_patterns_host_names_and_sealed_fields_work, the_program_publishes_archives_and_replays,
                   the_service_answers_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
-                  *[npx_runs_the_program_with_its_status] * (TARGETS[target].cpu == "x86_64")):
+                  the_package_finds_its_program):
         globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(root_of(target))
 with STACK:
     tap.run(globals())

@@ -63,7 +63,8 @@ class Build:
 def describe(prefix: pathlib.Path, package: str, version: str, libs: str = "", cflags: str = "", soname: str = "") -> None:
     """A pkg-config file. meson.build passes `soname` to src/foundation/late."""
     write_if_changed(prefix / f"lib/pkgconfig/{package}.pc", f"libdir={prefix}/lib\nincludedir={prefix}/include\nsoname={soname}\n"
-                     f"program_libs=-ltrilha-openssl\nName: {package}\nDescription: bundled\nVersion: {version}\nLibs: -L${{libdir}} {libs}\nCflags: -I${{includedir}} {cflags}\n")
+                     f"program_libs=-ltrilha-openssl\nName: {package}\nDescription: bundled\nVersion: {version}\n"
+                     f"Libs: -L${{libdir}} {libs}\nCflags: -I${{includedir}} {cflags}\n")
 
 
 def sqlite(b: Build) -> None:
@@ -105,9 +106,9 @@ def pq(b: Build) -> None:
     shutil.copy(b.source / "source/src/include/port/linux.h", b.source / "additional_include/pg_config_os.h")
     unused = {"cryptohash", "hmac", "md5", "sha1", "sha2", "open", "dirmod", "inet_aton", "logging", "rmtree", "pgfnames", "restricted_token", "percentrepl"}
     files = [path for path in b.files("source/src/**/*.c") if "win32" not in path.name and path.stem not in unused]
-    flags = ["-DFRONTEND", "-DUSE_OPENSSL", "-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL", "-DHAVE_STRSIGNAL", "-DHAVE_TERMIOS_H", "-DHAVE_INET_PTON", "-fwrapv",
-             "-fno-strict-aliasing", '-DPG_VERSION="18.6"', "-DPG_VERSION_NUM=180006", '-DPG_MAJORVERSION="18"', "-DPG_MAJORVERSION_NUM=18",
-             "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
+    flags = ["-DFRONTEND", "-DUSE_OPENSSL", "-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL", "-DHAVE_STRSIGNAL", "-DHAVE_TERMIOS_H", "-DHAVE_INET_PTON",
+             "-fwrapv", "-fno-strict-aliasing", '-DPG_VERSION="18.6"', "-DPG_VERSION_NUM=180006", '-DPG_MAJORVERSION="18"',
+             "-DPG_MAJORVERSION_NUM=18", "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
     b.headers("source/src/interfaces/libpq/libpq-[fe][ev]*.h", "source/src/include/postgres_ext.h")
     b.shared("libpq", "18.6", b.compile(files, *flags, *(["-DSTRERROR_R_INT"] if b.target.libc == "musl" else [])))
 
@@ -118,7 +119,7 @@ def pcre2(b: Build) -> None:
     unused = ("test", "dftables", "fuzzsupport", "jit_match", "jit_misc", "printint", "ucptables")
     files = [path for path in b.files("src/pcre2_*.c") if not path.stem.endswith(unused)]
     b.headers("src/pcre2.h")
-    b.shared("libpcre2-8", "10.46", b.compile(files, "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"))
+    b.shared("libpcre2-8", "10.42", b.compile(files, "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"))
 
 
 def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
@@ -142,8 +143,8 @@ def zstd(b: Build) -> None:
 
 def curl(b: Build) -> None:
     """HTTP and HTTPS only. It trusts the certificates in OpenSSL's default places."""
-    off = ("BUILD_CURL_EXE", "BUILD_EXAMPLES", "BUILD_LIBCURL_DOCS", "BUILD_MISC_DOCS", "CURL_USE_LIBPSL", "CURL_USE_LIBSSH2", "CURL_USE_PKGCONFIG", "CURL_ZLIB",
-           "CURL_BROTLI", "CURL_ZSTD", "USE_NGHTTP2", "USE_LIBIDN2", "CURL_HIDDEN_SYMBOLS")
+    off = ("BUILD_CURL_EXE", "BUILD_EXAMPLES", "BUILD_LIBCURL_DOCS", "BUILD_MISC_DOCS", "CURL_USE_LIBPSL", "CURL_USE_LIBSSH2", "CURL_USE_PKGCONFIG",
+           "CURL_ZLIB", "CURL_BROTLI", "CURL_ZSTD", "USE_NGHTTP2", "USE_LIBIDN2", "CURL_HIDDEN_SYMBOLS")
     crypto = b.lib / "libtrilha-openssl.so"
     cmake(b, "curl", "libcurl_static", "-DHTTP_ONLY=ON", "-DCURL_USE_OPENSSL=ON", "-DCURL_CA_BUNDLE=none", "-DCURL_CA_PATH=none", "-DCURL_CA_FALLBACK=ON",
           "-DCURL_DISABLE_INSTALL=ON", "-DCMAKE_DISABLE_FIND_PACKAGE_Perl=ON",
@@ -186,7 +187,6 @@ def build(target: Target) -> pathlib.Path:
         for old in mark.parent.glob(f"{b.name}-*"):
             old.unlink()
         recipe(b)
-        write_if_changed(b.prefix / "notices" / b.name, "\n".join((b.source / name).read_text() for name in source.notices))
         shutil.rmtree(b.source)
         mark.touch()
     for package, (headers, soname) in OF_THE_SYSTEM.items():

@@ -16,7 +16,7 @@ class Source:
     origin: str  # a crate as NAME@VERSION, or a path below Debian's pool/main
     sha256: str
     licence: str
-    notices: tuple[str, ...]  # files with the licence's text, in the source or, if absolute, on this system
+    notices: tuple[str, ...]  # files with the licence's text, in the source or, if absolute, on this system; of a header, its first comment
 
 
 SOURCES = {
@@ -25,16 +25,18 @@ SOURCES = {
     "utf8proc": Source("utf8proc 2.8.0", "u/utf8proc/utf8proc_2.8.0.orig.tar.gz",
                        "a0a60a79fe6f6d54e7d411facbfcc867a6e198608f2cd992490e46f04b1bcecc", "MIT and Unicode", ("LICENSE.md",)),
     "idn2": Source("libidn2 2.3.3", "libi/libidn2/libidn2_2.3.3.orig.tar.gz", "f3ac987522c00d33d44b323cae424e2cffcb4c63c6aa6cd1376edacbf1c36eb0",
-                   "LGPL 3 or later, and Unicode", ("COPYING.LESSERv3", "COPYING", "COPYING.unicode")),
+                   "LGPL 3 or later, as are its parts of libunistring and gnulib; Unicode",
+                   ("COPYING", "COPYING.LESSERv3", "/usr/share/common-licenses/GPL-3", "COPYING.unicode")),
     "openssl": Source("OpenSSL 3.5.5", "openssl-src@300.5.5+3.5.5", "3f1787d533e03597a7934fd0a765f0d28e94ecc5fb7789f8053b1e699a56f709",
                       "Apache 2.0", ("openssl/LICENSE.txt",)),
     "pq": Source("libpq 18.6", "pq-src@0.3.14+libpq-18.6", "b335e98a4cdac5e3bff3fa043a45142a4b6dc9bc02885fc769ba4d30282c4dec",
                  "PostgreSQL", ("/usr/share/doc/libpq5/copyright",)),
-    "pcre2": Source("PCRE2 10.46", "p/pcre2/pcre2_10.46.orig.tar.gz", "8d28d7f2c3b970c3a4bf3776bcbb5adfc923183ce74bc8df1ebaad8c1985bd07",
-                    "BSD", ("LICENCE.md",)),
+    # Debian 12's version, so that both builds accept the same patterns.
+    "pcre2": Source("PCRE2 10.42", "p/pcre2/pcre2_10.42.orig.tar.gz", "c33b418e3b936ee3153de2c61cc638e7e4fe3156022a5c77d0711bcbb9d64f1f",
+                    "BSD", ("LICENCE",)),
     # Versions before 0.9 contain a header under the GPL.
     "fyaml": Source("libfyaml 0.9.4", "libf/libfyaml/libfyaml_0.9.4.orig.tar.gz", "e76b79f0e98dc9a143c57bc4b7dfce27e0155deee4c373a86059d0599cbcc29e",
-                    "MIT", ("LICENSE",)),
+                    "MIT; its xxHash is under BSD 2-Clause, and its BLAKE3 under CC0", ("LICENSE", "src/xxhash/xxhash.h")),
     "zstd": Source("Zstandard 1.5.7", "zstd-sys@2.1.3+zstd.1.5.7", "f729a06d0257428fd9d997ac8db7e1407bd0262ab016b085b36bc52957c0052d",
                    "BSD", ("zstd/LICENSE",)),
     "curl": Source("libcurl 8.22.0", "curl-sys@0.4.91+curl-8.22.0", "cd39579123e45bf762716bb893d43886ed1cabe6289455be29a4f1d4e37afb06",
@@ -85,3 +87,12 @@ def unpack(source: Source, folder: pathlib.Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     run("tar", "-x", "--no-same-owner", "--strip-components=1", "-f", archive(source), "-C", folder)
+
+
+def licence_text(source: Source) -> str:
+    def read(name: str) -> str:
+        if name.startswith("/"):
+            return pathlib.Path(name).read_text()
+        text = run("tar", "-xO", "--wildcards", "--no-wildcards-match-slash", "-f", archive(source), f"*/{name}")
+        return text.partition("*/")[0] if name.endswith(".h") else text
+    return "\n".join(map(read, source.notices))

@@ -21,28 +21,50 @@ static void *stop_threads(void *session) {
   return NULL;
 }
 
-static void stop_before_exit(int status, void *data) {
-  node_exit_hook *hook = data;
+/* False: the threads still run. */
+static bool stop_in_time(node_exit_hook *hook) {
   node_session *session = hook->session;
   if (session == NULL) {
     free(hook);
-    return;
+    return true;
   }
   struct timespec deadline;
   pthread_t stopper;
-  if (timespec_get(&deadline, TIME_UTC) != 0 && pthread_create(&stopper, NULL, stop_threads, session) == 0) {
-    deadline.tv_sec += EXIT_WAIT_S;
-    if (pthread_timedjoin_np(stopper, NULL, &deadline) == 0) return;
-  }
+  if (timespec_get(&deadline, TIME_UTC) == 0 || pthread_create(&stopper, NULL, stop_threads, session) != 0)
+    return false;
+  deadline.tv_sec += EXIT_WAIT_S;
+  return pthread_timedjoin_np(stopper, NULL, &deadline) == 0;
+}
+
+#ifdef __GLIBC__
+static void stop_before_exit(int status, void *hook) {
+  if (stop_in_time(hook)) return;
   (void)fflush(NULL);
   _exit(status); /* the remaining exit handlers are not safe while those threads run */
 }
+
+static int register_hook(node_exit_hook *hook) {
+  return on_exit(stop_before_exit, hook);
+}
+#else
+/* musl does not pass the exit status to a handler, so the remaining ones cannot be skipped. A blocked thread that wakes
+ * during them can still crash the exiting process. */
+int __cxa_atexit(void (*handler)(void *), void *argument, void *module);
+
+static void stop_before_exit(void *hook) {
+  (void)stop_in_time(hook);
+}
+
+static int register_hook(node_exit_hook *hook) {
+  return __cxa_atexit(stop_before_exit, hook, NULL);
+}
+#endif
 
 node_exit_hook *node_exit_hook_add(node_session *session) {
   node_exit_hook *hook = calloc(1, sizeof *hook);
   if (hook == NULL) return NULL;
   hook->session = session;
-  if (on_exit(stop_before_exit, hook) == 0) return hook;
+  if (register_hook(hook) == 0) return hook;
   free(hook);
   return NULL;
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { PACKAGE, counterType, scratch } from './fixture.js';
@@ -87,7 +87,7 @@ test('the package excludes no platform and no version of an ORM, and explains wh
   assert.match(run(app, 'bundled.cjs', `require('./bundle/index.js')${open}`), /^ADDON_UNUSABLE .*keep it external/);
 });
 
-test("the package's command runs the program with its input, status and signals", async () => {
+test("the package's command becomes the program, with its input and status", async () => {
   const command = join(app, 'node_modules/.bin/trilha');
   const options = { cwd: app, env: { ...env, TRILHA_STORE: 'sqlite:command.db' }, encoding: 'utf8' } as const;
   assert.equal(spawnSync(command, ['init'], options).status, 0);
@@ -97,9 +97,10 @@ test("the package's command runs the program with its input, status and signals"
   const publisher = spawn(command, ['publish', '--ndjson', '--json'], options);
   publisher.stdin.write('{"tipo": "a", "origem": "test", "payload": {"n": 1}}\n');
   await once(publisher.stdout, 'data');
-  publisher.kill('SIGTERM');
-  // The program shares the pipes, so they close only when it has ended too.
-  assert.equal((await once(publisher, 'close'))[1], null);
+  const running = readlinkSync(`/proc/${publisher.pid}/exe`);
+  publisher.stdin.end();
+  assert.deepEqual(await once(publisher, 'close'), [0, null]);
+  assert.match(running, /prebuilds\/[^/]+\/trilha$/);
 });
 
 if (process.env.TRILHA_TEST_GIT === '1') {
