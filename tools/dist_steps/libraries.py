@@ -119,7 +119,8 @@ def pcre2(b: Build) -> None:
     unused = ("test", "dftables", "fuzzsupport", "jit_match", "jit_misc", "printint", "ucptables")
     files = [path for path in b.files("src/pcre2_*.c") if not path.stem.endswith(unused)]
     b.headers("src/pcre2.h")
-    b.shared("libpcre2-8", "10.42", b.compile(files, "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"))
+    flags = "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"
+    b.shared("libpcre2-8", "10.42", b.compile(files, *flags))
 
 
 def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
