@@ -78,7 +78,7 @@ def archive(source: Source) -> pathlib.Path:
                 sys.exit(f"dist: cannot download {source.origin}: {error}. A copy of it can be put at {path}")
     if hashlib.sha256(content).hexdigest() != source.sha256:
         path.unlink(missing_ok=True)
-        sys.exit(f"dist: {source.origin} does not have the pinned SHA-256, and was not used; run again to download it anew")
+        sys.exit(f"dist: {source.origin} does not have the pinned SHA-256, and was not used; the next run downloads it again")
     path.write_bytes(content)
     return path
 

@@ -7,8 +7,8 @@
 #include "registry/applied.h"
 #include "registry/plan.h"
 
-/* The revision follows the clock. A counter would repeat after a restore or a failover, and running processes would go
- * on with the rules of a version that was lost and registered again. */
+/* The revision follows the clock, in Unix milliseconds. A counter would repeat after a restore or a failover, and
+ * running processes would go on with the rules of a version that was lost and registered again. */
 static trilha_status write_plan(trilha_registry *registry, trilha_registry_plan *plan, trilha_deadline deadline,
                                 trilha_error *err) {
   trilha_store *store = registry->store;

@@ -6,9 +6,8 @@
 #include "seal/seal_internal.h"
 #include "store/operator.h"
 
-#define COPIED_KEYS                                                                                               \
-  "key_store_detached" /* in the log's state: how much more often than the log it was detached when the log first \
-                          sealed; absent: 0 */
+/* In the log's state: the key database's detachments minus the log's, when the log first sealed. Absent: 0. */
+#define COPIED_KEYS "key_store_detached"
 
 void trilha_seal_scratch_done(trilha_seal_scratch *scratch) {
   trilha_aead_done(&scratch->aead);
