@@ -183,6 +183,7 @@ CREATE FUNCTION billing.inbox_conflicts(p_tenant text, p_consumer text, p_messag
     SET enable_bitmapscan TO 'off'
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
+    SET jit TO 'off'
     AS $$
     WITH RECURSIVE place (tenant_id, consumer) AS (
         (SELECT m.tenant_id, m.consumer FROM "billing".inbox_repeat m WHERE p_message IS NOT NULL ORDER BY m.tenant_id, m.consumer LIMIT 1)
@@ -244,6 +245,7 @@ CREATE FUNCTION billing.inbox_list(p_tenant text, p_consumer text, p_message uui
     SET enable_bitmapscan TO 'off'
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
+    SET jit TO 'off'
     AS $$
     WITH RECURSIVE place (tenant_id, consumer) AS (
         (SELECT m.tenant_id, m.consumer FROM "billing".inbox_message m WHERE p_message IS NOT NULL ORDER BY m.tenant_id, m.consumer LIMIT 1)
@@ -632,6 +634,7 @@ CREATE FUNCTION billing.outbox_cancel_delayed(tenant_id text, delay_key text) RE
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
     IF (char_length(outbox_cancel_delayed.tenant_id) BETWEEN 1 AND 255 AND char_length(outbox_cancel_delayed.delay_key) BETWEEN 1 AND 255) IS NOT TRUE THEN
@@ -650,6 +653,7 @@ CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_aft
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 #variable_conflict use_column
 DECLARE
@@ -852,6 +856,7 @@ CREATE FUNCTION billing.outbox_counter_catch_up() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_sort TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
     UPDATE "billing".outbox_aggregate a SET deferred = false, last_sequence = greatest(a.last_sequence, m.aggregate_sequence),
@@ -903,6 +908,7 @@ $$;
 CREATE FUNCTION billing.outbox_delayed_check_id(p_message uuid) RETURNS void
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
     PERFORM "billing".outbox_refuse_message_id() FROM "billing".outbox_delayed d WHERE d.message_id = p_message;
@@ -1206,6 +1212,7 @@ CREATE FUNCTION billing.outbox_enqueue_delayed(tenant_id text, aggregate_type te
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 #variable_conflict use_column
 DECLARE
@@ -1296,6 +1303,7 @@ CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 #variable_conflict use_column
 DECLARE
@@ -1336,6 +1344,7 @@ CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint
     SET enable_hashjoin TO 'off'
     SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 #variable_conflict use_column
 DECLARE
@@ -1491,6 +1500,7 @@ CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
     cause CONSTANT text := "billing".outbox_public_cause(NEW.error_code, NEW.error_text);
@@ -1987,6 +1997,7 @@ CREATE FUNCTION billing.outbox_message_boundary(p_low uuid, p_high uuid, p_offse
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_sort TO 'off'
+    SET jit TO 'off'
     AS $$
     SELECT m.message_id FROM "billing".outbox_message m WHERE m.message_id BETWEEN p_low AND p_high ORDER BY m.message_id DESC OFFSET p_offset LIMIT 1
 $$;
@@ -2143,6 +2154,7 @@ CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_dis
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
     m "billing".outbox_message%ROWTYPE;
@@ -2661,6 +2673,7 @@ CREATE FUNCTION billing.outbox_quotas() RETURNS TABLE(destination text, quota bi
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
     AS $$
     WITH quota AS MATERIALIZED (
         SELECT d.destination AS number, d.name, min(w.tenant_quota) AS quota
@@ -2736,6 +2749,7 @@ CREATE FUNCTION billing.outbox_renew(p_destination smallint, p_tenant text, p_du
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
     UPDATE "billing".outbox_lane SET due_at = clock_timestamp() + p_lease_ms * interval '1 ms'
     WHERE destination = p_destination AND tenant_id = p_tenant AND due_at = p_due AND aggregate_id = p_aggregate AND lease_token = p_token
@@ -3605,6 +3619,7 @@ CREATE FUNCTION billing.outbox_service_may(p_credential text, p_destination smal
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 #variable_conflict use_column
 DECLARE
@@ -3683,6 +3698,7 @@ CREATE FUNCTION billing.outbox_settle(p_destination smallint, p_places tid[], p_
     SET enable_mergejoin TO 'off'
     SET enable_memoize TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 DECLARE
     n integer := coalesce(array_length(p_tenants, 1), 0);

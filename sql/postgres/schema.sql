@@ -26,6 +26,7 @@ CREATE FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_ten
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 BEGIN
     -- OFFSET 0 keeps the planner from choosing the index on origem.
@@ -306,6 +307,7 @@ CREATE FUNCTION core.archive_remove(p_first bigint, p_limit bigint) RETURNS text
     SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_custom_plan'
     SET row_security TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
     part core.archive_part;
@@ -393,6 +395,7 @@ CREATE FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) RETURNS v
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
     part core.archive_part;
@@ -2716,6 +2719,7 @@ CREATE FUNCTION core.partition_copy_ids(p_batch bigint) RETURNS bigint
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET plan_cache_mode TO 'force_custom_plan'
+    SET jit TO 'off'
     AS $$
 DECLARE
     state core.event_log_conversion;
@@ -2780,6 +2784,7 @@ CREATE FUNCTION core.partition_drop(p_archived bigint) RETURNS integer
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
     oldest CONSTANT bigint := (SELECT min(e.sequence_number) FROM core.event_log e WHERE e.sequence_number > p_archived);
@@ -3234,6 +3239,7 @@ $$;
 CREATE FUNCTION core.refuse_archived_id() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
     IF pg_catalog.current_setting('transaction_isolation') OPERATOR(pg_catalog.=) 'read committed' THEN
@@ -3338,6 +3344,7 @@ CREATE FUNCTION core.require_dead_letter_event() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
     IF NEW.sequence_number <= core.archive_horizon() THEN LOCK TABLE core.archive_part IN ROW EXCLUSIVE MODE; END IF;

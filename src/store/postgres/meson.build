@@ -66,6 +66,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227232300_outbox_progress_expires.sql',
     '../../../sql/postgres/migrations/20261227233000_history.sql',
     '../../../sql/postgres/migrations/20261227234000_registry_applied.sql',
+    '../../../sql/postgres/migrations/20261227234500_without_jit.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -137,6 +138,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227232000_outbox_first_sequence.sql',
     '../../../sql/postgres/outbox/20261227232100_outbox_retention.sql',
     '../../../sql/postgres/outbox/20261227232200_outbox_destination_slots.sql',
+    '../../../sql/postgres/outbox/20261227234500_outbox_without_jit.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -36,5 +36,17 @@ def test_the_snapshot_is_what_the_migrations_make():
     assert path.read_text(encoding="utf-8") == made, f"{path.name} differs: run this test with TRILHA_UPDATE_SCHEMA=1 and review"
 
 
+def test_a_function_that_disables_a_plan_method_also_disables_jit():
+    """A disabled method that a plan needs all the same adds 1e10 to its cost, far above the threshold for compiling it."""
+    with Scene() as scene:
+        scene.app.install_log()
+        scene.app.run("outbox", "install", "--schema", "billing")
+        functions = scene.app.sql("SELECT oid::regprocedure, proconfig FROM pg_proc WHERE proconfig::text ~ 'enable_[a-z]+=off'")
+        assert len(functions) > 40 and [name for name, settings in functions if "jit=off" not in settings] == []
+
+
+if os.environ.get("TRILHA_TEST_STORE") == "sqlite":
+    del test_a_function_that_disables_a_plan_method_also_disables_jit
+
 if __name__ == "__main__":
     program.tap.run(globals())
