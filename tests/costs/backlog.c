@@ -99,16 +99,14 @@ bool trilha_backlog_keep_still(PGconn *sql, const char *schema) {
 
 /* --- one batch --------------------------------------------------------------------------------------------- */
 
-/* What this session has counted is given to the server's statistics at once, and read back. -1: it failed. */
+/* The buffers that this session has touched and not yet reported; it reports none inside a transaction. The server's
+ * totals would include other sessions, which report up to ten seconds late. -1: it failed. */
 static int64_t touched(PGconn *sql, const char *schema) {
-  PGresult *flushed = ask(sql, schema, "SELECT pg_stat_force_next_flush()", 0, NULL);
-  if (flushed == NULL) return -1;
-  PQclear(flushed);
   PGresult *r = ask(sql, schema,
-                    "SELECT sum(heap_blks_read + heap_blks_hit + coalesce(idx_blks_read + idx_blks_hit, 0) + "
-                    "coalesce(toast_blks_read + toast_blks_hit + tidx_blks_read + tidx_blks_hit, 0))::int8 FROM "
-                    "pg_statio_all_tables WHERE relid IN (SELECT c.oid FROM pg_class c WHERE c.relnamespace = (SELECT "
-                    "l.relnamespace FROM pg_class l WHERE l.oid = '{p}outbox_lane'::regclass))",
+                    "WITH own AS (SELECT unnest(ARRAY[c.oid, c.reltoastrelid]) AS oid FROM pg_class c JOIN pg_class l "
+                    "USING (relnamespace) WHERE l.oid = '{p}outbox_lane'::regclass AND c.relkind = 'r') SELECT "
+                    "sum(pg_stat_get_xact_blocks_fetched(oid))::int8 FROM (TABLE own UNION SELECT indexrelid FROM "
+                    "pg_index JOIN own ON oid = indrelid) relations",
                     0, NULL);
   if (r == NULL) return -1;
   int64_t sum = strtoll(PQgetvalue(r, 0, 0), NULL, 10);
@@ -116,19 +114,21 @@ static int64_t touched(PGconn *sql, const char *schema) {
   return sum;
 }
 
-/* A step's answer, its buffers and its time; NULL: it failed. */
+/* A step's answer, its buffers, and its time with the commit; NULL: it failed. */
 static PGresult *counted(PGconn *sql, const char *schema, const char *text, int count, const char *const *values,
                          int64_t *ret_buffers, int64_t *ret_us) {
-  int64_t before = touched(sql, schema), begin = trilha_clock_monotonic_ns();
+  const int64_t before = run(sql, schema, "BEGIN", 0, NULL) ? touched(sql, schema) : -1;
+  const int64_t began_ns = trilha_clock_monotonic_ns();
   PGresult *r = before < 0 ? NULL : ask(sql, schema, text, count, values);
-  *ret_us = (trilha_clock_monotonic_ns() - begin) / 1000;
-  int64_t after = r == NULL ? -1 : touched(sql, schema);
-  if (after >= 0) {
-    *ret_buffers = after - before;
-    return r;
+  const int64_t answered_ns = trilha_clock_monotonic_ns(), after = r == NULL ? -1 : touched(sql, schema);
+  const int64_t counted_ns = trilha_clock_monotonic_ns();
+  if (after < 0 || !run(sql, schema, "COMMIT", 0, NULL)) {
+    PQclear(r);
+    return NULL;
   }
-  PQclear(r);
-  return NULL;
+  *ret_us = (answered_ns - began_ns + trilha_clock_monotonic_ns() - counted_ns) / 1000;
+  *ret_buffers = after - before;
+  return r;
 }
 
 static const char claim_sql[] =

@@ -20,6 +20,7 @@ from scene import Database  # noqa: E402
 from stores import CORRELATION, ORDER_TYPE  # noqa: E402
 
 FEW = 1200  # the metrics read the latest 1,000 events and receipts
+ATTEMPTS = 5
 POLLS_A_SECOND = 3000 if KIND == "sqlite" else 100  # on a slow machine a start lasts for more polls and heartbeats
 PACKAGE = program.ROOT / "bindings" / "node"
 APPLICATION = """
@@ -107,11 +108,19 @@ def costs(size):
 
 
 def test_a_start_does_not_read_the_history():
+    """The service repeats its health checks if they began before its set-up ended. That race only adds to a count, and reading the history would add to
+    every count, so the lowest of several fresh databases decides."""
     subprocess.run([PACKAGE / "scripts" / "compile"], check=True)
-    few, many = costs(FEW), costs(10 * FEW)
-    for name in many:
-        print(f"# {KIND}, {name}: {few[name]} and {many[name]}")
-    assert all(0 < count <= 1.5 * few[name][0] + POLLS_A_SECOND * seconds for name, (count, seconds, _) in many.items())
+    few = costs(FEW)
+    too_high = set(few)
+    for _ in range(ATTEMPTS):
+        for name, (count, seconds, tables) in costs(10 * FEW).items():
+            print(f"# {KIND}, {name}: {few[name]} and {count, seconds, tables}")
+            if 0 < count <= 1.5 * few[name][0] + POLLS_A_SECOND * seconds:
+                too_high.discard(name)
+        if not too_high:
+            break
+    assert not too_high
 
 
 if __name__ == "__main__":
