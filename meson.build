@@ -9,7 +9,7 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith', '-Wcast-qual',
   '-Wwrite-strings', '-Wvla', '-Wundef', '-Wno-unused-parameter', '-Wno-string-conversion', '-Wno-string-concatenation',
   '-Wno-missing-field-initializers',
-  '-fvisibility=hidden', '-fno-strict-aliasing'), language : 'c')
+  '-fno-strict-aliasing', get_option('shared_core') ? [] : '-fvisibility=hidden'), language : 'c')
 add_project_arguments('-D_GNU_SOURCE', language : ['c', 'cpp'])
 # A position independent program names each address of its tables to the loader. Packed, that is a few pages instead of thirty.
 if cc.compiles('#include <features.h>\n#if !defined(__GLIBC__) || !__GLIBC_PREREQ(2, 36)\n#error the loader reads no packed ones\n#endif',
@@ -17,9 +17,14 @@ if cc.compiles('#include <features.h>\n#if !defined(__GLIBC__) || !__GLIBC_PRERE
   add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,pack-relative-relocs'), language : ['c', 'cpp'])
 endif
 # musl gives a thread 128 KiB of stack unless the program asks for more; glibc gives 8 MiB.
-if cc.get_define('__GLIBC__', prefix : '#include <features.h>') == ''
+is_mac = host_machine.system() == 'darwin'
+if not is_mac and cc.get_define('__GLIBC__', prefix : '#include <features.h>') == ''
   add_project_link_arguments('-Wl,-z,stack-size=8388608', language : ['c', 'cpp'])
 endif
+if is_mac
+  add_project_arguments('-include', meson.current_source_dir() / 'src/foundation/os/darwin_libc.h', language : 'c')
+endif
+never_unloaded = is_mac ? [] : ['-Wl,-z,nodelete']
 if get_option('fault_points')
   add_project_arguments('-DTRILHA_FAULT_POINTS=1', language : ['c', 'cpp'])
 endif
@@ -74,8 +79,18 @@ endforeach
 subdir('include/trilha')
 subdir('console')
 subdir('src')
+program_code = [dep_cli, dep_trilha_static]
+addon_code = [dep_doctor, dep_typefile, dep_view, dep_trilha_static]
+if get_option('shared_core')
+  # OpenSSL stays undefined in it, and comes from the process.
+  lib_core = shared_library('trilha-core', link_whole : [lib_cli, lib_doctor, lib_typefile, lib_view, libs_trilha.get_static_lib()],
+    link_args : never_unloaded + (is_mac ? [] : ['-Wl,-Bsymbolic']), override_options : 'b_lundef=false')
+  program_code = declare_dependency(link_with : lib_core, include_directories : [include_public, include_modules],
+    compile_args : '-DTRILHA_SHARED_CORE', dependencies : dep_sqlite.partial_dependency(compile_args : true))
+  addon_code = program_code
+endif
 # Here and not in its module, so that it is found as build/trilha.
-exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],
+exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : program_code,
   # Relocating an instrumented program's tables takes a quarter of each start, and the tests start it thousands of times.
   link_args : (get_option('b_sanitize').startswith('address') ? ['-no-pie'] : [])
     # tools/dist links OpenSSL only to the program. The addon uses Node's.

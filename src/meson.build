@@ -1,4 +1,5 @@
 # Each module is a static library whose dependencies are the ones that src/MODULES allows it.
+subdir('foundation/os')
 subdir('foundation/base')
 subdir('foundation/late')
 subdir('foundation/input')

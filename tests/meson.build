@@ -6,6 +6,7 @@ if get_option('tests')
   own_server = ['TRILHA_TEST_OWN_SERVER=1']
   add_test_setup('default', exe_wrapper : find_program('support/skips'), is_default : true)
   add_test_setup('plain') # for --wrap: meson test --setup=plain --wrap='valgrind -q' base_text
+  subdir('foundation/os')
   subdir('foundation/base')
   subdir('foundation/late')
   subdir('store')

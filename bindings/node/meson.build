@@ -18,9 +18,9 @@ if import('fs').is_dir(node_headers)
       'native/subjects.c',
       'native/values.c',
     ),
-    c_args : ['-isystem', node_headers], dependencies : [dep_doctor, dep_typefile, dep_view, dep_trilha_static],
+    c_args : ['-isystem', node_headers], dependencies : addon_code, gnu_symbol_visibility : 'hidden',
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
-    link_args : ['-Wl,-z,nodelete', '-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections'],
+    link_args : never_unloaded + (is_mac ? [] : ['-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections']),
     link_depends : 'native/exports.map',
     build_by_default : get_option('tests'))
 endif

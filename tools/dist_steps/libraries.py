@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable
 from . import sources
 from .toolchain import JOBS, TOOLS, Target, Word, programs, run, say, write_if_changed
 
-# Not bundled, so their headers are the build machine's. The system's GnuTLS would not help: the bundled libmicrohttpd has no TLS.
-OF_THE_SYSTEM = {"rdkafka": ("librdkafka", "librdkafka.so.1"), "gnutls": ("gnutls", "./")}
+# For code that is large and not on the path of an event. It keeps the npm package small.
+SMALL = "-Os -fno-asynchronous-unwind-tables -fno-unwind-tables -ffunction-sections -fdata-sections"
 
 
 class Build:
@@ -22,7 +22,7 @@ class Build:
         self.target, self.name, self.tools = target, name, programs(target)
         self.source, self.prefix = target.home / "work" / name, target.home / "prefix"
         self.include, self.lib = self.prefix / "include", self.prefix / "lib"
-        self.file = f"libtrilha-{name}.so"
+        self.file = target.library(name)
 
     def run(self, *words: Word, cwd: str = ".") -> None:
         run(*words, cwd=self.source / cwd, PKG_CONFIG_LIBDIR=str(self.lib / "pkgconfig"), **self.tools)
@@ -55,8 +55,9 @@ class Build:
         describe(self.prefix, package, version, libs=f"-l{self.name} -lm", cflags=cflags)
 
     def shared(self, package: str, version: str, inputs: list[Word]) -> None:
-        self.run(self.tools["CC"], "-shared", "-s", "-Wl,-Bsymbolic", f"-Wl,-soname,{self.file}", "-o", self.lib / self.file,
-                 "-Wl,--whole-archive", *inputs, "-Wl,--no-whole-archive")
+        naming = ([f"-Wl,-install_name,@rpath/{self.file}", "-Wl,-undefined,dynamic_lookup", "-Wl,-dead_strip"] if self.target.mac
+                  else [f"-Wl,-soname,{self.file}", "-Wl,-Bsymbolic"])
+        self.run(self.tools["CC"], "-shared", "-s", *naming, "-o", self.lib / self.file, "-Wl,--whole-archive", *inputs, "-Wl,--no-whole-archive")
         describe(self.prefix, package, version, soname=f"./{self.file}")
 
 
@@ -72,7 +73,8 @@ def sqlite(b: Build) -> None:
     options = ["SECURE_DELETE", "USE_URI", "SOUNDEX", "LIKE_DOESNT_MATCH_BLOBS", "MAX_VARIABLE_NUMBER=250000", "MAX_SCHEMA_RETRY=25", "DEFAULT_MEMSTATUS=0",
                *(f"ENABLE_{name}" for name in ("COLUMN_METADATA", "DBSTAT_VTAB", "FTS4", "FTS3_PARENTHESIS", "FTS5", "MATH_FUNCTIONS", "RTREE"))]
     b.headers("sqlite3/sqlite3.h")
-    b.static("sqlite3", "3.55.0", b.compile(b.files("sqlite3/sqlite3.c"), "-fvisibility=hidden", "-DHAVE_FDATASYNC", *(f"-DSQLITE_{each}" for each in options)))
+    system = "-DSQLITE_ENABLE_LOCKING_STYLE=0" if b.target.mac else "-DHAVE_FDATASYNC"  # Trilha's locks need SQLite's plain POSIX ones
+    b.static("sqlite3", "3.55.0", b.compile(b.files("sqlite3/sqlite3.c"), "-fvisibility=hidden", system, *(f"-DSQLITE_{each}" for each in options)))
 
 
 def utf8proc(b: Build) -> None:
@@ -81,36 +83,42 @@ def utf8proc(b: Build) -> None:
 
 
 def idn2(b: Build) -> None:
-    b.configure("--disable-doc", "--disable-nls", "--with-included-libunistring", "--disable-gcc-warnings")
+    b.configure("--disable-doc", "--disable-nls", "--with-included-libunistring", "--disable-gcc-warnings", *["am_cv_func_iconv=no"] * b.target.mac)
     for folder in ("gl", "unistring", "lib"):
         b.make("-C", folder)
     b.headers("lib/idn2.h")
-    b.shared("libidn2", "2.3.3", [*b.files("lib/.libs/libidn2.a"), "-Wl,--undefined-version", "-Wl,--version-script=lib/idn2.map"])
+    exports = [] if b.target.mac else ["-Wl,--undefined-version", "-Wl,--version-script=lib/idn2.map"]
+    b.shared("libidn2", "2.3.3", [*b.files("lib/.libs/libidn2.a"), *exports])
 
 
 def openssl(b: Build) -> None:
     """It reads no configuration file, since the system's is written for the system's build."""
     without = "tests apps docs module legacy engine dso autoload-config quic comp cmp cms ct ts ocsp srp dtls http idea mdc2 rc2 rc4 seed sm2 sm3 sm4 aria"
-    without += " camellia cast bf whirlpool slh-dsa ui-console shared"
-    b.run("perl", "Configure", f"linux-{b.target.cpu}", "--openssldir=/etc/ssl", "-O2", "-w", *(f"no-{name}" for name in without.split()), cwd="openssl")
+    without += " camellia cast bf whirlpool slh-dsa ml-dsa argon2 blake2 siphash rmd160 md4 ec2m dsa ocb siv srtp psk nextprotoneg ssl-trace filenames"
+    without += " async rfc3779 ui-console shared"
+    system = f"darwin64-{b.target.cpu.replace('aarch', 'arm')}" if b.target.mac else f"linux-{b.target.cpu}"
+    b.run("perl", "Configure", system, "--openssldir=/etc/ssl", f"CFLAGS={SMALL} -w -DOPENSSL_NO_APPLE_CRYPTO_RANDOM",
+          *(f"no-{name}" for name in without.split()), cwd="openssl")
     b.make("-C", "openssl", "build_libs")
     b.headers("openssl/include/openssl/*.h", folder="openssl")
     b.shared("libcrypto", "3.5.5", [*b.files("openssl/libcrypto.a", "openssl/libssl.a")])
 
 
 def pq(b: Build) -> None:
-    """The default folders of sockets and service files are Debian's."""
-    for file, old, new in (("source/src/include/pg_config_manual.h", '"/tmp"', '"/var/run/postgresql"'),
-                           ("additional_include/pg_config_paths.h", "/usr/local/pgsql/etc", "/etc/postgresql-common")):
+    """On Linux, the default folders of sockets and service files are Debian's."""
+    for file, old, new in () if b.target.mac else (("source/src/include/pg_config_manual.h", '"/tmp"', '"/var/run/postgresql"'),
+                                                   ("additional_include/pg_config_paths.h", "/usr/local/pgsql/etc", "/etc/postgresql-common")):
         (b.source / file).write_text((b.source / file).read_text().replace(old, new))
-    shutil.copy(b.source / "source/src/include/port/linux.h", b.source / "additional_include/pg_config_os.h")
+    shutil.copy(b.source / f"source/src/include/port/{'darwin' if b.target.mac else 'linux'}.h", b.source / "additional_include/pg_config_os.h")
     unused = {"cryptohash", "hmac", "md5", "sha1", "sha2", "open", "dirmod", "inet_aton", "logging", "rmtree", "pgfnames", "restricted_token", "percentrepl"}
+    unused |= {"getpeereid"} if b.target.mac else set()
     files = [path for path in b.files("source/src/**/*.c") if "win32" not in path.name and path.stem not in unused]
-    flags = ["-DFRONTEND", "-DUSE_OPENSSL", "-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL", "-DHAVE_STRSIGNAL", "-DHAVE_TERMIOS_H", "-DHAVE_INET_PTON",
+    flags = ["-DFRONTEND", "-DUSE_OPENSSL", "-DHAVE_STRSIGNAL", "-DHAVE_TERMIOS_H", "-DHAVE_INET_PTON",
              "-fwrapv", "-fno-strict-aliasing", '-DPG_VERSION="18.6"', "-DPG_VERSION_NUM=180006", '-DPG_MAJORVERSION="18"',
              "-DPG_MAJORVERSION_NUM=18", "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
     b.headers("source/src/interfaces/libpq/libpq-[fe][ev]*.h", "source/src/include/postgres_ext.h")
-    b.shared("libpq", "18.6", b.compile(files, *flags, *(["-DSTRERROR_R_INT"] if b.target.libc == "musl" else [])))
+    flags += ["-D_FORTIFY_SOURCE=0"] if b.target.mac else ["-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL"]
+    b.shared("libpq", "18.6", b.compile(files, *flags, *([] if b.target.libc == "gnu" else ["-DSTRERROR_R_INT"])))
 
 
 def pcre2(b: Build) -> None:
@@ -124,8 +132,9 @@ def pcre2(b: Build) -> None:
 
 
 def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
-    b.run("cmake", "-G", "Ninja", "-S", folder, "-B", "built", "-DCMAKE_SYSTEM_NAME=Linux", f"-DCMAKE_SYSTEM_PROCESSOR={b.target.cpu}",
-          f"-DCMAKE_AR={b.tools['AR']}", f"-DCMAKE_RANLIB={b.tools['RANLIB']}", "-DCMAKE_C_FLAGS=-O2 -w", "-DCMAKE_BUILD_TYPE=MinSizeRel",
+    system = ["-DCMAKE_SYSTEM_NAME=Darwin", "-DCMAKE_INSTALL_NAME_TOOL=/bin/false"] if b.target.mac else ["-DCMAKE_SYSTEM_NAME=Linux"]
+    b.run("cmake", "-G", "Ninja", "-S", folder, "-B", "built", *system, f"-DCMAKE_SYSTEM_PROCESSOR={b.target.cpu}",
+          f"-DCMAKE_AR={b.tools['AR']}", f"-DCMAKE_RANLIB={b.tools['RANLIB']}", f"-DCMAKE_C_FLAGS={SMALL} -w", "-DCMAKE_BUILD_TYPE=MinSizeRel",
           "-DCMAKE_POSITION_INDEPENDENT_CODE=ON", "-DBUILD_SHARED_LIBS=OFF", "-DBUILD_TESTING=OFF", f"-DCMAKE_FIND_ROOT_PATH={b.prefix}",
           *(f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY" for kind in ("INCLUDE", "LIBRARY", "PACKAGE")), *options)
     b.run("ninja", "-C", "built", goal)
@@ -143,7 +152,11 @@ def zstd(b: Build) -> None:
 
 
 def curl(b: Build) -> None:
-    """HTTP and HTTPS only. It trusts the certificates in OpenSSL's default places."""
+    """HTTP and HTTPS only. It trusts the certificates in OpenSSL's default places. A Mac has its own, which trusts the keychain."""
+    b.headers("curl/include/curl/*.h", folder="curl")
+    if b.target.mac:
+        describe(b.prefix, "libcurl", "8.22.0", soname="/usr/lib/libcurl.4.dylib")
+        return
     off = ("BUILD_CURL_EXE", "BUILD_EXAMPLES", "BUILD_LIBCURL_DOCS", "BUILD_MISC_DOCS", "CURL_USE_LIBPSL", "CURL_USE_LIBSSH2", "CURL_USE_PKGCONFIG",
            "CURL_ZLIB", "CURL_BROTLI", "CURL_ZSTD", "USE_NGHTTP2", "USE_LIBIDN2", "CURL_HIDDEN_SYMBOLS")
     crypto = b.lib / "libtrilha-openssl.so"
@@ -151,26 +164,64 @@ def curl(b: Build) -> None:
           "-DCURL_DISABLE_INSTALL=ON", "-DCMAKE_DISABLE_FIND_PACKAGE_Perl=ON",
           "-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=50", f"-DOPENSSL_INCLUDE_DIR={b.include}",
           f"-DOPENSSL_CRYPTO_LIBRARY={crypto}", f"-DOPENSSL_SSL_LIBRARY={crypto}", *(f"-D{name}=OFF" for name in off))
-    b.headers("curl/include/curl/*.h", folder="curl")
     # Node 20 has OpenSSL 3.0, which lacks this function. libcurl only traces its result.
     (b.source / "group.c").write_text("const char *SSL_get0_group_name(void *ssl) { return 0; }")
     b.shared("libcurl", "8.22.0", [*b.files("built/lib/libcurl.a"), *b.compile(b.files("group.c"), "-fvisibility=hidden")])
 
 
+def gmp(b: Build) -> None:
+    (b.source / "doc").mkdir(exist_ok=True)  # Debian's source lacks it
+    (b.source / "doc/Makefile.in").write_text("all:\n")
+    b.configure("--disable-assembly", "--disable-fft", "CC_FOR_BUILD=cc", f"CFLAGS={SMALL} -O2 -w")
+    b.make()
+    b.headers("gmp.h")
+    shutil.copy(b.source / ".libs/libgmp.a", b.lib)
+
+
+def nettle(b: Build) -> None:
+    """GnuTLS has the assembly code for AES and SHA."""
+    b.configure("--disable-assembler", "--disable-documentation", "--disable-openssl", "CC_FOR_BUILD=cc", f"CFLAGS={SMALL} -O2 -w",
+                f"CPPFLAGS=-I{b.include}", f"LDFLAGS=-L{b.lib}")
+    b.make("libnettle.a", "libhogweed.a")
+    b.headers("*.h", folder="nettle")
+    for name in ("nettle", "hogweed"):
+        shutil.copy(b.source / f"lib{name}.a", b.lib)
+        describe(b.prefix, name, "3.10.1", libs=f"-l{name} -lnettle -lgmp")
+
+
+def gnutls(b: Build) -> None:
+    """For the listener of `trilha serve`. It reads no configuration file, since the system's is written for the system's build."""
+    disabled = "doc tools cxx tests nls libdane gost dsa padlock ssl2-support dtls-srtp-support psk-authentication anon-authentication gcc-warnings"
+    b.configure(*(f"--disable-{name}" for name in disabled.split()), *(f"--without-{name}" for name in "idn p11-kit tpm tpm2 zlib brotli zstd".split()),
+                "--with-included-libtasn1", "--with-included-unistring", "--with-system-priority-file=/dev/null", f"CFLAGS={SMALL} -w",
+                f"CPPFLAGS=-I{b.include}", f"LDFLAGS=-L{b.lib}")
+    for folder in ("gl", "lib"):
+        b.make("-C", folder)
+    b.headers("lib/includes/gnutls/*.h", folder="gnutls")
+    b.shared("gnutls", "3.8.13", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *(b.lib / f"lib{name}.a" for name in ("hogweed", "nettle", "gmp")),
+                                  "-Wl,--gc-sections", "-Wl,--undefined-version", "-Wl,--version-script=lib/libgnutls.map"])
+
+
 def microhttpd(b: Build) -> None:
-    b.configure(*(f"--disable-{name}" for name in ("doc", "examples", "tools", "curl", "https", "dauth", "postprocessor")))
+    tls = ["--disable-https"] if b.target.mac else ["--enable-https", f"GNUTLS_CFLAGS=-I{b.include}", f"GNUTLS_LIBS=-L{b.lib} -ltrilha-gnutls"]
+    b.configure(*(f"--disable-{name}" for name in ("doc", "examples", "tools", "curl", "dauth", "postprocessor")), *tls)
     b.make("-C", "src/microhttpd", "libmicrohttpd.la")
     b.headers("src/include/microhttpd.h")
-    b.shared("libmicrohttpd", "1.0.1", [*b.files("src/microhttpd/.libs/libmicrohttpd.a")])
+    b.shared("libmicrohttpd", "1.0.1", [*b.files("src/microhttpd/.libs/libmicrohttpd.a"),
+                                        *([] if b.target.mac else [f"-L{b.lib}", "-ltrilha-gnutls", "-Wl,-rpath,$ORIGIN"])])
 
 
-RECIPES: tuple[Callable[[Build], None], ...] = (openssl, sqlite, utf8proc, idn2, pq, pcre2, fyaml, zstd, curl, microhttpd)
+RECIPES: tuple[Callable[[Build], None], ...] = (openssl, sqlite, utf8proc, idn2, pq, pcre2, fyaml, zstd, curl, gmp, nettle, gnutls, microhttpd)
+NEEDS = {pq: openssl, curl: openssl, nettle: gmp, gnutls: nettle, microhttpd: gnutls}
+NOT_ON_A_MAC = (gmp, nettle, gnutls)
 
 
 def mark_of(b: Build, recipe: Callable[[Build], None]) -> pathlib.Path:
-    """The file that exists if the library was built from this source, by this recipe and with this compiler."""
+    """The file that exists if the library was built from this source, by this recipe, with this compiler and against this other library."""
     inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), pathlib.Path(b.tools["CC"]).read_text(),
-              inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake)]
+              inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake), SMALL]
+    if needed := NEEDS.get(recipe):
+        inputs.append(mark_of(Build(b.target, needed.__name__), needed).name)
     return b.prefix / "built" / f"{b.name}-{hashlib.sha256(''.join(inputs).encode()).hexdigest()[:16]}"
 
 
@@ -179,7 +230,7 @@ def build(target: Target) -> pathlib.Path:
     for recipe in RECIPES:
         b, source = Build(target, recipe.__name__), sources.SOURCES[recipe.__name__]
         mark = mark_of(b, recipe)
-        if mark.exists():
+        if mark.exists() or (target.mac and recipe in NOT_ON_A_MAC):
             continue
         say(f"building {source.title} for {target.name}")
         sources.unpack(source, b.source)
@@ -190,7 +241,10 @@ def build(target: Target) -> pathlib.Path:
         recipe(b)
         shutil.rmtree(b.source)
         mark.touch()
-    for package, (headers, soname) in OF_THE_SYSTEM.items():
+    # Not bundled, so their headers are the build machine's. On a Mac the system's GnuTLS would not help: that libmicrohttpd has no TLS.
+    of_the_system = ({"rdkafka": ("librdkafka", "librdkafka.1.dylib"), "gnutls": ("gnutls", "./")} if target.mac
+                     else {"rdkafka": ("librdkafka", "librdkafka.so.1")})
+    for package, (headers, soname) in of_the_system.items():
         shutil.copytree(f"/usr/include/{headers}", b.include / headers, dirs_exist_ok=True)
         describe(b.prefix, package, run("pkg-config", "--modversion", package).strip(), soname=soname)
     return b.prefix

@@ -43,6 +43,13 @@ SOURCES = {
                    "curl", ("curl/COPYING",)),
     "microhttpd": Source("libmicrohttpd 1.0.1", "libm/libmicrohttpd/libmicrohttpd_1.0.1.orig.tar.gz",
                          "a89e09fc9b4de34dde19f4fcb4faaa1ce10299b9908db1132bbfa1de47882b94", "LGPL 2.1 or later", ("COPYING",)),
+    "gmp": Source("GMP 6.3.0", "g/gmp/gmp_6.3.0+dfsg.orig.tar.xz", "bd2966e6d277f79328e894a5a9f3ba3fbf2ed2be81def5f48623e30c23fb1572",
+                  "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", ()),
+    "nettle": Source("Nettle 3.10.1", "n/nettle/nettle_3.10.1.orig.tar.gz", "b0fcdd7fc0cdea6e80dcf1dd85ba794af0d5b4a57e26397eee3bc193272d9132",
+                     "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", ()),
+    "gnutls": Source("GnuTLS 3.8.13", "g/gnutls28/gnutls28_3.8.13.orig.tar.xz", "ffed8ec1bf09c2426d4f14aae377de4753b53e537d685e604e99a8b16ca9c97e",
+                     "LGPL 2.1 or later, whose text is under libmicrohttpd, as is its libtasn1; its parts of libunistring are under LGPL 3 or later;\n"
+                     "its assembly code and inih are under BSD 3-Clause", ("lib/accelerated/x86/license.txt", "lib/inih/LICENSE.txt")),
 }
 
 

@@ -17,11 +17,18 @@ Word = str | pathlib.Path
 class Target:
     name: str  # as bindings/node/src/platform.ts has it
     cpu: str
-    libc: str
+    libc: str  # gnu, musl or darwin
+
+    @property
+    def mac(self) -> bool:
+        return self.libc == "darwin"
 
     @property
     def triple(self) -> str:
-        return f"{self.cpu}-linux-{self.libc}"
+        return f"{self.cpu}-{'apple' if self.mac else 'linux'}-{self.libc}"
+
+    def library(self, name: str) -> str:
+        return f"libtrilha-{name}.{'dylib' if self.mac else 'so'}"
 
     @property
     def home(self) -> pathlib.Path:
@@ -30,7 +37,8 @@ class Target:
 
 TARGETS = {target.name: target for target in (
     Target("linux-x64", "x86_64", "gnu"), Target("linux-x64-musl", "x86_64", "musl"),
-    Target("linux-arm64", "aarch64", "gnu"), Target("linux-arm64-musl", "aarch64", "musl"))}
+    Target("linux-arm64", "aarch64", "gnu"), Target("linux-arm64-musl", "aarch64", "musl"),
+    Target("darwin-arm64", "aarch64", "darwin"), Target("darwin-x64", "x86_64", "darwin"))}
 
 
 def say(text: str) -> None:
@@ -52,10 +60,15 @@ def write_if_changed(path: pathlib.Path, text: str) -> None:
         path.write_text(text)
 
 
+def zig_folder() -> pathlib.Path:
+    [folder] = TOOLS.glob("lib/python*/site-packages/ziglang")
+    return folder
+
+
 def programs(target: Target) -> dict[str, str]:
     """CC, AR and RANLIB. Without a version, zig would link against the newest glibc."""
-    [zig] = TOOLS.glob("lib/python*/site-packages/ziglang/zig")
-    system = f"{target.triple}.2.28" if target.libc == "gnu" else f"{target.triple} -dynamic"
+    zig = zig_folder() / "zig"
+    system = {"gnu": f"{target.triple}.2.28", "musl": f"{target.triple} -dynamic", "darwin": f"{target.cpu}-macos.13.5"}[target.libc]
     commands = {"CC": f"cc -target {system} -fno-sanitize=undefined -g0 -fstack-protector-strong", "AR": "ar", "RANLIB": "ranlib"}
     cache = shlex.quote(str(CACHE / "zig"))
     for name, command in commands.items():

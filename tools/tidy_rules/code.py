@@ -11,7 +11,7 @@ FUNCTION_LINES_MAX = 70
 # What a library that is loaded late calls its functions becomes known once, for the whole process, and so does the CPU's instruction set.
 MUTABLE = {("src/foundation/base/fault.c", "counts"), ("src/program/cli/core/interrupt.c", "stop_wanted"), ("src/net/fetch/late_curl.c", "curl"),
            ("src/store/sqlite/vfs/descriptors.c", "databases"), ("src/store/sqlite/vfs/vfs.c", "registration"),
-           ("src/store/postgres/membership.c", "pools"), ("src/foundation/json/reader.c", "known_isa"),
+           ("src/store/postgres/membership.c", "pools"), ("src/foundation/json/reader.c", "known_isa"), ("src/foundation/os/portable.c", "making"),
            ("src/foundation/yaml/late_fyaml.c", "fyaml"), ("src/outbox/transport/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
            ("src/net/http/late_gnutls.c", "gnutls"), ("src/net/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq")}
 # The one door to time, and the one that may talk when our own assertions fail.
@@ -85,7 +85,7 @@ def library_code_never_prints(tree):
 
 def time_comes_through_base_clock(tree):
     for source in tree.c_files("src/"):
-        if source.path == CLOCK:
+        if source.path == CLOCK or source.path.startswith("src/foundation/os/"):
             continue
         for number, line in enumerate(source.without_preprocessor(), 1):
             for match in TIME.finditer(line):

@@ -9,7 +9,7 @@ NAPI_MODULE_EXPORT int32_t NODE_API_MODULE_GET_API_VERSION(void);
 /* musl gives a thread 128 KiB of stack, and only the program's own file can ask for more. glibc gives 8 MiB. musl never
  * lowers the default. */
 static void raise_thread_stack(void) {
-#ifndef __GLIBC__
+#if defined(__linux__) && !defined(__GLIBC__)
   pthread_attr_t attributes;
   if (pthread_attr_init(&attributes) != 0) return;
   if (pthread_attr_setstacksize(&attributes, 8 << 20) == 0) (void)pthread_setattr_default_np(&attributes);

@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "base/text.h"
+#include "os/os.h"
 #include "trilha/async.h"
 #include "trilha/subject.h"
 
@@ -71,9 +72,9 @@ typedef struct node_session {
   node_exit_hook *exit_hook;
   trilha_buffer scratch;
 
-  trilha_async *_Atomic async; /* NULL before the job "open" and from the job "close" on */
-  int messages_fd;             /* readable while messages wait */
-  pthread_mutex_t lock;        /* guards the rest */
+  trilha_async *_Atomic async;    /* NULL before the job "open" and from the job "close" on */
+  trilha_os_waker messages_waker; /* readable while messages wait */
+  pthread_mutex_t lock;           /* guards the rest */
   pthread_cond_t job_ended;
   unsigned jobs;
   node_message *first, *last;

@@ -3,37 +3,40 @@
  * here stops those threads before OpenSSL's runs. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "addon.h"
+#include "base/clock.h"
+#include "os/os.h"
 
 /* How long an exit waits for threads that are blocked on the store. */
-enum { EXIT_WAIT_S = 2 };
+enum { EXIT_WAIT_MS = 2000 };
 
 /* An exit handler cannot be removed, so this outlives its session. */
 struct node_exit_hook {
   node_session *_Atomic session;
+  _Atomic bool stopped;
 };
 
-static void *stop_threads(void *session) {
-  node_session_stop_threads(session);
+static void *stop_threads(void *user) {
+  node_exit_hook *hook = user;
+  node_session *session = hook->session;
+  if (session != NULL) node_session_stop_threads(session);
+  hook->stopped = true;
   return NULL;
 }
 
 /* False: the threads still run. */
 static bool stop_in_time(node_exit_hook *hook) {
-  node_session *session = hook->session;
-  if (session == NULL) {
+  if (hook->session == NULL) {
     free(hook);
     return true;
   }
-  struct timespec deadline;
   pthread_t stopper;
-  if (timespec_get(&deadline, TIME_UTC) == 0 || pthread_create(&stopper, NULL, stop_threads, session) != 0)
-    return false;
-  deadline.tv_sec += EXIT_WAIT_S;
-  return pthread_timedjoin_np(stopper, NULL, &deadline) == 0;
+  if (trilha_os_thread_start(&stopper, stop_threads, hook) != 0) return false;
+  const trilha_deadline deadline = trilha_deadline_in_ms(EXIT_WAIT_MS);
+  while (!hook->stopped && !trilha_deadline_passed(deadline)) trilha_clock_sleep_ms(1);
+  return hook->stopped && pthread_join(stopper, NULL) == 0;
 }
 
 #ifdef __GLIBC__
@@ -47,8 +50,8 @@ static int register_hook(node_exit_hook *hook) {
   return on_exit(stop_before_exit, hook);
 }
 #else
-/* musl does not pass the exit status to a handler, so the remaining ones cannot be skipped. A blocked thread that wakes
- * during them can still crash the exiting process. */
+/* musl and macOS do not pass the exit status to a handler, so the remaining ones cannot be skipped. A blocked thread
+ * that wakes during them can still crash the exiting process. */
 int __cxa_atexit(void (*handler)(void *), void *argument, void *module);
 
 static void stop_before_exit(void *hook) {

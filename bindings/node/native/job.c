@@ -4,9 +4,9 @@
  * how many run at once. */
 #include <openssl/crypto.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 
 #include "addon.h"
+#include "os/os.h"
 
 /* The same numbers as MessageKind in src/native.ts. */
 typedef enum message_kind { MESSAGE_RESULT = 0, MESSAGE_FAILURE = 1, MESSAGE_PART = 2 } message_kind;
@@ -32,7 +32,7 @@ typedef struct running_job {
 static void append(node_session *session, node_message *take_message) {
   if (session->first == NULL) {
     session->first = take_message;
-    (void)eventfd_write(session->messages_fd, 1);
+    trilha_os_wake(&session->messages_waker);
   } else {
     session->last->next = take_message;
   }
@@ -43,8 +43,7 @@ static node_message *take_first(node_session *session) {
   pthread_mutex_lock(&session->lock);
   node_message *message = session->first;
   if (message != NULL) session->first = message->next;
-  eventfd_t ignored;
-  if (message != NULL && session->first == NULL) (void)eventfd_read(session->messages_fd, &ignored);
+  if (message != NULL && session->first == NULL) trilha_os_waker_clear(&session->messages_waker);
   pthread_mutex_unlock(&session->lock);
   return message;
 }
@@ -118,7 +117,7 @@ static trilha_status launch(running_job *running, trilha_error *error) {
   if (closes) node_session_unwatch_items(session);
   pthread_t thread;
   pthread_mutex_lock(&session->lock);
-  int failure = pthread_create(&thread, NULL, run_job, running);
+  int failure = trilha_os_thread_start(&thread, run_job, running);
   if (failure == 0) session->jobs++;
   pthread_mutex_unlock(&session->lock);
   if (failure != 0) return trilha_error_set_errno(error, TRILHA_IO, "THREAD_FAILED", failure, "cannot start a thread");

@@ -1,10 +1,10 @@
 /* The lifetime of a bus, and its two descriptors in Node's event loop. */
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "addon.h"
+#include "os/os.h"
 
 /* Node exports libuv 1, whose ABI is stable, but the Node-API headers do not declare it. */
 enum { UV_POLL_TYPE = 8, UV_READABLE_EVENT = 1 };
@@ -94,7 +94,7 @@ static void release(node_session *session) {
   node_session_stop_threads(session);
   node_relays_free(session);
   node_messages_discard(session);
-  close(session->messages_fd);
+  trilha_os_waker_close(&session->messages_waker);
   trilha_buffer_done(&session->scratch);
   napi_delete_reference(session->env, session->on_readable);
 }
@@ -111,11 +111,11 @@ napi_value node_create(napi_env env, napi_callback_info info) {
   node_session *session = calloc(1, sizeof *session);
   if (session == NULL) return node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
   session->env = env;
-  session->messages_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (session->messages_fd >= 0) session->messages_watcher = watch(session, session->messages_fd);
+  session->messages_waker = trilha_os_waker_open();
+  if (session->messages_waker.fd >= 0) session->messages_watcher = watch(session, session->messages_waker.fd);
   if (session->messages_watcher == NULL) {
     trilha_error_set_errno(&error, TRILHA_IO, "THREAD_FAILED", errno, "cannot create the bus's wake-up descriptor");
-    if (session->messages_fd >= 0) close(session->messages_fd);
+    trilha_os_waker_close(&session->messages_waker);
     free(session);
     return node_error_value(env, &error, NULL);
   }

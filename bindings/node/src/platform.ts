@@ -31,9 +31,9 @@ function runsOnMusl(): boolean {
 
 /** The path of `trilha.node` or `trilha`. A package that was built on one machine does not name its C library. */
 export function prebuilt(name: string): string {
-  if (process.platform !== 'linux')
+  if (process.platform !== 'linux' && process.platform !== 'darwin')
     throw unusable(
-      `Trilha's addon runs only on Linux, and this is ${process.platform}: use a Linux container, or mock the bus`,
+      `Trilha's addon runs only on Linux and macOS, and this is ${process.platform}: use WSL 2 or a Linux container, or mock the bus`,
     );
   if (typeof __filename !== 'string' || !__filename.endsWith('/dist/src/platform.js')) {
     throw unusable(
@@ -41,8 +41,8 @@ export function prebuilt(name: string): string {
     );
   }
   const folder = join(__dirname, '../../prebuilds');
-  const machine = `linux-${process.arch}`;
-  const targets = runsOnMusl() ? [`${machine}-musl`, machine] : [machine];
+  const machine = `${process.platform}-${process.arch}`;
+  const targets = process.platform === 'linux' && runsOnMusl() ? [`${machine}-musl`, machine] : [machine];
   const found = targets.map((target) => join(folder, target, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   const others = existsSync(folder) ? readdirSync(folder).filter((each) => existsSync(join(folder, each, name))) : [];

@@ -6,6 +6,8 @@ import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } 
 import { createTemporaryStore } from './temporary-stores.js';
 import { now, sleep } from './timers.js';
 
+export { type SelfTestFinding, selfTest } from './self-test.js';
+
 export interface TestBusOptions extends BusOptions {
   /** The database of outboxes that name none: the one that your ORM uses in the test. Default: the bus's store. */
   outboxUrl?: string;

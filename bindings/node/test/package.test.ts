@@ -78,13 +78,26 @@ test('the package excludes no platform and no version of an ORM, and explains wh
     [undefined, undefined, ['@nestjs/common', '@nestjs/core', '@opentelemetry/api']],
   );
   const open = '.openBus().catch((error) => console.log(error.code, error.message))';
-  const darwin = `Object.defineProperty(process, 'platform', { value: 'darwin' }); require('trilha')${open}`;
-  assert.match(run(app, 'darwin.cjs', darwin), /^ADDON_UNUSABLE .*only on Linux, and this is darwin/);
+  const on = (name: string) =>
+    run(
+      app,
+      `${name}.cjs`,
+      `Object.defineProperty(process, 'platform', { value: '${name}' }); require('trilha')${open}`,
+    );
+  assert.match(on('win32'), /^ADDON_UNUSABLE .*only on Linux and macOS, and this is win32: use WSL 2/);
+  assert.match(on('darwin'), /^ADDON_UNUSABLE .*no trilha.node for darwin-\w+, only for linux-/);
   const other = `Object.defineProperty(process, 'arch', { value: 's390x' }); require('trilha')${open}`;
   assert.match(run(app, 's390x.cjs', other), /^ADDON_UNUSABLE .*no trilha.node for linux-s390x, only for linux-/);
   // A bundle has the same code at another path.
   cpSync(join(app, 'node_modules/trilha/dist/src'), join(app, 'bundle'), { recursive: true });
   assert.match(run(app, 'bundled.cjs', `require('./bundle/index.js')${open}`), /^ADDON_UNUSABLE .*keep it external/);
+});
+
+test('the self-test passes and leaves no file, and reports an addon that does not load', () => {
+  const script = `require('trilha/testing').selfTest().then((all) => console.log(all.map((one) => one.level).join(' '),
+    require('fs').readdirSync('.').filter((name) => name.startsWith('trilha-self-test')).length))`;
+  assert.equal(run(app, 'self.cjs', script), 'ok ok ok ok 0\n');
+  assert.equal(run(app, 'self.cjs', script, { TRILHA_NODE_ADDON: 'none.node' }), 'ok problem problem problem 0\n');
 });
 
 test("the package's command becomes the program, with its input and status", async () => {

@@ -36,6 +36,10 @@ PRAGMA synchronous = NORMAL;
 -- Only for unsafe_no_fsync.
 PRAGMA synchronous = OFF;
 
+-- name: fullfsync_on
+-- On macOS, fsync() alone leaves a commit in the drive's cache. Other systems ignore this.
+PRAGMA fullfsync = ON;
+
 -- name: foreign_keys_on
 -- core_dead_letter_queue refers to core_event_log; each connection must ask for it.
 PRAGMA foreign_keys = ON;

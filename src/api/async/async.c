@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "base/wait.h"
+#include "os/os.h"
 
 trilha_status trilha_async_refuse_closed(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "Trilha is shutting down and accepts no new work");
@@ -20,7 +20,7 @@ trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), vo
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &before);
-  const int failed = pthread_create(ret_thread, NULL, run, user);
+  const int failed = trilha_os_thread_start(ret_thread, run, user);
   pthread_sigmask(SIG_SETMASK, &before, NULL);
   if (failed == 0) return TRILHA_OK;
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a thread could not be started");
@@ -61,7 +61,7 @@ static const bool *map_unforked(void) {
   bool *page = mmap(NULL, sizeof *page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (page == MAP_FAILED) return NULL;
   *page = true;
-  if (madvise(page, sizeof *page, MADV_WIPEONFORK) == 0) return page;
+  if (trilha_os_wipe_on_fork(page, sizeof *page)) return page;
   munmap(page, sizeof *page);
   return NULL;
 }
@@ -83,15 +83,15 @@ trilha_status trilha_async_new(const trilha_async_options *options, const trilha
   pthread_mutex_init(&async->mutex, NULL);
   for (size_t i = 0; i < CONDITIONS; i++) trilha_cond_init(condition_at(async, i));
   async->closed_node = calloc(1, sizeof *async->closed_node);
-  async->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (async->closed_node != NULL && async->fd >= 0) {
+  async->waker = trilha_os_waker_open();
+  if (async->closed_node != NULL && async->waker.fd >= 0) {
     *async->closed_node = (trilha_async_node){.item.kind = TRILHA_ASYNC_CLOSED, .release = free_node};
     *ret_async = async;
     return TRILHA_OK;
   }
-  const trilha_status status = async->fd >= 0 ? trilha_error_no_memory(err)
-                                              : trilha_error_set_errno(err, TRILHA_IO, "DESCRIPTOR_FAILED", errno,
-                                                                       "the descriptor could not be created");
+  const trilha_status status = async->waker.fd >= 0 ? trilha_error_no_memory(err)
+                                                    : trilha_error_set_errno(err, TRILHA_IO, "DESCRIPTOR_FAILED", errno,
+                                                                             "the descriptor could not be created");
   trilha_async_free(async);
   return status;
 }
@@ -145,7 +145,7 @@ void trilha_async_free(trilha_async *take_async) {
   trilha_async_queues_free(async);
   trilha_async_destinations_free(async);
   free(async->closed_node);
-  if (async->fd >= 0) close(async->fd);
+  trilha_os_waker_close(&async->waker);
   for (size_t i = 0; i < CONDITIONS; i++) pthread_cond_destroy(condition_at(async, i));
   pthread_mutex_destroy(&async->mutex);
   if (async->unforked != NULL) munmap((void *)(uintptr_t)async->unforked, sizeof *async->unforked);
@@ -163,7 +163,7 @@ trilha_diagnostics trilha_async_diagnostics(trilha_async *async) {
 }
 
 int trilha_async_fd(const trilha_async *async) {
-  return async == NULL ? -1 : async->fd;
+  return async == NULL ? -1 : async->waker.fd;
 }
 
 trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts, trilha_error *error) {

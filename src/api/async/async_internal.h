@@ -6,7 +6,6 @@
 #define TRILHA_ASYNC_ASYNC_INTERNAL_H
 
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include "base/error.h"
 #include "bus/deferred.h"
 #include "bus/retry.h"
+#include "os/os.h"
 
 enum {
   TRILHA_ASYNC_WRITERS = 2, /* one prepares a batch while the other commits */
@@ -53,7 +53,7 @@ typedef struct trilha_async_delivery trilha_async_delivery;
 
 /* On the stack of a thread that waits for a delivery to end. */
 typedef struct trilha_async_waiter {
-  sem_t ended;
+  trilha_os_semaphore ended;
   trilha_delivery *context; /* of a consumer's call; NULL for a redelivery */
   unsigned users;           /* threads that are using `context` */
   int socket;               /* a duplicate of that of the handler's transaction; -1: none */
@@ -168,7 +168,7 @@ struct trilha_async {
   pthread_mutex_t mutex;
 
   /* Items. */
-  int fd;
+  trilha_os_waker waker;
   bool signalled;
   trilha_async_node *first, *last;
   size_t items, diagnostics;

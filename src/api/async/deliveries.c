@@ -8,6 +8,7 @@
 #include "async/async_internal.h"
 #include "base/error.h"
 #include "base/sized.h"
+#include "os/os.h"
 
 /* --- memory ------------------------------------------------------------------------------------------------------ */
 
@@ -273,14 +274,14 @@ void trilha_async_retire(trilha_async *async, trilha_async_delivery *take_delive
 void trilha_async_await(trilha_async *async, trilha_async_delivery *delivery, trilha_delivery *context,
                         int *ret_socket) {
   trilha_async_waiter waiter = {.context = context, .socket = -1};
-  sem_init(&waiter.ended, 0, 0);
+  trilha_os_semaphore_init(&waiter.ended);
   delivery->waiter = &waiter;
   trilha_async_unlock_and_wake(async);
-  while (sem_wait(&waiter.ended) != 0) continue; /* a signal handler ran */
+  trilha_os_semaphore_wait(&waiter.ended);
   pthread_mutex_lock(&async->mutex);
   while (waiter.users > 0) pthread_cond_wait(&async->room, &async->mutex);
   delivery->waiter = NULL;
-  sem_destroy(&waiter.ended);
+  trilha_os_semaphore_destroy(&waiter.ended);
   if (ret_socket != NULL) *ret_socket = waiter.socket;
 }
 
@@ -288,7 +289,7 @@ void trilha_async_await(trilha_async *async, trilha_async_delivery *delivery, tr
 
 void trilha_async_wake_waiter(trilha_async *async, trilha_async_delivery *delivery) {
   (void)async;
-  sem_post(&delivery->waiter->ended);
+  trilha_os_semaphore_post(&delivery->waiter->ended);
 }
 
 void trilha_async_finish(trilha_async *async, trilha_async_ended *ended) {

@@ -1,8 +1,8 @@
 /* async/items: the list that the caller takes from, and its descriptor. */
 #include <stdlib.h>
-#include <sys/eventfd.h>
 
 #include "async/async_internal.h"
+#include "os/os.h"
 
 void trilha_async_post(trilha_async *async, trilha_async_node *take_node) {
   take_node->item.size = sizeof take_node->item;
@@ -20,14 +20,16 @@ void trilha_async_post_before(trilha_async *async, trilha_async_node **at, trilh
 }
 
 void trilha_async_wake(trilha_async *async) {
-  if (async->first != NULL && !async->signalled) async->signalled = eventfd_write(async->fd, 1) == 0;
+  if (async->first == NULL || async->signalled) return;
+  trilha_os_wake(&async->waker);
+  async->signalled = true;
 }
 
 void trilha_async_unlock_and_wake(trilha_async *async) {
   const bool signals = async->first != NULL && !async->signalled;
   async->signalled |= signals;
   pthread_mutex_unlock(&async->mutex);
-  if (signals) (void)eventfd_write(async->fd, 1); /* fails only when the counter is full, and so readable */
+  if (signals) trilha_os_wake(&async->waker);
 }
 
 /* Locked. False: the caller must not see this node. */
@@ -40,7 +42,6 @@ static bool note_taken(trilha_async *async, const trilha_async_node *node) {
 
 const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
   const trilha_async_item *first = NULL, **end = &first;
-  eventfd_t ignored;
   if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return NULL;
   pthread_mutex_lock(&async->mutex);
   async->takes++;
@@ -58,7 +59,7 @@ const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
   if (async->first == NULL) {
     async->last = NULL;
     /* A signal may arrive after its items were taken, so an empty take clears the descriptor too. */
-    if (async->signalled || first == NULL) (void)eventfd_read(async->fd, &ignored);
+    if (async->signalled || first == NULL) trilha_os_waker_clear(&async->waker);
     async->signalled = false;
   }
   pthread_mutex_unlock(&async->mutex);

@@ -1,5 +1,6 @@
 # libtrilha: every room in one library, shared and static. What it exports is listed in exports.txt and compared by a test.
 rooms_of_library = [
+  lib_os,
   lib_base,
   lib_late,
   lib_input,
@@ -72,7 +73,7 @@ libs_trilha = both_libraries('trilha',
     'unit_of_work.c',
   ),
   include_directories : [include_public, include_modules],
-  link_args : '-Wl,-z,nodelete', # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
+  link_args : never_unloaded, # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
   link_whole : rooms_of_library, version : meson.project_version(), soversion : '0', install : true)
 dep_trilha = declare_dependency(link_with : libs_trilha.get_shared_lib(), include_directories : include_public)
 dep_trilha_static = declare_dependency(link_with : libs_trilha.get_static_lib(), include_directories : include_public)

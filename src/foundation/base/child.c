@@ -7,11 +7,11 @@
 #include <signal.h>
 #include <spawn.h>
 #include <sys/ioctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 
 enum { PIECE = 16384, LOOK_MS = 10, TERM_MS = 2000, KILL_MS = 5000, FIRST_OWN_FD = 3 };
 
@@ -37,7 +37,7 @@ static void shut(int *fd) {
 static bool make_pipe(int ends[2]) {
   int made[2];
   ends[0] = ends[1] = -1;
-  if (pipe2(made, O_CLOEXEC) != 0) return false;
+  if (!trilha_os_pipe(made)) return false;
   for (int i = 0; i < 2; i++) ends[i] = fcntl(made[i], F_DUPFD_CLOEXEC, FIRST_OWN_FD);
   close(made[0]);
   close(made[1]);
@@ -79,7 +79,7 @@ static int spawn(pid_t *ret_pid, char *const *argv, int in, int out, int err) {
   if (failed == 0) failed = posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
   if (failed == 0 && out >= 0) failed = posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
   if (failed == 0) failed = posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
-  if (failed == 0) failed = posix_spawnp(ret_pid, argv[0], &actions, &attributes, argv, environ);
+  if (failed == 0) failed = trilha_os_spawn(ret_pid, argv, &actions, &attributes, NULL);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&actions);
   return failed;
@@ -105,7 +105,7 @@ trilha_status trilha_cli_child_start(trilha_cli_child *child, char *const *argv,
   int ours[] = {child->in, child->out, child->err};
   for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++)
     if (ours[i] >= 0) fcntl(ours[i], F_SETFL, O_NONBLOCK);
-  child->pid_fd = (int)syscall(SYS_pidfd_open, child->pid, 0); /* close-on-exec by itself; an old kernel has none */
+  child->pid_fd = trilha_os_child_fd(child->pid);
   trilha_buffer_clear(&child->said);
   trilha_buffer_clear(&child->tail);
   return TRILHA_OK;

@@ -2,11 +2,10 @@
 #include "base/clock.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/assert.h"
+#include "os/os.h"
 
 enum { NS_PER_MS = 1000000, US_PER_SECOND = 1000000, NS_PER_US = 1000, SECONDS_PER_DAY = 86400, US_PER_CENTI = 10000 };
 
@@ -34,23 +33,18 @@ int64_t trilha_clock_monotonic_ns(void) {
 }
 
 int64_t trilha_clock_boot_us(void) {
-  struct timespec t = now(CLOCK_BOOTTIME);
+  struct timespec t = now(trilha_os_boot_clock);
   return (int64_t)t.tv_sec * US_PER_SECOND + t.tv_nsec / NS_PER_US;
 }
 
 void trilha_clock_boot_id(char out[37]) {
-  out[0] = '\0';
-  int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return;
-  ssize_t n = read(fd, out, 36);
-  out[n == 36 ? 36 : 0] = '\0';
-  close(fd);
+  trilha_os_boot_id(out);
 }
 
 void trilha_clock_sleep_us(int64_t us) {
   if (us <= 0) return;
   struct timespec left = {.tv_sec = (time_t)(us / 1000000), .tv_nsec = (long)(us % 1000000) * 1000};
-  while (clock_nanosleep(CLOCK_MONOTONIC, 0, &left, &left) == EINTR) continue;
+  while (nanosleep(&left, &left) != 0 && errno == EINTR) continue;
 }
 
 void trilha_clock_sleep_ms(int64_t ms) {
@@ -94,12 +88,7 @@ enum {
 
 bool trilha_clock_has_counter(void) {
 #ifdef __x86_64__
-  char name[8] = {0};
-  int fd = open("/sys/devices/system/clocksource/clocksource0/current_clocksource", O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  ssize_t n = read(fd, name, sizeof name - 1);
-  close(fd);
-  return n == 4 && memcmp(name, "tsc\n", 4) == 0;
+  return trilha_os_trusts_tsc();
 #else
   return false;
 #endif

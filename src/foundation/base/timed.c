@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "os/os.h"
 
 typedef enum worker_state { IDLE, RUNNING, EXPIRING, ABANDONED, ENDING } worker_state;
 
@@ -85,7 +86,7 @@ static worker *worker_take(trilha_timed_pool *pool, trilha_error *err) {
   }
   w->pool = pool;
   trilha_cond_init(&w->changed);
-  int failed = pthread_create(&w->thread, NULL, work, w);
+  int failed = trilha_os_thread_start(&w->thread, work, w);
   if (failed == 0) return w;
   worker_free(w);
   trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the handler's thread could not be started");

@@ -1,8 +1,7 @@
 /* base/uuid: ids (ruling R4). */
 #include "base/uuid.h"
 
-#include <errno.h>
-#include <sys/random.h>
+#include "os/os.h"
 
 /* A table, because branches on random digits are mispredicted. */
 static int hex_value(char c) {
@@ -45,15 +44,7 @@ void trilha_uuid_format(const unsigned char id[16], char out[TRILHA_UUID_TEXT_SI
 }
 
 bool trilha_random_bytes(void *out, size_t size) {
-  unsigned char *at = out;
-  while (size > 0) {
-    ssize_t n = getrandom(at, size, 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return false;
-    at += n;
-    size -= (size_t)n;
-  }
-  return true;
+  return trilha_os_random(out, size);
 }
 
 static void stamp(unsigned char id[16], unsigned version) {

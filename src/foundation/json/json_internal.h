@@ -2,7 +2,9 @@
 #ifndef TRILHA_JSON_INTERNAL_H
 #define TRILHA_JSON_INTERNAL_H
 
+#ifndef __APPLE__
 #include <endian.h>
+#endif
 
 #include "base/hash.h"
 #include "json/json.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/auxv.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -15,16 +14,12 @@ static bool is_bundled(const trilha_late_library *library) {
   return strncmp(library->file, "./", 2) == 0;
 }
 
-/* In the folder of the file that has this code: the program, or the addon. The loader knows a program only by the name
- * that it was started with. */
+/* In the folder of the shared library that has this code. */
 static void *open_bundled(const trilha_late_library *library, int flags) {
   static const char here = 0;
   char own[PATH_MAX] = "", path[PATH_MAX + NAME_MAX];
-  Dl_info code = {0}, program = {0};
-  if (dladdr(&here, &code) == 0) return NULL;
-  // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel passes this address as a number
-  const bool is_program = dladdr((void *)getauxval(AT_PHDR), &program) != 0 && program.dli_fbase == code.dli_fbase;
-  if (realpath(is_program ? "/proc/self/exe" : code.dli_fname, own) == NULL) return NULL;
+  Dl_info code = {0};
+  if (dladdr(&here, &code) == 0 || realpath(code.dli_fname, own) == NULL) return NULL;
   (void)snprintf(path, sizeof path, "%.*s/%s", (int)(strrchr(own, '/') - own), own, library->file + 2);
   return dlopen(path, flags);
 }

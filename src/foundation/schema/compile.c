@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 #include "base/error.h"
+#include "os/os.h"
 
 /* Memory of one compiled schema, everything included. */
 #define TRILHA_SCHEMA_MEMORY_MAX ((size_t)256 << 20)
@@ -434,7 +434,7 @@ static void start(schema_compiler *c, trilha_schema *schema, const trilha_schema
   trilha_arena_init(&c->passing, TRILHA_SCHEMA_MEMORY_MAX);
   trilha_buffer_init(&c->uri, TRILHA_SCHEMA_BYTES_MAX);
   uint64_t seed = (uint64_t)(uintptr_t)schema;
-  if (getrandom(&seed, sizeof(seed), GRND_NONBLOCK) < 0) seed ^= (uint64_t)(uintptr_t)&seed;
+  if (!trilha_os_random(&seed, sizeof(seed))) seed ^= (uint64_t)(uintptr_t)&seed;
   schema_map map = {.arena = &c->passing, .seed = seed};
   c->uri_map = c->anchor_map = c->name_map = c->pattern_map = c->member_map = map;
   c->pattern_budget = TRILHA_PATTERN_BUDGET;

@@ -10,6 +10,7 @@
 #include "archive/archive_internal.h"
 #include "base/fault.h"
 #include "base/uuid.h"
+#include "os/os.h"
 
 enum { PATH_SIZE = TRILHA_ARCHIVE_LOCATION_MAX + TRILHA_ARCHIVE_FILE_MAX + 32, FILE_MODE = 0640, FOLDER_MODE = 0750 };
 
@@ -47,7 +48,7 @@ static int sync_parent(char *path) {
   *slash = '\0';
   int fd = open(slash == path ? "/" : path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   *slash = '/';
-  int cause = fd >= 0 && fsync(fd) == 0 ? 0 : errno;
+  int cause = fd >= 0 && trilha_os_sync(fd) == 0 ? 0 : errno;
   if (fd >= 0) close(fd);
   return cause;
 }
@@ -80,8 +81,8 @@ static int write_file(const char *path, trilha_text bytes, bool of_part) {
   int cause = write_all(fd, (trilha_text){bytes.data, half});
   if (of_part && TRILHA_FAULT("archive.folder.half_written")) cause = ENOSPC;
   if (cause == 0) cause = write_all(fd, (trilha_text){bytes.data + half, bytes.size - half});
-  if (cause == 0 && fsync(fd) != 0) cause = errno;
-  posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so that reading it back reads the disk */
+  if (cause == 0 && trilha_os_sync(fd) != 0) cause = errno;
+  trilha_os_drop_cache(fd); /* so that reading it back reads the disk */
   if (close(fd) != 0 && cause == 0) cause = errno;
   return cause;
 }

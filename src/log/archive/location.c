@@ -1,13 +1,11 @@
 /* archive/location: locations that are probably mistakes. */
 #include <fnmatch.h>
-#include <linux/magic.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include "archive/place.h"
+#include "os/os.h"
 
 static bool matches_any(const char *text, const char *const *patterns) {
   while (*patterns != NULL && fnmatch(*patterns, text, FNM_NOESCAPE | FNM_CASEFOLD) != 0) patterns++;
@@ -36,45 +34,40 @@ const char *trilha_archive_location_slip(const char *location) {
   return NULL;
 }
 
-static bool is_within(const char *path, const char *folder) {
-  const size_t size = strlen(folder);
+static bool is_within(const char *path, const char *folder, size_t size) {
   return size > 1 && strncmp(path, folder, size) == 0 && (path[size] == '\0' || path[size] == '/');
 }
 
-/* The length of the longest mount point in a table that contains `path`. */
-static size_t deepest_mount(const char *table, const char *path) {
-  char line[4096];
-  struct mntent entry;
-  size_t deepest = 0;
-  FILE *file = setmntent(table, "re");
-  while (file != NULL && getmntent_r(file, &entry, line, sizeof line) != NULL) {
-    size_t size = strlen(entry.mnt_dir);
-    while (size > 1 && entry.mnt_dir[size - 1] == '/') entry.mnt_dir[--size] = '\0';
-    if (size > deepest && is_within(path, entry.mnt_dir)) deepest = size;
-  }
-  if (file != NULL) endmntent(file);
-  return deepest;
+typedef struct mount_search {
+  const char *path;
+  size_t deepest; /* the length of the longest mount point that contains `path` */
+} mount_search;
+
+static void note_mount(const char *folder, void *user) {
+  mount_search *search = user;
+  size_t size = strlen(folder);
+  while (size > 1 && folder[size - 1] == '/') size--;
+  if (size > search->deepest && is_within(search->path, folder, size)) search->deepest = size;
 }
 
 const char *trilha_archive_volume_doubt(const char *folder, int64_t database_device) {
   char existing[TRILHA_ARCHIVE_LOCATION_MAX];
   struct stat about = {0}, root = {0};
-  struct statfs volume = {0};
   snprintf(existing, sizeof existing, "%s", folder);
   for (char *slash = NULL; stat(existing, &about) != 0 && (slash = strrchr(existing, '/')) != NULL;) *slash = '\0';
   const bool beside_database = database_device == (int64_t)about.st_dev;
   const bool may_be_beside = beside_database || database_device < 0;
   if (*existing == '\0') return "not even its topmost folder exists, as when a volume or a variable is missing";
-  const size_t expected = deepest_mount("/etc/fstab", folder);
-  if (expected > 0 && expected > deepest_mount("/proc/self/mounts", folder) && stat("/proc/self/mounts", &root) == 0)
+  mount_search expected = {folder, 0}, mounted = {folder, 0};
+  (void)trilha_os_each_mount(TRILHA_OS_FSTAB, note_mount, &expected);
+  if (trilha_os_each_mount(TRILHA_OS_MOUNTED, note_mount, &mounted) && expected.deepest > mounted.deepest)
     return "/etc/fstab has a volume for it that is not mounted";
-  if ((is_within(folder, "/mnt") || is_within(folder, "/media")) && stat("/", &root) == 0 &&
-      root.st_dev == about.st_dev && deepest_mount("/proc/self/mounts", folder) == 0)
+  if ((is_within(folder, "/mnt", strlen("/mnt")) || is_within(folder, "/media", strlen("/media"))) &&
+      stat("/", &root) == 0 && root.st_dev == about.st_dev && mounted.deepest == 0)
     return "no volume is mounted there";
-  if (may_be_beside || statfs(existing, &volume) != 0) return NULL;
-  if (volume.f_type == OVERLAYFS_SUPER_MAGIC)
-    return "it is in a container's own file system, which ends with the container";
-  return volume.f_type == TMPFS_MAGIC ? "it is in memory, and ends with the next reboot" : NULL;
+  const trilha_os_volume volume = may_be_beside ? TRILHA_OS_ORDINARY : trilha_os_volume_of(existing);
+  if (volume == TRILHA_OS_CONTAINER) return "it is in a container's own file system, which ends with the container";
+  return volume == TRILHA_OS_MEMORY ? "it is in memory, and ends with the next reboot" : NULL;
 }
 
 int64_t trilha_archive_first_in_name(const char *file) {

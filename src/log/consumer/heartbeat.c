@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "consumer/consumer_internal.h"
+#include "os/os.h"
 
 static void *beat(void *user) {
   trilha_heartbeat *h = user;
@@ -26,7 +27,7 @@ trilha_status trilha_heartbeat_start(trilha_heartbeat *h, int64_t every_ms, bool
   *h = (trilha_heartbeat){.every_ms = every_ms, .renew = renew, .user = user};
   pthread_mutex_init(&h->mutex, NULL);
   trilha_cond_init(&h->wake);
-  int failed = pthread_create(&h->thread, NULL, beat, h);
+  int failed = trilha_os_thread_start(&h->thread, beat, h);
   h->running = failed == 0;
   if (failed == 0) return TRILHA_OK;
   pthread_cond_destroy(&h->wake);

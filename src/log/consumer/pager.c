@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "os/os.h"
 
 void trilha_entry_free(trilha_entry *take_entry) {
   free(take_entry->memory);
@@ -76,8 +77,8 @@ static void *serve(void *user) {
   trilha_pager *p = user;
   trilha_store *store = p->consumer->store;
   for (;;) {
-    while (sem_wait(&p->asked) != 0) continue; /* a signal handler ran */
-    trilha_error ignored = {0};                /* the page reports it */
+    trilha_os_semaphore_wait(&p->asked);
+    trilha_error ignored = {0}; /* the page reports it */
     if (!atomic_load(&p->ending) && p->wait_after >= 0)
       (void)!store->op->wait(store, p->wait_after, trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), &ignored);
     if (atomic_load(&p->ending)) return NULL;
@@ -91,18 +92,18 @@ static void *serve(void *user) {
 
 trilha_status trilha_pager_start(trilha_pager *p, trilha_consumer *c, trilha_pool *pool, trilha_error *err) {
   *p = (trilha_pager){.consumer = c, .pool = pool};
-  sem_init(&p->asked, 0, 0);
-  const int failed = pthread_create(&p->thread, NULL, serve, p);
+  trilha_os_semaphore_init(&p->asked);
+  const int failed = trilha_os_thread_start(&p->thread, serve, p);
   if (failed == 0) return TRILHA_OK;
-  sem_destroy(&p->asked);
+  trilha_os_semaphore_destroy(&p->asked);
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a consumer's thread could not be started");
 }
 
 void trilha_pager_stop(trilha_pager *p) {
   atomic_store(&p->ending, true);
-  sem_post(&p->asked);
+  trilha_os_semaphore_post(&p->asked);
   pthread_join(p->thread, NULL);
-  sem_destroy(&p->asked);
+  trilha_os_semaphore_destroy(&p->asked);
   const trilha_page *page = trilha_pager_take(p);
   for (size_t i = 0; page != NULL && i < page->count; i++) trilha_entry_free(page->entries[i]);
   trilha_arena_done(&p->scratch);
@@ -119,7 +120,7 @@ void trilha_pager_ask(trilha_pager *p, size_t rows, int64_t wait_after) {
   p->page.count = p->page.bytes = 0;
   trilha_error_clear(&p->page.error);
   atomic_store(&p->state, TRILHA_PAGER_ASKED);
-  sem_post(&p->asked);
+  trilha_os_semaphore_post(&p->asked);
 }
 
 const trilha_page *trilha_pager_take(trilha_pager *p) {

@@ -6,9 +6,8 @@
 #ifndef TRILHA_CONSUMER_PAGER_H
 #define TRILHA_CONSUMER_PAGER_H
 
-#include <semaphore.h>
-
 #include "consumer/window.h"
+#include "os/os.h"
 
 typedef struct trilha_page {
   trilha_entry *entries[TRILHA_CONSUMER_PAGE_ROWS]; /* with their event, its type and its dead letter's state */
@@ -23,7 +22,7 @@ typedef struct trilha_pager {
   trilha_consumer *consumer;
   trilha_pool *pool; /* is woken when a page is there */
   pthread_t thread;
-  sem_t asked;
+  trilha_os_semaphore asked;
   _Atomic trilha_pager_state state;
   _Atomic bool ending;
   trilha_cursor from[TRILHA_CONSUMER_TYPES_MAX];

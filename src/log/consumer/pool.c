@@ -12,6 +12,7 @@
 #include "base/wait.h"
 #include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
+#include "os/os.h"
 
 enum { FENCE_AGAIN_MS = 200 };
 
@@ -173,7 +174,7 @@ trilha_job *trilha_pool_take(trilha_pool *pool, size_t reserved) {
 
 static trilha_status run_on_thread(trilha_pool *pool, slot *s, trilha_error *err) {
   if (pool->thread_count <= pool->running) {
-    const int failed = pthread_create(&pool->threads[pool->thread_count], NULL, work, pool);
+    const int failed = trilha_os_thread_start(&pool->threads[pool->thread_count], work, pool);
     if (failed != 0)
       return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed,
                                     "a thread for the handler could not be started; lower the concurrency");

@@ -9,6 +9,7 @@
 #include "base/wait.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
+#include "os/os.h"
 
 enum { LOOK_MS = 1000, LEASE_MS = 30000, RENEW_MS = 10000, STORE_MS = 10000 };
 
@@ -156,7 +157,7 @@ trilha_status trilha_service_watch(trilha_service *s, trilha_text colonia, trilh
     s->news = true;
     pthread_cond_signal(&s->wake);
   }
-  if (!s->running) failed = pthread_create(&s->thread, NULL, work, s); /* also where an earlier call was refused it */
+  if (!s->running) failed = trilha_os_thread_start(&s->thread, work, s); /* also where an earlier call was refused it */
   s->running = s->running || failed == 0;
   pthread_mutex_unlock(&s->mutex);
   if (w != NULL) {

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "eventlog/eventlog_internal.h"
+#include "os/os.h"
 
 enum {
   GATHER_PART = 4,         /* of the last commit's time */
@@ -172,10 +173,10 @@ static void gather(trilha_eventlog *log) {
  * of them needs the mutex to learn its fate: they would all queue for it at once. */
 static void hand_on(trilha_append_request *next_leader, trilha_append_request *taken,
                     const trilha_append_request *leader) {
-  if (next_leader != NULL) sem_post(&next_leader->wake);
+  if (next_leader != NULL) trilha_os_semaphore_post(&next_leader->wake);
   for (trilha_append_request *r = taken, *next; r != NULL; r = next) {
     next = r->next; /* r is its caller's stack: not ours any more once it is woken */
-    if (r != leader) sem_post(&r->wake);
+    if (r != leader) trilha_os_semaphore_post(&r->wake);
   }
 }
 
@@ -202,7 +203,7 @@ static void lead(trilha_eventlog *log, const trilha_append_request *leader) {
 
 static void append_request(trilha_eventlog *log, trilha_append_item *items, size_t count) {
   trilha_append_request request = {.items = items, .count = count, .bytes = request_bytes(items, count)};
-  sem_init(&request.wake, 0, 0);
+  trilha_os_semaphore_init(&request.wake);
   pthread_mutex_lock(&log->mutex);
   if (log->last != NULL)
     log->last->next = &request;
@@ -219,9 +220,9 @@ static void append_request(trilha_eventlog *log, trilha_append_item *items, size
   pthread_mutex_unlock(&log->mutex);
   /* Woken once: to lead, or because its fate is known. A leader is bounded by the store's deadline, so each waiter is
    * too. */
-  while (!leads && sem_wait(&request.wake) != 0) continue; /* a signal handler ran */
+  if (!leads) trilha_os_semaphore_wait(&request.wake);
   if (request.lead) lead(log, &request);
-  sem_destroy(&request.wake);
+  trilha_os_semaphore_destroy(&request.wake);
 }
 
 int64_t trilha_eventlog_append(trilha_eventlog *log, trilha_append_item *items, size_t count) {

@@ -3,9 +3,9 @@
 #define TRILHA_EVENTLOG_INTERNAL_H
 
 #include <pthread.h>
-#include <semaphore.h>
 
 #include "eventlog/eventlog.h"
+#include "os/os.h"
 
 enum { TRILHA_READ_TIMEOUT_MS = 60000 }; /* longest one read of the store may take */
 
@@ -14,8 +14,8 @@ typedef struct trilha_append_request {
   struct trilha_append_request *next;
   trilha_append_item *items;
   size_t count, bytes;
-  sem_t wake; /* posted once: its items' fate is known, or it leads */
-  bool lead;  /* leadership was handed to this caller; set before it is woken */
+  trilha_os_semaphore wake; /* posted once: its items' fate is known, or it leads */
+  bool lead;                /* leadership was handed to this caller; set before it is woken */
 } trilha_append_request;
 
 struct trilha_eventlog {

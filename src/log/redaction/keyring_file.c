@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "os/os.h"
 #include "redaction/redaction_internal.h"
 
 enum { LOCK_ATTEMPTS = 100 };
@@ -131,7 +132,7 @@ static trilha_status sync_directory(const char *path, trilha_error *err) {
   trilha_status status = trilha_buffer_check(&directory, err);
   if (status != TRILHA_OK) return status;
   int fd = open(directory.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0 || fsync(fd) != 0) status = io_error(err, "sync the folder of", path);
+  if (fd < 0 || trilha_os_sync(fd) != 0) status = io_error(err, "sync the folder of", path);
   if (fd >= 0) close(fd);
   return status;
 }
@@ -151,7 +152,7 @@ static trilha_status replace(const char *path, int old_fd, trilha_text content, 
   if (status != TRILHA_OK) return status;
   int fd = mkostemp(temporary.data, O_CLOEXEC); /* mode 0600 */
   if (fd < 0) return io_error(err, "write beside", path);
-  bool written = keep_group_access(old_fd, fd) && write_all(fd, content) && fsync(fd) == 0;
+  bool written = keep_group_access(old_fd, fd) && write_all(fd, content) && trilha_os_sync(fd) == 0;
   int why = errno;
   if (close(fd) != 0 && written) written = false, why = errno;
   if (written && rename(temporary.data, path) != 0) written = false, why = errno;

@@ -4,7 +4,9 @@
  * The text is "e1." and base64url of: expiry in Unix seconds (8), key count (2), key names (24 each), nonce (12),
  * ciphertext, tag (16). The plaintext is the message, U+0000, the stack and padding of zeros. The associated data is
  * the event's id and everything before the nonce. */
+#ifndef __APPLE__
 #include <endian.h>
+#endif
 #include <stdio.h>
 
 #include "base/uuid.h"

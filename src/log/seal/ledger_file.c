@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "os/os.h"
 #include "seal/ledger.h"
 
 enum { LAST_LINE_MAX = 8192 }; /* several times the longest line */
@@ -51,7 +52,8 @@ bool trilha_ledger_folder_exists(const char *path) {
 
 static trilha_status sync_folder(const char *path, trilha_error *err) {
   const int fd = open_folder(path);
-  const trilha_status status = fd < 0 || fsync(fd) != 0 ? io_failed(err, "sync the folder of", path) : TRILHA_OK;
+  const trilha_status status =
+      fd < 0 || trilha_os_sync(fd) != 0 ? io_failed(err, "sync the folder of", path) : TRILHA_OK;
   if (fd >= 0) close(fd);
   return status;
 }
@@ -87,7 +89,8 @@ static trilha_status append_locked(int fd, const char *path, trilha_text lines, 
   }
   if (status != TRILHA_OK) return status;
   errno = ENOSPC; /* of a short write */
-  if (write(fd, lines.data, lines.size) != (ssize_t)lines.size || fsync(fd) != 0) return io_failed(err, "write", path);
+  if (write(fd, lines.data, lines.size) != (ssize_t)lines.size || trilha_os_sync(fd) != 0)
+    return io_failed(err, "write", path);
   return sync_folder(path, err);
 }
 

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "json/json.h"
+#include "os/os.h"
 
 enum { HALF = 32, PATH_MOST = 4096 };
 
@@ -18,7 +19,7 @@ static trilha_status write_new(const char *path, mode_t mode, BIO *content, tril
   long size = BIO_get_mem_data(content, &data);
   int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0) return trilha_error_set_errno(err, TRILHA_IO, "KEY_FILE", errno, "cannot make %s", path);
-  bool ok = size > 0 && write(fd, data, (size_t)size) == size && fsync(fd) == 0;
+  bool ok = size > 0 && write(fd, data, (size_t)size) == size && trilha_os_sync(fd) == 0;
   int failed = errno;
   close(fd);
   if (ok) return TRILHA_OK;

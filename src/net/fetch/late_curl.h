@@ -14,7 +14,7 @@
   F(curl_easy_cleanup) F(curl_easy_getinfo) F(curl_easy_init) F(curl_easy_perform) F(curl_easy_reset) \
   F(curl_easy_setopt) \
   F(curl_easy_strerror) F(curl_free) F(curl_global_cleanup) F(curl_global_init) F(curl_multi_add_handle) \
-  F(curl_multi_assign) F(curl_multi_cleanup) F(curl_multi_info_read) F(curl_multi_init) \
+  F(curl_multi_cleanup) F(curl_multi_info_read) F(curl_multi_init) \
   F(curl_multi_socket_action) F(curl_multi_remove_handle) F(curl_multi_setopt) F(curl_slist_append) \
   F(curl_slist_free_all) F(curl_url) F(curl_url_cleanup) F(curl_url_get) F(curl_url_set)
 /* clang-format on */
@@ -45,7 +45,6 @@ const trilha_curl *trilha_curl_functions(void);
 #define curl_multi_info_read     (trilha_curl_functions()->curl_multi_info_read)
 #define curl_multi_init          (trilha_curl_functions()->curl_multi_init)
 #define curl_multi_socket_action (trilha_curl_functions()->curl_multi_socket_action)
-#define curl_multi_assign        (trilha_curl_functions()->curl_multi_assign)
 #define curl_multi_remove_handle (trilha_curl_functions()->curl_multi_remove_handle)
 #undef curl_multi_setopt
 #define curl_multi_setopt   (trilha_curl_functions()->curl_multi_setopt)

@@ -5,14 +5,15 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "http/http_internal.h"
 #include "http/late_microhttpd.h"
+#include "os/os.h"
 
 enum { TICK_MS = 100, LINGER_MS = 1000, BACKLOG = 512, PAUSE_MS = 50, ACCEPTS_A_ROUND = 64 };
 
@@ -69,8 +70,9 @@ trilha_status trilha_http_listen(trilha_http_server *server, trilha_error *err) 
   if (status != TRILHA_OK) return status;
   socklen_t size = address.ss_family == AF_INET ? sizeof *v4 : sizeof *v6;
   int one = 1;
-  server->listener = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  bool ok = server->listener >= 0 && setsockopt(server->listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) == 0 &&
+  server->listener = trilha_os_socket(address.ss_family, SOCK_STREAM, 0);
+  bool ok = server->listener >= 0 && fcntl(server->listener, F_SETFL, O_NONBLOCK) == 0 &&
+            setsockopt(server->listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) == 0 &&
             bind(server->listener, (struct sockaddr *)&address, size) == 0 && listen(server->listener, BACKLOG) == 0 &&
             getsockname(server->listener, (struct sockaddr *)&address, &size) == 0;
   if (!ok)
@@ -136,7 +138,7 @@ static bool accept_some(trilha_http_server *server, farewells *f) {
   for (int i = 0; i < ACCEPTS_A_ROUND; i++) {
     struct sockaddr_storage address;
     socklen_t size = sizeof address;
-    int fd = accept4(server->listener, (struct sockaddr *)&address, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    int fd = trilha_os_accept(server->listener, (struct sockaddr *)&address, &size);
     if (fd < 0) return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
     take(server, f, fd, (struct sockaddr *)&address, size);
   }
@@ -159,11 +161,10 @@ void *trilha_http_accept_loop(void *user) {
   int64_t ticked_ns = 0;
   /* Also after accepting has ended: connections that are left keep their deadlines until the stop is complete. */
   for (bool accepting = true;;) {
-    struct pollfd fds[] = {{.fd = server->wake, .events = POLLIN},
+    struct pollfd fds[] = {{.fd = server->waker.fd, .events = POLLIN},
                            {.fd = accepting ? server->listener : -1, .events = POLLIN}};
     if (poll(fds, 2, TICK_MS) < 0 && errno != EINTR) break;
-    uint64_t woken;
-    if (fds[0].revents != 0) (void)!read(server->wake, &woken, sizeof woken);
+    if (fds[0].revents != 0) trilha_os_waker_clear(&server->waker);
     if (atomic_load(&server->accepting_ended)) break;
     if (atomic_load(&server->stopping)) accepting = false;
     if (accepting && fds[1].revents != 0 && !accept_some(server, &f)) trilha_clock_sleep_ms(PAUSE_MS);

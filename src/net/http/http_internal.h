@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "http/http.h"
 #include "http/late_microhttpd.h"
+#include "os/os.h"
 
 /* One of the library's servers, with the certificate it was started with. A renewed certificate is a new one, which
  * takes the connections to come; the old one ends when its last connection has. */
@@ -25,7 +26,7 @@ struct trilha_http_engine {
   pthread_t thread; /* all of the library's work and callbacks */
   bool loop_runs;
   atomic_bool loop_ends;
-  int wake;                      /* an eventfd; -1: none */
+  trilha_os_waker waker;
   pthread_mutex_t mutex;         /* what follows */
   trilha_http_arrival *arrivals; /* accepted, and not yet the library's */
 };
@@ -55,7 +56,8 @@ typedef struct trilha_http_exchange {
 struct trilha_http_server {
   trilha_http_options options; /* without the certificate, which is the engine's */
   bool tls;
-  int listener, wake;
+  int listener;
+  trilha_os_waker waker;
   unsigned port;
   pthread_t acceptor;
   pthread_t *workers;

@@ -13,7 +13,7 @@
   F(MHD_add_connection) F(MHD_add_response_header) F(MHD_create_response_from_buffer) F(MHD_destroy_response) \
   F(MHD_get_connection_info) F(MHD_get_connection_values_n) F(MHD_get_daemon_info) F(MHD_get_timeout) \
   F(MHD_queue_response) F(MHD_resume_connection) F(MHD_run) F(MHD_start_daemon) F(MHD_stop_daemon) \
-  F(MHD_suspend_connection)
+  F(MHD_suspend_connection) F(MHD_get_fdset2)
 /* clang-format on */
 
 typedef struct trilha_microhttpd {
@@ -32,6 +32,7 @@ const trilha_microhttpd *trilha_microhttpd_functions(void);
 #define MHD_get_connection_info         (trilha_microhttpd_functions()->MHD_get_connection_info)
 #define MHD_get_connection_values_n     (trilha_microhttpd_functions()->MHD_get_connection_values_n)
 #define MHD_get_daemon_info             (trilha_microhttpd_functions()->MHD_get_daemon_info)
+#define MHD_get_fdset2                  (trilha_microhttpd_functions()->MHD_get_fdset2)
 #define MHD_get_timeout                 (trilha_microhttpd_functions()->MHD_get_timeout)
 #define MHD_queue_response              (trilha_microhttpd_functions()->MHD_queue_response)
 #define MHD_resume_connection           (trilha_microhttpd_functions()->MHD_resume_connection)

@@ -8,12 +8,12 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "http/http_internal.h"
+#include "os/os.h"
 
 enum { PAUSE_MS = 10, TIMEOUT_MOST_MS = 60000 };
 
@@ -28,11 +28,6 @@ struct trilha_http_arrival {
 static void uncount(trilha_http_engine *engine) {
   atomic_fetch_sub(&engine->server->open, 1);
   atomic_fetch_sub(&engine->open, 1); /* the last: the engine may end by it */
-}
-
-static void wake(const trilha_http_engine *engine) {
-  uint64_t one = 1;
-  (void)!write(engine->wake, &one, sizeof one);
 }
 
 void trilha_http_hand_over(trilha_http_engine *engine, int fd, const struct sockaddr *address, socklen_t size) {
@@ -50,7 +45,7 @@ void trilha_http_hand_over(trilha_http_engine *engine, int fd, const struct sock
   arrival->next = engine->arrivals;
   engine->arrivals = arrival;
   pthread_mutex_unlock(&engine->mutex);
-  if (first) wake(engine);
+  if (first) trilha_os_wake(&engine->waker);
 }
 
 /* The library's own way to tell its loop is for loops of its own. */
@@ -58,7 +53,7 @@ void trilha_http_resume(trilha_http_exchange *exchange) {
   trilha_http_engine *engine = exchange->engine;
   atomic_fetch_add(&engine->open, 1); /* so that it outlives the connection */
   MHD_resume_connection(exchange->connection);
-  wake(engine);
+  trilha_os_wake(&engine->waker);
   atomic_fetch_sub(&engine->open, 1);
 }
 
@@ -88,16 +83,36 @@ static int timeout_of(struct MHD_Daemon *daemon) {
   return ms > TIMEOUT_MOST_MS ? TIMEOUT_MOST_MS : (int)ms;
 }
 
+/* What the library waits for. Without epoll it refuses a connection whose descriptor does not fit an fd_set. */
+static nfds_t list_descriptors(struct MHD_Daemon *daemon, struct pollfd out[FD_SETSIZE]) {
+  if (trilha_os_has_epoll) {
+    out[0] = (struct pollfd){.fd = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, .events = POLLIN};
+    return 1;
+  }
+  fd_set reads, writes, failures;
+  FD_ZERO(&reads);
+  FD_ZERO(&writes);
+  FD_ZERO(&failures);
+  int highest = -1;
+  nfds_t count = 0;
+  (void)MHD_get_fdset2(daemon, &reads, &writes, &failures, &highest, FD_SETSIZE);
+  for (int fd = 0; fd <= highest; fd++) {
+    const int events = (FD_ISSET(fd, &reads) ? POLLIN : 0) | (FD_ISSET(fd, &writes) ? POLLOUT : 0);
+    if (events != 0) out[count++] = (struct pollfd){.fd = fd, .events = (short)events};
+  }
+  return count;
+}
+
 static void *run(void *user) {
   trilha_http_engine *engine = user;
-  const union MHD_DaemonInfo *info = MHD_get_daemon_info(engine->daemon, MHD_DAEMON_INFO_EPOLL_FD);
+  struct pollfd fds[1 + FD_SETSIZE];
   while (!atomic_load(&engine->loop_ends)) {
     MHD_run(engine->daemon);
-    struct pollfd fds[] = {{.fd = info->epoll_fd, .events = POLLIN}, {.fd = engine->wake, .events = POLLIN}};
-    if (poll(fds, 2, timeout_of(engine->daemon)) < 0 && errno != EINTR) trilha_clock_sleep_ms(PAUSE_MS);
-    uint64_t woken;
-    if (fds[1].revents == 0) continue;
-    (void)!read(engine->wake, &woken, sizeof woken);
+    fds[0] = (struct pollfd){.fd = engine->waker.fd, .events = POLLIN};
+    const nfds_t count = 1 + list_descriptors(engine->daemon, fds + 1);
+    if (poll(fds, count, timeout_of(engine->daemon)) < 0 && errno != EINTR) trilha_clock_sleep_ms(PAUSE_MS);
+    if (fds[0].revents == 0) continue;
+    trilha_os_waker_clear(&engine->waker);
     add_arrivals(engine);
   }
   return NULL;
@@ -105,10 +120,10 @@ static void *run(void *user) {
 
 trilha_status trilha_http_loop_start(trilha_http_engine *engine, trilha_error *err) {
   const char *name = engine->server->options.name;
-  engine->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (engine->wake < 0)
+  engine->waker = trilha_os_waker_open();
+  if (engine->waker.fd < 0)
     return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener could not start", name);
-  int failed = pthread_create(&engine->thread, NULL, run, engine);
+  int failed = trilha_os_thread_start(&engine->thread, run, engine);
   engine->loop_runs = failed == 0;
   return failed == 0
              ? TRILHA_OK
@@ -118,7 +133,7 @@ trilha_status trilha_http_loop_start(trilha_http_engine *engine, trilha_error *e
 void trilha_http_loop_stop(trilha_http_engine *engine) {
   if (engine->loop_runs) {
     atomic_store(&engine->loop_ends, true);
-    wake(engine);
+    trilha_os_wake(&engine->waker);
     pthread_join(engine->thread, NULL);
   }
   for (trilha_http_arrival *arrival = take_arrivals(engine), *next; arrival != NULL; arrival = next) {
@@ -127,6 +142,5 @@ void trilha_http_loop_stop(trilha_http_engine *engine) {
     free(arrival);
     uncount(engine);
   }
-  if (engine->wake >= 0) close(engine->wake);
-  engine->wake = -1;
+  trilha_os_waker_close(&engine->waker);
 }

@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "http/http_internal.h"
+#include "os/os.h"
 
 enum { TOO_LARGE = 413, UNAVAILABLE = 503, POOL_EXTRA = 8192, SPARE_CONNECTIONS = 64, POLL_MS = 10 };
 
@@ -190,7 +190,8 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *connection,
 static struct MHD_Daemon *start_daemon(trilha_http_engine *e, const trilha_http_certificate *pair) {
   const trilha_http_options *o = &e->server->options;
   unsigned idle_s = (unsigned)((o->request_ms + o->response_ms) / 1000 + 1);
-  unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME;
+  unsigned flags =
+      (trilha_os_has_epoll ? MHD_USE_EPOLL : 0) | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME;
   struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)(uintptr_t)pair->chain},
                                  {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)pair->key},
                                  {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)(uintptr_t)TRILHA_HTTP_TLS_PRIORITIES},
@@ -229,7 +230,7 @@ static trilha_status engine_new(trilha_http_server *s, const trilha_http_certifi
   trilha_http_engine *engine = calloc(1, sizeof *engine);
   if (engine == NULL) return trilha_error_no_memory(err);
   engine->server = s;
-  engine->wake = -1;
+  engine->waker = TRILHA_OS_NO_WAKER;
   pthread_mutex_init(&engine->mutex, NULL);
   trilha_status status = TRILHA_OK;
   if (s->tls) {
@@ -321,13 +322,13 @@ static trilha_status start(trilha_http_server *s, const trilha_http_certificate 
   if (status == TRILHA_OK) status = engine_new(s, pair, &s->engine, err);
   if (status == TRILHA_OK) status = trilha_http_listen(s, err);
   if (status != TRILHA_OK) return status;
-  s->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (s->wake < 0)
+  s->waker = trilha_os_waker_open();
+  if (s->waker.fd < 0)
     return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener could not start",
                                   s->options.name);
   status = trilha_http_workers_start(s, err);
   if (status != TRILHA_OK) return status;
-  int failed = pthread_create(&s->acceptor, NULL, trilha_http_accept_loop, s);
+  int failed = trilha_os_thread_start(&s->acceptor, trilha_http_accept_loop, s);
   s->acceptor_runs = failed == 0;
   return failed == 0 ? TRILHA_OK
                      : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed,
@@ -341,7 +342,8 @@ trilha_status trilha_http_start(const trilha_http_options *options, trilha_http_
   s->options = *options;
   s->options.certificate = (trilha_http_certificate){NULL, NULL};
   s->tls = options->certificate.chain != NULL;
-  s->listener = s->wake = -1;
+  s->listener = -1;
+  s->waker = TRILHA_OS_NO_WAKER;
   pthread_mutex_init(&s->mutex, NULL);
   pthread_cond_init(&s->work, NULL);
   trilha_status status = start(s, &options->certificate, err);
@@ -364,16 +366,11 @@ uint64_t trilha_http_refused(const trilha_http_server *server) {
   return atomic_load(&server->refused);
 }
 
-static void wake(trilha_http_server *s) {
-  uint64_t one = 1;
-  (void)!write(s->wake, &one, sizeof one);
-}
-
 bool trilha_http_drain(trilha_http_server *s, int64_t wait_ms) {
   if (s == NULL) return true;
   trilha_deadline deadline = trilha_deadline_in_ms(wait_ms);
   atomic_store(&s->stopping, true);
-  if (s->acceptor_runs) wake(s);
+  if (s->acceptor_runs) trilha_os_wake(&s->waker);
   while (atomic_load(&s->under_way) > 0 && !trilha_deadline_passed(deadline)) trilha_clock_sleep_ms(POLL_MS);
   return atomic_load(&s->under_way) == 0;
 }
@@ -384,7 +381,7 @@ void trilha_http_stop(trilha_http_server *s, int64_t wait_ms) {
   trilha_http_workers_stop(s); /* nothing is suspended any more */
   if (s->acceptor_runs) {
     atomic_store(&s->accepting_ended, true);
-    wake(s);
+    trilha_os_wake(&s->waker);
     pthread_join(s->acceptor, NULL);
   }
   engine_free(s->engine);
@@ -394,7 +391,7 @@ void trilha_http_stop(trilha_http_server *s, int64_t wait_ms) {
     s->retired = next;
   }
   if (s->listener >= 0) close(s->listener);
-  if (s->wake >= 0) close(s->wake);
+  trilha_os_waker_close(&s->waker);
   pthread_cond_destroy(&s->work);
   pthread_mutex_destroy(&s->mutex);
   free(s);

@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "http/http_internal.h"
+#include "os/os.h"
 
 enum { INTERNAL_ERROR = 500, UNAVAILABLE = 503 };
 
@@ -63,7 +64,7 @@ trilha_status trilha_http_workers_start(trilha_http_server *server, trilha_error
   server->workers = calloc(server->options.workers, sizeof *server->workers);
   if (server->workers == NULL) return trilha_error_no_memory(err);
   for (; server->worker_count < server->options.workers; server->worker_count++) {
-    int failed = pthread_create(&server->workers[server->worker_count], NULL, work, server);
+    int failed = trilha_os_thread_start(&server->workers[server->worker_count], work, server);
     if (failed != 0)
       return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "cannot start a worker of the %s listener",
                                     server->options.name);

@@ -14,6 +14,7 @@
 #include "base/uuid.h"
 #include "base/wait.h"
 #include "fetch/fetch.h"
+#include "os/os.h"
 #include "otlp/otlp_internal.h"
 
 enum { FIRST_PAUSE_MS = 1000, DROPS_TOLD_EVERY_MS = 60000 };
@@ -215,7 +216,7 @@ trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry
   trilha_buffer_init(&o->answer, 0);
   o->measured = calloc(1, sizeof *o->measured);
   trilha_status status = o->measured == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
-  int failed = status == TRILHA_OK ? pthread_create(&o->thread, NULL, export_loop, o) : 0;
+  int failed = status == TRILHA_OK ? trilha_os_thread_start(&o->thread, export_loop, o) : 0;
   if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "spans cannot be exported");
   o->runs = status == TRILHA_OK;
   if (o->runs)

@@ -2,12 +2,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/uuid.h"
+#include "os/os.h"
 #include "relay/relay_internal.h"
 #include "store/guarantee.h"
 
@@ -246,10 +246,10 @@ static trilha_status make_workers(trilha_relay *relay, trilha_error *err) {
   for (unsigned i = 0; i < count; i++) {
     workers[i] = (trilha_relay_worker){.relay = relay};
     pthread_mutex_init(&workers[i].lock, NULL);
-    workers[i].wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (workers[i].wake_fd < 0 && status == TRILHA_OK)
+    workers[i].waker = trilha_os_waker_open();
+    if (workers[i].waker.fd < 0 && status == TRILHA_OK)
       status = trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "RELAY_WAKE", errno,
-                                      "cannot create an eventfd for a worker: raise the limit on open files");
+                                      "cannot create a wake-up descriptor for a worker: raise the limit on open files");
   }
   pthread_mutex_lock(&relay->lock);
   relay->workers = workers;
@@ -267,7 +267,7 @@ static void free_workers(trilha_relay *relay) {
   pthread_mutex_unlock(&relay->lock);
   for (unsigned i = 0; i < count; i++) {
     if (workers[i].store != NULL) workers[i].store->op->close(workers[i].store);
-    if (workers[i].wake_fd >= 0) close(workers[i].wake_fd);
+    trilha_os_waker_close(&workers[i].waker);
     pthread_mutex_destroy(&workers[i].lock);
   }
   free(workers);
@@ -277,7 +277,7 @@ static void run_threads(trilha_relay *relay) {
   pthread_t threads[TRILHA_RELAY_WORKERS_MAX];
   unsigned started = 1;
   while (started < relay->options.workers &&
-         pthread_create(&threads[started], NULL, run_worker, &relay->workers[started]) == 0)
+         trilha_os_thread_start(&threads[started], run_worker, &relay->workers[started]) == 0)
     started++;
   if (started < relay->options.workers)
     trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.threads",

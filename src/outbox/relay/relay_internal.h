@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/diagnostics.h"
+#include "os/os.h"
 #include "relay/breaker.h"
 #include "relay/relay.h"
 
@@ -199,7 +200,7 @@ struct trilha_relay_worker {
   bool version_checked;
   trilha_relay_round *rounds;
   pthread_t thread;
-  int wake_fd; /* an eventfd: something arrived, or somebody rang */
+  trilha_os_waker waker; /* something arrived, or somebody rang */
   atomic_bool rung;
   pthread_mutex_t lock; /* guards arrived */
   trilha_relay_queue arrived;

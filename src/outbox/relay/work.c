@@ -4,16 +4,14 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "relay/relay_internal.h"
 
 void trilha_relay_wake_worker(trilha_relay_worker *worker) {
-  uint64_t one = 1;
-  ssize_t written = write(worker->wake_fd, &one, sizeof one);
-  (void)written; /* only fails when the counter is full: then it is awake anyway */
+  trilha_os_wake(&worker->waker);
 }
 
 static size_t rounds_of(const trilha_relay_worker *w) {
@@ -111,13 +109,9 @@ static void look_now(trilha_relay_worker *w) {
 
 /* True: `other_fd` (-1: none) became readable. */
 static bool sleep_until(trilha_relay_worker *w, trilha_deadline until, int other_fd) {
-  struct pollfd fds[] = {{.fd = w->wake_fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
+  struct pollfd fds[] = {{.fd = w->waker.fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
   int64_t ms = trilha_deadline_left_ms(until, 3600000);
-  if (ms > 0 && !has_arrived(w) && poll(fds, 2, (int)ms) > 0 && fds[0].revents != 0) {
-    uint64_t times;
-    ssize_t got = read(w->wake_fd, &times, sizeof times);
-    (void)got; /* not there after all: the loop looks anyway */
-  }
+  if (ms > 0 && !has_arrived(w) && poll(fds, 2, (int)ms) > 0 && fds[0].revents != 0) trilha_os_waker_clear(&w->waker);
   if (atomic_exchange(&w->rung, false)) look_now(w);
   return fds[1].revents != 0;
 }

@@ -13,8 +13,8 @@
 #include "cli/core/ids.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
-#include "cli/core/process_one.h"
 #include "cli/outbox/source_option.h"
+#include "os/os.h"
 
 enum { WIDTH_DEFAULT = 80, WIDTH_LEAST = 40, WIDTH_MOST = 1000 };
 
@@ -91,7 +91,7 @@ int trilha_cli_main(int argc, char **argv) {
   fill_standard_streams();
   signal(SIGPIPE, SIG_IGN); /* a reader that went away is seen by write() */
   trilha_cli_hide_secrets(argc, argv);
-  trilha_cli_leave_process_one();
+  trilha_os_leave_process_one();
   signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error of write(), not a silent end */
   trilha_cli_init(&cli);
   if (trilha_cli_parse(&cli, argc, argv, &args, &status)) status = run_subcommand(&cli, &args);

@@ -7,6 +7,7 @@
 #include "base/uuid.h"
 #include "console/console_internal.h"
 #include "json/json.h"
+#include "os/os.h"
 
 enum { NAME_SIZE = 64, TAG_BYTES = 4, LOGIN_S = 600, PORT_DIGITS_MAX = 5, TURN_WAIT_S = 2 };
 
@@ -161,9 +162,7 @@ void trilha_console_logout(trilha_console *console, const trilha_http_request *r
 /* Sessions are checked one at a time, so that a store or a provider that hangs holds only one of the server's threads.
  */
 static bool take_turn(pthread_mutex_t *turn) {
-  const int64_t now_us = trilha_clock_wall_us();
-  const struct timespec deadline = {.tv_sec = now_us / 1000000 + TURN_WAIT_S, .tv_nsec = now_us % 1000000 * 1000};
-  return pthread_mutex_timedlock(turn, &deadline) == 0;
+  return trilha_os_lock_within(turn, TURN_WAIT_S) == 0;
 }
 
 static trilha_status load_in_turn(trilha_console *console, trilha_text cookie, trilha_buffer *proof) {

@@ -17,6 +17,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "os/os.h"
 #include "serve/serve_internal.h"
 
 enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
@@ -179,7 +180,7 @@ static int spawn(trilha_alerts *a, char **environment) {
   posix_spawnattr_setsigdefault(&attributes, &usual);
   posix_spawnattr_setpgroup(&attributes, 0);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
-  int code = posix_spawnp(&a->child, a->argv[0], &files, &attributes, a->argv, environment);
+  int code = trilha_os_spawn(&a->child, a->argv, &files, &attributes, environment);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   return code;
@@ -287,7 +288,7 @@ trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outb
   a->diagnostics = diagnostics;
   a->alert_at = trilha_config_number(config, TRILHA_SETTING_DEAD_LETTERS_ALERT_AT);
   a->argv = words_of(words, count);
-  int code = a->argv == NULL ? ENOMEM : pthread_create(&a->thread, NULL, alert_loop, a);
+  int code = a->argv == NULL ? ENOMEM : trilha_os_thread_start(&a->thread, alert_loop, a);
   if (code != 0) {
     alerts_free(a);
     return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", code, "the alert command cannot be run");

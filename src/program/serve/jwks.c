@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "fetch/fetch.h"
+#include "os/os.h"
 
 enum { FETCH_MS = 10000, LEAST_S = 60, REFRESH_S = 300 };
 
@@ -138,7 +139,7 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, trilha_pro
   const bool copied = j->url != NULL && (ca_file.data == NULL || j->ca_file != NULL) &&
                       (proxy.url == NULL || j->proxy != NULL) && (proxy.ca_file == NULL || j->proxy_ca_file != NULL);
   trilha_status status = copied ? TRILHA_OK : trilha_error_no_memory(err);
-  int failed = status == TRILHA_OK ? pthread_create(&j->thread, NULL, fetch_loop, j) : 0;
+  int failed = status == TRILHA_OK ? trilha_os_thread_start(&j->thread, fetch_loop, j) : 0;
   if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "keys cannot be fetched");
   if (status == TRILHA_OK) {
     *ret_jwks = j;

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "config/node.h"
+#include "os/os.h"
 #include "serve/serve_internal.h"
 
 enum { REST = 20, REST_WHEN_WOKEN = 2, STALE_MS = 90000, AWAIT_MS = 2000, AWAIT_POLL_MS = 10, WATCHED_MS = 60000 };
@@ -158,7 +159,7 @@ trilha_status trilha_monitor_new(trilha_serve *serve, trilha_monitor **ret_monit
 }
 
 trilha_status trilha_monitor_start(trilha_monitor *m, trilha_error *err) {
-  const int failed = pthread_create(&m->thread, NULL, watch, m);
+  const int failed = trilha_os_thread_start(&m->thread, watch, m);
   m->runs = failed == 0;
   return m->runs ? TRILHA_OK
                  : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the log cannot be checked");

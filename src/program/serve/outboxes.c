@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "json/json.h"
+#include "os/os.h"
 #include "serve/serve_internal.h"
 #include "view/object.h"
 
@@ -255,7 +256,7 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor 
   trilha_cond_init(&all->changed);
   all->monitor = monitor;
   all->tenants = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_STATUS_TENANT_METRICS), "true");
-  int failed = copy_sources(all, sources, count) ? pthread_create(&all->thread, NULL, watch, all) : ENOMEM;
+  int failed = copy_sources(all, sources, count) ? trilha_os_thread_start(&all->thread, watch, all) : ENOMEM;
   all->runs = failed == 0;
   if (failed == 0) {
     *ret_outboxes = all;
@@ -309,7 +310,7 @@ trilha_status trilha_outboxes_replace(trilha_outboxes *all, const trilha_config 
   all->ended = false;
   pthread_mutex_unlock(&all->mutex);
   free_sources(&old);
-  int failed = pthread_create(&all->thread, NULL, watch, all);
+  int failed = trilha_os_thread_start(&all->thread, watch, all);
   all->runs = failed == 0;
   if (failed == 0) return TRILHA_OK;
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be monitored");

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "os/os.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
@@ -165,7 +166,7 @@ trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_
   sample->handle = handle;
   sample->colonies = calloc(TRILHA_SERVE_COLONIES_MAX, sizeof *sample->colonies);
   if (sample->colonies == NULL) return trilha_error_no_memory(err);
-  int failed = pthread_create(&sample->thread, NULL, sample_loop, sample);
+  int failed = trilha_os_thread_start(&sample->thread, sample_loop, sample);
   sample->runs = failed == 0;
   return failed == 0 ? TRILHA_OK
                      : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the store cannot be monitored");

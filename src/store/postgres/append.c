@@ -13,19 +13,18 @@
 typedef struct batch {
   const trilha_event_row *rows;
   size_t count;
-  size_t *order; /* positions sorted by id, then position */
-  size_t *first; /* of each row: the position of the first row with its id */
-  size_t *sent;  /* positions of the rows sent, in order */
+  const trilha_event_row **order; /* sorted by id, then position */
+  size_t *first;                  /* of each row: the position of the first row with its id */
+  size_t *sent;                   /* positions of the rows sent, in order */
   size_t sent_count;
   bool sealed; /* a row that is sent has sealed fields */
   trilha_append_result *results;
   trilha_arena *arena;
 } batch;
 
-static int by_id_then_position(const void *a, const void *b, void *rows) {
-  const trilha_event_row *all = rows;
-  size_t x = *(const size_t *)a, y = *(const size_t *)b;
-  int order = memcmp(all[x].event_id, all[y].event_id, 16);
+static int by_id_then_position(const void *a, const void *b) {
+  const trilha_event_row *x = *(const trilha_event_row *const *)a, *y = *(const trilha_event_row *const *)b;
+  int order = memcmp(x->event_id, y->event_id, 16);
   return order != 0 ? order : (x > y) - (x < y);
 }
 
@@ -35,14 +34,10 @@ static bool find_firsts(batch *b) {
   b->first = trilha_arena_array(b->arena, b->count, sizeof *b->first);
   b->sent = trilha_arena_array(b->arena, b->count, sizeof *b->sent);
   if (b->order == NULL || b->first == NULL || b->sent == NULL) return false;
-  for (size_t i = 0; i < b->count; i++) b->order[i] = i;
-  union {
-    const trilha_event_row *in;
-    void *out;
-  } rows = {b->rows};
-  qsort_r(b->order, b->count, sizeof *b->order, by_id_then_position, rows.out);
+  for (size_t i = 0; i < b->count; i++) b->order[i] = &b->rows[i];
+  qsort(b->order, b->count, sizeof *b->order, by_id_then_position);
   for (size_t i = 0; i < b->count; i++) {
-    size_t at = b->order[i], before = i == 0 ? at : b->order[i - 1];
+    size_t at = (size_t)(b->order[i] - b->rows), before = i == 0 ? at : (size_t)(b->order[i - 1] - b->rows);
     bool again = i > 0 && memcmp(b->rows[at].event_id, b->rows[before].event_id, 16) == 0;
     b->first[at] = again ? b->first[before] : at;
   }
@@ -258,22 +253,13 @@ static void add_missing(const batch *b, size_t missing, trilha_pg_parameters *p)
   trilha_pg_array_end(p);
 }
 
-static int id_against_position(const void *id, const void *position, void *rows) {
-  const trilha_event_row *all = rows;
-  return memcmp(id, all[*(const size_t *)position].event_id, 16);
-}
-
 /* The position sent with this id; every id of `order` is that of a first row or of a repeat behind it. */
 static size_t position_of(const batch *b, const unsigned char id[16]) {
   size_t low = 0, high = b->count;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
-    union {
-      const trilha_event_row *in;
-      void *out;
-    } rows = {b->rows};
-    int order = id_against_position(id, &b->order[middle], rows.out);
-    if (order == 0) return b->first[b->order[middle]];
+    int order = memcmp(id, b->order[middle]->event_id, 16);
+    if (order == 0) return b->first[b->order[middle] - b->rows];
     if (order < 0)
       high = middle;
     else

@@ -9,9 +9,9 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "pool.h"
 
 typedef struct session {
@@ -189,11 +189,10 @@ static orders read_orders(session *g) {
 
 /* `ms` -1: no limit. */
 static void sleep_until_needed(session *g, int ms) {
-  struct pollfd fds[2] = {{.fd = g->pool->listener.wake_fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
+  struct pollfd fds[2] = {{.fd = g->pool->listener.waker.fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
   if (g->connection.pg != NULL) fds[1].fd = PQsocket(g->connection.pg);
   if (ms < 0 && g->connection.watch.monitor != NULL) ms = TRILHA_PG_MONITOR_TICK_MS; /* it may be retired */
-  eventfd_t count;
-  if (poll(fds, 2, ms) > 0 && fds[0].revents != 0) (void)eventfd_read(fds[0].fd, &count);
+  if (poll(fds, 2, ms) > 0 && fds[0].revents != 0) trilha_os_waker_clear(&g->pool->listener.waker);
 }
 
 /* Call it while disconnected. Wake-ups do not shorten it: a stream of them would hammer a server that is down. */
@@ -243,13 +242,13 @@ static void *run(void *user) {
 void trilha_pg_listener_wake(trilha_pg_pool *pool) {
   trilha_pg_listener *listener = &pool->listener;
   if (listener->runs)
-    (void)eventfd_write(listener->wake_fd, 1);
+    trilha_os_wake(&listener->waker);
   else
-    listener->runs = pthread_create(&listener->thread, NULL, run, pool) == 0;
+    listener->runs = trilha_os_thread_start(&listener->thread, run, pool) == 0;
 }
 
 void trilha_pg_listener_recheck(trilha_pg_pool *pool) {
-  if (pool->listener.wake_fd >= 0) (void)eventfd_write(pool->listener.wake_fd, 1);
+  if (pool->listener.waker.fd >= 0) trilha_os_wake(&pool->listener.waker);
 }
 
 void trilha_pg_listener_stop(trilha_pg_pool *pool) {
@@ -259,6 +258,6 @@ void trilha_pg_listener_stop(trilha_pg_pool *pool) {
   const bool runs = listener->runs;
   pthread_mutex_unlock(&pool->members_lock);
   if (!runs) return;
-  (void)eventfd_write(listener->wake_fd, 1);
+  trilha_os_wake(&listener->waker);
   pthread_join(listener->thread, NULL);
 }

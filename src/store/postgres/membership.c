@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "pool.h"
 
 static struct {
@@ -58,7 +58,7 @@ static void free_pool(trilha_pg_pool *take_pool) {
   trilha_pg_pool *pool = take_pool;
   for (size_t i = 0; i < TRILHA_PG_POOL_SIZE; i++) trilha_pg_disconnect(&pool->slots[i].connection);
   trilha_pg_target_done(&pool->target);
-  if (pool->listener.wake_fd >= 0) close(pool->listener.wake_fd);
+  trilha_os_waker_close(&pool->listener.waker);
   pthread_mutex_destroy(&pool->lock);
   pthread_mutex_destroy(&pool->members_lock);
   free(pool->display_url);
@@ -93,10 +93,11 @@ static trilha_status new_pool(const trilha_store_options *options, bool shared, 
   pool->durable = !options->unsafe_no_fsync;
   pool->references = 1;
   pool->target.detects_session_pooling = shared;
-  pool->listener.wake_fd = shared ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
-  const trilha_status status = shared && pool->listener.wake_fd < 0
-                                   ? trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", errno, "cannot create an eventfd")
-                                   : set_target(pool, options, err);
+  pool->listener.waker = shared ? trilha_os_waker_open() : TRILHA_OS_NO_WAKER;
+  const trilha_status status =
+      shared && pool->listener.waker.fd < 0
+          ? trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", errno, "cannot create a wake-up descriptor")
+          : set_target(pool, options, err);
   if (status == TRILHA_OK)
     *ret_pool = pool;
   else

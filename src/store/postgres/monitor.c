@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "base/wait.h"
+#include "os/os.h"
 #include "postgres_internal.h"
 
 enum {
@@ -229,7 +230,7 @@ trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", errno,
                                   "no file descriptor is left: raise the limit on open files");
   pthread_mutex_lock(&m->lock);
-  int failed = m->running_in != 0 ? 0 : pthread_create(&m->thread, NULL, monitor_thread, m);
+  int failed = m->running_in != 0 ? 0 : trilha_os_thread_start(&m->thread, monitor_thread, m);
   bool moved = false;
   if (failed == 0) {
     m->running_in = getpid();

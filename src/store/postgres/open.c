@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "delivery.h"
+#include "os/os.h"
 #include "pool.h"
 #include "store/postgres/restore.h"
 #include "store/postgres/statements.h"
@@ -15,7 +16,7 @@ static void close_store(trilha_store *store) {
   trilha_pg_store *s = trilha_pg_of(store);
   if (s->pool != NULL && s->pool->pid != getpid()) return; /* a child would end its parent's sessions */
   if (s->pool != NULL) trilha_pg_pool_leave(s);
-  if (s->signals.wake_fd >= 0) close(s->signals.wake_fd);
+  trilha_os_waker_close(&s->signals.waker);
   pthread_cond_destroy(&s->signals.grown);
   pthread_mutex_destroy(&s->lock);
   free(s);
@@ -67,7 +68,7 @@ static trilha_pg_store *new_store(const trilha_store_options *o, const char *sch
   if (s == NULL) return trilha_error_no_memory(err), NULL;
   pthread_mutex_init(&s->lock, NULL);
   trilha_cond_init(&s->signals.grown);
-  s->signals.wake_fd = -1;
+  s->signals.waker = TRILHA_OS_NO_WAKER;
   s->port.op = &operations;
   s->port.delivery = &trilha_postgres_delivery;
   snprintf(s->schema, sizeof s->schema, "%s", schema);

@@ -8,6 +8,7 @@
 #ifndef TRILHA_STORE_POSTGRES_POOL_H
 #define TRILHA_STORE_POSTGRES_POOL_H
 
+#include "os/os.h"
 #include "postgres_internal.h"
 
 typedef struct trilha_pg_slot {
@@ -22,7 +23,7 @@ typedef struct trilha_pg_slot {
 } trilha_pg_slot;
 
 typedef struct trilha_pg_listener {
-  int wake_fd; /* an eventfd; -1: the pool is not shared, and has no listener */
+  trilha_os_waker waker; /* none: the pool is not shared, and has no listener */
   pthread_t thread;
   bool runs, stopping;
   unsigned channels; /* that it listens on now */

@@ -7,6 +7,7 @@
 #include "base/sql.h"
 #include "base/text.h"
 #include "late_pq.h"
+#include "os/os.h"
 #include "postgres_outbox_queries.h"
 #include "postgres_queries.h"
 #include "store/postgres/postgres.h"
@@ -224,7 +225,7 @@ typedef struct trilha_pg_signals {
   int64_t newest; /* largest sequence announced */
   uint64_t gaps;  /* raised when notifications may have been missed */
   /* An outbox: */
-  int wake_fd; /* an eventfd, readable while `pending`; -1: none yet */
+  trilha_os_waker waker; /* readable while `pending`; opened on first use */
 } trilha_pg_signals;
 
 /* The newest event that a store has acknowledged. */

@@ -2,13 +2,13 @@
  * lost, so whoever waits polls after the scan interval at the latest.
  *
  * Locks and ownership: see pool.h. All state here is under the pool's `members_lock`. */
-#include <sys/eventfd.h>
 
 #include "base/wait.h"
+#include "os/os.h"
 #include "pool.h"
 
 static void mark_outbox(trilha_pg_signals *g) {
-  if (!g->pending) (void)eventfd_write(g->wake_fd, 1);
+  if (!g->pending) trilha_os_wake(&g->waker);
   g->pending = true;
 }
 
@@ -91,20 +91,19 @@ int trilha_pg_signals_descriptor(trilha_pg_store *s) {
   trilha_pg_signals *g = &s->signals;
   if (atomic_load(&s->behind_pooler)) return -1;
   pthread_mutex_lock(&s->pool->members_lock);
-  if (g->wake_fd < 0) {
-    g->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); /* without it the scan interval holds */
-    if (g->wake_fd >= 0 && subscribe(s, TRILHA_PG_OUTBOX_CHANNEL)) mark_outbox(g);
+  if (g->waker.fd < 0) {
+    g->waker = trilha_os_waker_open(); /* without it the scan interval holds */
+    if (g->waker.fd >= 0 && subscribe(s, TRILHA_PG_OUTBOX_CHANNEL)) mark_outbox(g);
   }
-  const int fd = g->wake_fd;
+  const int fd = g->waker.fd;
   pthread_mutex_unlock(&s->pool->members_lock);
   return fd;
 }
 
 bool trilha_pg_signals_take(trilha_pg_store *s) {
-  eventfd_t count;
   pthread_mutex_lock(&s->pool->members_lock);
   const bool pending = s->signals.pending;
-  if (pending) (void)eventfd_read(s->signals.wake_fd, &count);
+  if (pending) trilha_os_waker_clear(&s->signals.waker);
   s->signals.pending = false;
   pthread_mutex_unlock(&s->pool->members_lock);
   return pending;

@@ -12,6 +12,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/uuid.h"
+#include "os/os.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/restore.h"
 
@@ -118,7 +119,7 @@ static int rename_without_replacing(const char *from, const char *to) {
 }
 
 static trilha_status publish_copy(backup *b, trilha_error *err) {
-  if (fsync(b->fd) != 0) return fail_write(b, errno, err);
+  if (trilha_os_sync(b->fd) != 0) return fail_write(b, errno, err);
   if (TRILHA_FAULT("sqlite.backup.before_rename")) return fail_write(b, EIO, err);
   trilha_status status = check_no_journal(b, err);
   if (status != TRILHA_OK) return status;

@@ -81,6 +81,7 @@ static trilha_status require_wal(trilha_sqlite_connection *c, const char *query,
 static trilha_status set_up_writer(trilha_sqlite_connection *c, bool unsafe, trilha_error *err) {
   const char *const settings[] = {
       unsafe ? trilha_sql_sqlite_synchronous_off : trilha_sql_sqlite_synchronous_full,
+      trilha_sql_sqlite_fullfsync_on,
       trilha_sql_sqlite_foreign_keys_on,
       trilha_sql_sqlite_autocheckpoint_off,
       trilha_sql_sqlite_journal_size_limit,

@@ -4,11 +4,11 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/diagnostics.h"
+#include "os/os.h"
 #include "store/inspect.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/restore.h"
@@ -151,7 +151,7 @@ trilha_status trilha_sqlite_sync_folder(const char *path, trilha_error *err) {
   trilha_buffer_append(&folder, path, slash == path ? 1 : (size_t)(slash - path));
   if (folder.failed != TRILHA_OK) return trilha_error_no_memory(err);
   int fd = open(folder.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  int rc = fd < 0 ? -1 : fsync(fd);
+  int rc = fd < 0 ? -1 : trilha_os_sync(fd);
   int os_errno = errno;
   if (fd >= 0) close(fd);
   /* Some file systems cannot sync folders and say so; they order the entry themselves. */
@@ -175,14 +175,9 @@ trilha_status trilha_sqlite_create_file(trilha_sqlite_store *s, trilha_error *er
 }
 
 static void warn_of_network(const trilha_sqlite_store *s) {
-  static const unsigned long network[] = {0x6969 /* NFS */,      0x517B /* SMB */,      0xFF534D42 /* CIFS */,
-                                          0xFE534D42 /* SMB2 */, 0x00C36400 /* Ceph */, 0x5346414F /* AFS */};
-  struct statfs fs;
-  if (statfs(s->path, &fs) != 0) return;
-  for (size_t i = 0; i < sizeof network / sizeof network[0]; i++)
-    if (((unsigned long)fs.f_type & 0xffffffffUL) == network[i])
-      trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.network_filesystem",
-                  "the database is on a network file system: only processes of one host may use it", NULL);
+  if (trilha_os_volume_of(s->path) == TRILHA_OS_NETWORK)
+    trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.network_filesystem",
+                "the database is on a network file system: only processes of one host may use it", NULL);
 }
 
 /* Each name of a file gets its own WAL. */

@@ -3,20 +3,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <linux/futex.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "os/os.h"
 
 /* The content of the file. Changing it needs another file name: older programs may hold the old one. */
 typedef struct lock_page {
@@ -41,7 +38,7 @@ struct trilha_writers_lock {
   off_t held; /* byte of the ticket, 0 for none */
 };
 
-/* --- byte ranges and futexes ---------------------------------------------------------------------------- */
+/* --- byte ranges ---------------------------------------------------------------------------------------- */
 
 static int range(int fd, int command, short type, off_t start, off_t length) {
   struct flock l = {.l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = length};
@@ -50,16 +47,6 @@ static int range(int fd, int command, short type, off_t start, off_t length) {
   while (rc != 0 && errno == EINTR);
   if (rc == 0 && command == F_OFD_GETLK) return l.l_type == F_UNLCK ? 0 : 1;
   return rc;
-}
-
-static void futex_wait(const uint32_t *word, uint32_t seen, int64_t ms) {
-  struct timespec t = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000 * 1000000)};
-  syscall(SYS_futex, word, FUTEX_WAIT, seen, &t, NULL, 0);
-}
-
-static void futex_raise(uint32_t *word) {
-  __atomic_add_fetch(word, 1, __ATOMIC_SEQ_CST);
-  syscall(SYS_futex, word, FUTEX_WAKE, INT_MAX, NULL, NULL, 0);
 }
 
 /* --- opening -------------------------------------------------------------------------------------------- */
@@ -86,8 +73,7 @@ static trilha_status refuse_kind(const char *path, int os_errno, trilha_error *e
 }
 
 static trilha_status map_page(trilha_writers_lock *lock, trilha_error *err) {
-  int rc = posix_fallocate(lock->fd, 0, PAGE_BYTES);
-  if (rc == EOPNOTSUPP || rc == EINVAL) rc = ftruncate(lock->fd, PAGE_BYTES) == 0 ? 0 : errno;
+  int rc = trilha_os_reserve(lock->fd, PAGE_BYTES);
   if (rc != 0) return refuse_open(lock->path, rc, err);
   void *page = mmap(NULL, PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, lock->fd, 0);
   if (page == MAP_FAILED) return refuse_kind(lock->path, errno, err);
@@ -205,7 +191,7 @@ trilha_status trilha_writers_lock_acquire(trilha_writers_lock *lock, trilha_dead
       trilha_writers_lock_release(lock);
       return status;
     }
-    futex_wait(&lock->page->turns, turns, trilha_deadline_left_ms(deadline, TRILHA_WRITERS_LOCK_LOOK_MS));
+    trilha_os_counter_wait(&lock->page->turns, turns, trilha_deadline_left_ms(deadline, TRILHA_WRITERS_LOCK_LOOK_MS));
   }
 }
 
@@ -213,7 +199,7 @@ void trilha_writers_lock_release(trilha_writers_lock *lock) {
   TRILHA_ASSERT(lock->held != 0);
   range(lock->fd, F_OFD_SETLK, F_UNLCK, lock->held, 1);
   lock->held = 0;
-  futex_raise(&lock->page->turns);
+  trilha_os_counter_raise(&lock->page->turns);
 }
 
 /* --- commits -------------------------------------------------------------------------------------------- */
@@ -223,9 +209,9 @@ uint32_t trilha_writers_lock_commits(const trilha_writers_lock *lock) {
 }
 
 void trilha_writers_lock_note_commit(trilha_writers_lock *lock) {
-  futex_raise(&lock->page->commits);
+  trilha_os_counter_raise(&lock->page->commits);
 }
 
 void trilha_writers_lock_wait_commit(const trilha_writers_lock *lock, uint32_t seen, int64_t ms) {
-  futex_wait(&lock->page->commits, seen, ms);
+  trilha_os_counter_wait(&lock->page->commits, seen, ms);
 }

@@ -5,6 +5,7 @@
 #include "consumer/kafka/log_reader.h"
 
 #include "base/error.h"
+#include "os/os.h"
 #include "store/operator.h"
 
 enum { BACKLOG_ROWS = 100 }; /* after a shorter page, a thread would cost more than it saves */
@@ -143,6 +144,6 @@ trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skip
   for (size_t i = 0; page->count == 0 && i < types; i++) r->c->positions[i].last_sequence = r->after[i].last_sequence;
   if (next == NULL || (page->count < BACKLOG_ROWS && page->bytes < TRILHA_KAFKA_PAGE_BYTES / 2)) return TRILHA_OK;
   r->page = next;
-  r->reading_ahead = pthread_create(&r->thread, NULL, fill_page, r) == 0;
+  r->reading_ahead = trilha_os_thread_start(&r->thread, fill_page, r) == 0;
   return TRILHA_OK;
 }

@@ -13,6 +13,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "os/os.h"
 #include "relay/sending.h"
 #include "transport/kafka/link.h"
 
@@ -279,7 +280,7 @@ static trilha_status start(trilha_kafka_producer *p, trilha_error *err) {
     hold(p, &first);
   else if (first.status != TRILHA_OK)
     return trilha_error_copy(err, &first);
-  const int failed = pthread_create(&p->thread, NULL, run, p);
+  const int failed = trilha_os_thread_start(&p->thread, run, p);
   if (failed == 0) return TRILHA_OK;
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the Kafka producer's thread cannot start");
 }

@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/wait.h"
 #include "json/json.h"
+#include "os/os.h"
 
 enum { TOKEN_BYTES_MOST = 32768, PROGRAM_MS = 30000, STOP_CHECK_MS = 100 };
 enum { FILE_EVERY_MS = 1000, RETRY_LEAST_MS = 500, RETRY_MOST_MS = 30000 };
@@ -254,7 +255,7 @@ static trilha_status start_thread(trilha_kafka_renewer *r, trilha_error *err) {
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &before);
-  const int failed = pthread_create(&r->thread, NULL, keep_renewing, r);
+  const int failed = trilha_os_thread_start(&r->thread, keep_renewing, r);
   pthread_sigmask(SIG_SETMASK, &before, NULL);
   if (failed == 0) return TRILHA_OK;
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a thread could not be started");

@@ -1,17 +1,16 @@
 /* transport/webhook/drive: the thread that drives libcurl.
  *
- * libcurl says which sockets it waits for and until when, epoll says which of them are ready, and libcurl then looks at
- * those alone: hundreds of requests that wait for their answers cost nothing. If you change this: a timer is told once,
- * and is gone when it was due; a socket that libcurl closes was taken away from epoll before. */
+ * libcurl says which sockets it waits for and until when, the poller says which of them are ready, and libcurl then
+ * looks at those alone: hundreds of requests that wait for their answers cost nothing. If you change this: a timer is
+ * told once, and is gone when it was due; a socket that libcurl closes was taken away from the poller before. */
+#include <errno.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 
-enum { LOOK_MS = 1000, READY_MAX = 64, BREAKER_FAILURES = 5 /* the relay's default */ };
+enum { LOOK_MS = 1000, BREAKER_FAILURES = 5 /* the relay's default */ };
 
 /* --- the receiver's state -------------------------------------------------------------------------------- */
 
@@ -137,20 +136,11 @@ static void end_all(trilha_webhook *w) {
 
 /* --- what libcurl waits for ------------------------------------------------------------------------------ */
 
-/* `known` is set for a socket that epoll has already. */
 static int watch(CURL *easy, curl_socket_t s, int what, void *user, void *known) {
   trilha_webhook *w = user;
-  struct epoll_event wanted = {.data.fd = s};
-  (void)easy;
-  if (what == CURL_POLL_REMOVE) {
-    epoll_ctl(w->epoll_fd, EPOLL_CTL_DEL, s, NULL);
-    return 0;
-  }
-  if (what == CURL_POLL_IN || what == CURL_POLL_INOUT) wanted.events |= EPOLLIN;
-  if (what == CURL_POLL_OUT || what == CURL_POLL_INOUT) wanted.events |= EPOLLOUT;
-  if (epoll_ctl(w->epoll_fd, known == NULL ? EPOLL_CTL_ADD : EPOLL_CTL_MOD, s, &wanted) != 0) return -1;
-  if (known == NULL) curl_multi_assign(w->multi, s, w);
-  return 0;
+  const int events = (what == CURL_POLL_IN || what == CURL_POLL_INOUT ? POLLIN : 0) |
+                     (what == CURL_POLL_OUT || what == CURL_POLL_INOUT ? POLLOUT : 0);
+  return trilha_os_poller_set(w->poller, s, events) ? 0 : -1;
 }
 
 static int set_timer(CURLM *multi, long in_ms, void *user) {
@@ -165,25 +155,19 @@ static int wait_ms(const trilha_webhook *w) {
   return w->timed ? (int)trilha_deadline_left_ms(w->timer, LOOK_MS) : LOOK_MS;
 }
 
-static void hear_wake(const trilha_webhook *w) {
-  uint64_t count;
-  ssize_t got = read(w->wake_fd, &count, sizeof count);
-  (void)got; /* whoever woke us has said so before: what is there is taken up next */
-}
-
-static int readiness(uint32_t events) {
-  return ((events & EPOLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & EPOLLOUT) != 0 ? CURL_CSELECT_OUT : 0) |
-         ((events & (EPOLLERR | EPOLLHUP)) != 0 ? CURL_CSELECT_ERR : 0);
+static int readiness(int events) {
+  return ((events & POLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0) |
+         ((events & (POLLERR | POLLHUP)) != 0 ? CURL_CSELECT_ERR : 0);
 }
 
 static void turn(trilha_webhook *w) {
-  struct epoll_event ready[READY_MAX];
-  int running = 0, count = epoll_wait(w->epoll_fd, ready, READY_MAX, wait_ms(w));
+  struct pollfd ready[TRILHA_OS_READY_BATCH];
+  int running = 0, count = trilha_os_poller_wait(w->poller, ready, wait_ms(w));
   for (int i = 0; i < count; i++)
-    if (ready[i].data.fd == w->wake_fd)
-      hear_wake(w);
+    if (ready[i].fd == w->waker.fd)
+      trilha_os_waker_clear(&w->waker);
     else
-      curl_multi_socket_action(w->multi, ready[i].data.fd, readiness(ready[i].events), &running);
+      curl_multi_socket_action(w->multi, ready[i].fd, readiness(ready[i].revents), &running);
   if (w->timed && trilha_deadline_passed(w->timer)) {
     w->timed = false;
     curl_multi_socket_action(w->multi, CURL_SOCKET_TIMEOUT, 0, &running);
@@ -205,23 +189,21 @@ static void *drive(void *user) {
 }
 
 void trilha_webhook_wake(const trilha_webhook *w) {
-  uint64_t one = 1;
-  ssize_t written = write(w->wake_fd, &one, sizeof one);
-  (void)written; /* only fails when the counter is full: then it is awake anyway */
+  trilha_os_wake(&w->waker);
 }
 
 trilha_status trilha_webhook_drive_begin(trilha_webhook *w, trilha_error *err) {
-  struct epoll_event wanted = {.events = EPOLLIN};
-  w->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-  w->wake_fd = wanted.data.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (w->epoll_fd < 0 || w->wake_fd < 0 || epoll_ctl(w->epoll_fd, EPOLL_CTL_ADD, w->wake_fd, &wanted) != 0)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_DESCRIPTORS",
-                            "too many open files: raise the process's limit");
+  w->poller = trilha_os_poller_new();
+  if (w->poller != NULL) w->waker = trilha_os_waker_open();
+  if (w->waker.fd < 0 || !trilha_os_poller_set(w->poller, w->waker.fd, POLLIN))
+    return errno == ENOMEM ? trilha_error_no_memory(err)
+                           : trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_DESCRIPTORS",
+                                              "too many open files: raise the process's limit");
   curl_multi_setopt(w->multi, CURLMOPT_SOCKETFUNCTION, watch);
   curl_multi_setopt(w->multi, CURLMOPT_SOCKETDATA, w);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERFUNCTION, set_timer);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERDATA, w);
-  w->runs = pthread_create(&w->thread, NULL, drive, w) == 0;
+  w->runs = trilha_os_thread_start(&w->thread, drive, w) == 0;
   if (w->runs) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_THREAD", "a thread could not be started");
 }
@@ -235,7 +217,7 @@ void trilha_webhook_drive_end(trilha_webhook *w) {
     pthread_join(w->thread, NULL);
   }
   trilha_webhook_handles_free(w);
-  if (w->multi != NULL) curl_multi_cleanup(w->multi); /* it takes its sockets away from epoll */
-  if (w->epoll_fd >= 0) close(w->epoll_fd);
-  if (w->wake_fd >= 0) close(w->wake_fd);
+  if (w->multi != NULL) curl_multi_cleanup(w->multi); /* it takes its sockets away from the poller */
+  trilha_os_poller_free(w->poller);
+  trilha_os_waker_close(&w->waker);
 }

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "fetch/connection.h"
+#include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 #include "trilha/repair.h"
 
@@ -27,7 +28,7 @@ static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_s
     trilha_webhook_proxy_found(r, &address->addr);
     return CURL_SOCKET_BAD;
   }
-  return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+  return trilha_os_socket(address->family, address->socktype, address->protocol);
 }
 
 static void keep_body(trilha_webhook_request *r, const char *data, size_t size) {

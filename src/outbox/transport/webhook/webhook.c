@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "base/sized.h"
+#include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 #include "trilha/breaker.h"
 
@@ -154,7 +155,7 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
     free(w);
     return trilha_error_no_memory(error);
   }
-  w->wake_fd = w->epoll_fd = -1;
+  w->waker = TRILHA_OS_NO_WAKER;
   pthread_mutex_init(&w->lock, NULL);
   w->breaker_failures = options->breaker_failures;
   w->breaker_ms = options->breaker_ms;

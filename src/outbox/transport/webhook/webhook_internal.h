@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "fetch/late_curl.h"
+#include "os/os.h"
 #include "trilha/webhook.h"
 
 /* --- guard.c: where a message may go ------------------------------------------------------------------------ */
@@ -118,7 +119,8 @@ struct trilha_webhook {
   trilha_webhook_request *under_way;
   trilha_webhook_handle *handles[TRILHA_WEBHOOK_CONNECTIONS_MAX]; /* kept, last in first out */
   size_t handles_kept, handles_made;
-  int epoll_fd, wake_fd;
+  trilha_os_poller *poller;
+  trilha_os_waker waker;
   trilha_deadline timer; /* of libcurl, where `timed` */
   bool timed;
 };

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "base/error.h"
+#include "os/os.h"
 
 enum { FILES_OF_A_PROGRAM = 7, OTHER_FILES = 256 }; /* three pipes and a pidfd, while it starts */
 
@@ -75,7 +76,7 @@ void trilha_cli_programs_done(trilha_cli_programs *programs) {
   size_t started = 0;
   for (size_t i = 0; i < programs->count; i++) {
     trilha_cli_exec *exec = &programs->all[i];
-    if (threads != NULL && exec->child.pid != 0 && pthread_create(&threads[started], NULL, end_program, exec) == 0)
+    if (threads != NULL && exec->child.pid != 0 && trilha_os_thread_start(&threads[started], end_program, exec) == 0)
       started++;
     else
       trilha_cli_exec_end(exec);

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "os/os.h"
 #include "trilha/error.h"
 
 typedef void (*trilha_cli_stop_end)(void *user);
@@ -14,7 +15,8 @@ typedef void (*trilha_cli_stop_end)(void *user);
 typedef struct trilha_cli_stop {
   pthread_t thread;
   bool running;
-  int signals, wake; /* descriptors */
+  trilha_os_signals signals;
+  trilha_os_waker waker;
   trilha_cli_stop_end end;
   void *user;
 } trilha_cli_stop;

@@ -15,6 +15,7 @@
 #include "cli/log/publish_internal.h"
 #include "cli/log/registry_files.h"
 #include "demo_types.h"
+#include "os/os.h"
 #include "redaction/redaction.h"
 
 enum { FURTHER_EVENTS = 300, FURTHER_EVENTS_MAX = 100000, SEED = 1, TRIED_REQUESTS = 30, TRIED_SEED = 20260615 };
@@ -423,8 +424,7 @@ static bool is_on_path(const char *program) {
 static void suggest_start(trilha_demo *d) {
   trilha_cli_output *out = &d->cli->out;
   char program[PATH_MAX];
-  ssize_t size = readlink("/proc/self/exe", program, sizeof program - 1);
-  program[size < 0 ? 0 : size] = '\0';
+  trilha_os_program_path(program, sizeof program);
   char *slash = strrchr(program, '/');
   trilha_cli_puts(out, "   $ cd ");
   trilha_cli_put_safe(out, trilha_text_of(d->folder));

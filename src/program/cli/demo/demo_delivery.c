@@ -10,6 +10,7 @@
 #include "cli/consumer/dlq_internal.h"
 #include "cli/demo/demo_internal.h"
 #include "cli/demo/demo_messages.h"
+#include "os/os.h"
 #include "trilha/delivery.h"
 
 #define TYPE "demanda.categorizada"
@@ -133,8 +134,7 @@ static trilha_status count_arrivals(arrivals *a, trilha_error *error) {
 
 static trilha_status start(trilha_cli_child *child, int64_t from, bool once, trilha_error *error) {
   char program[PATH_MAX], sequence[24];
-  ssize_t size = readlink("/proc/self/exe", program, sizeof program - 1);
-  program[size < 0 ? 0 : size] = '\0';
+  trilha_os_program_path(program, sizeof program);
   snprintf(sequence, sizeof sequence, "%lld", (long long)from);
   const char *words[] = {program,
                          "consume",

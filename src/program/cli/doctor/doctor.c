@@ -1,6 +1,7 @@
 /* cli/doctor/doctor: `trilha doctor`. */
 #include "cli/core/record.h"
 #include "cli/doctor/installation.h"
+#include "cli/doctor/self_test.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/service/check.h"
 #include "cli/service/connections.h"
@@ -49,7 +50,21 @@ static void put_summary(trilha_cli *cli, const size_t *counts) {
                   counts[TRILHA_FINDING_WARNING], counts[TRILHA_FINDING_SKIPPED], counts[TRILHA_FINDING_OK]);
 }
 
+static int exit_status(const report *r, const trilha_cli_args *args) {
+  size_t failing =
+      r->counts[TRILHA_FINDING_PROBLEM] + (trilha_cli_has(args, "strict") ? r->counts[TRILHA_FINDING_WARNING] : 0);
+  return failing > 0 ? TRILHA_EXIT_FAILED : TRILHA_EXIT_OK;
+}
+
+static int run_self_test(trilha_cli *cli, const trilha_cli_args *args) {
+  report r = {.cli = cli};
+  trilha_cli_self_test(on_finding, &r);
+  if (!cli->json) put_summary(cli, r.counts);
+  return exit_status(&r, args);
+}
+
 static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_has(args, "self-test")) return run_self_test(cli, args);
   trilha_cli_installation in;
   report r = {.cli = cli, .options = &in.options};
   bool json = cli->json;
@@ -77,9 +92,7 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
   if (status != TRILHA_EXIT_OK && status != TRILHA_EXIT_REFUSED) return status;
   if (!cli->json) put_summary(cli, r.counts);
   trilha_cli_hint_at_service(cli);
-  size_t failing =
-      r.counts[TRILHA_FINDING_PROBLEM] + (trilha_cli_has(args, "strict") ? r.counts[TRILHA_FINDING_WARNING] : 0);
-  return failing > 0 ? TRILHA_EXIT_FAILED : TRILHA_EXIT_OK;
+  return exit_status(&r, args);
 }
 
 /* clang-format off */
@@ -89,6 +102,9 @@ static const trilha_cli_option doctor_options[] = {
     {"strict", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit with status 1 on a warning too", "sair com código 1 também em caso de aviso"}},
     {"old-transaction", 0, TRILHA_CLI_NUMBER, false, 0, "SECONDS",
      {"report a transaction from this age on; default 300", "relatar transações a partir desta idade; padrão 300"}},
+    {"self-test", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"check only this machine: try locks, wake-ups and a killed writer in a temporary folder below the current one",
+      "verificar só esta máquina: testar bloqueios, avisos entre processos e um escritor morto em uma pasta temporária dentro da atual"}},
     TRILHA_CLI_OPTIONS_END,
 };
 

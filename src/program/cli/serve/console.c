@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -12,6 +11,7 @@
 #include "config/declared.h"
 #include "console/console.h"
 #include "doctor/doctor.h"
+#include "os/os.h"
 #include "serve/serve.h"
 #include "view/object.h"
 
@@ -60,8 +60,8 @@ static bool print_link(trilha_cli *cli, trilha_serve *server) {
 }
 
 /* Enter on the terminal, or SIGUSR1, prints another link. A background job must not read the terminal. */
-static void wait_for_end(trilha_cli *cli, trilha_serve *server, int signals) {
-  struct pollfd waits[] = {{.fd = signals, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
+static void wait_for_end(trilha_cli *cli, trilha_serve *server, trilha_os_signals *signals) {
+  struct pollfd waits[] = {{.fd = signals->fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
   if (tcgetpgrp(STDIN_FILENO) == getpgrp()) waits[1].fd = STDIN_FILENO;
   if (waits[1].fd < 0)
     trilha_cli_hint(cli, "The link works once. SIGUSR1 prints another; SIGTERM ends the console.",
@@ -71,14 +71,12 @@ static void wait_for_end(trilha_cli *cli, trilha_serve *server, int signals) {
         cli, "Open the link in a browser; it works once. Enter prints another; Ctrl-C ends the console.",
         "Abra o link em um navegador; ele funciona uma vez. Enter imprime outro; Ctrl-C encerra o console.");
   for (;;) {
-    struct signalfd_siginfo info;
     char typed[TYPED_SIZE];
     if (poll(waits, 2, -1) < 0) {
       if (errno == EINTR) continue;
       return;
     }
-    if (waits[0].revents != 0 && (read(signals, &info, sizeof info) != sizeof info || info.ssi_signo != SIGUSR1))
-      return;
+    if (waits[0].revents != 0 && trilha_os_signals_next(signals) != SIGUSR1) return;
     if (waits[0].revents == 0 && read(STDIN_FILENO, typed, sizeof typed) <= 0)
       waits[1].fd = -1;
     else
@@ -86,7 +84,8 @@ static void wait_for_end(trilha_cli *cli, trilha_serve *server, int signals) {
   }
 }
 
-static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_config *config, int signals) {
+static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_config *config,
+                         trilha_os_signals *signals) {
   trilha_options options = trilha_cli_options(cli);
   const trilha_serve_local local = {cli->user, (unsigned)trilha_cli_number(args, "port", 0),
                                     trilha_cli_has(args, "read-only")};
@@ -118,17 +117,17 @@ static int run_console(trilha_cli *cli, const trilha_cli_args *args) {
   sigemptyset(&set);
   for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) sigaddset(&set, wanted[i]);
   pthread_sigmask(SIG_BLOCK, &set, NULL); /* before any thread starts */
-  int signals = signalfd(-1, &set, SFD_CLOEXEC);
+  trilha_os_signals signals;
   trilha_config *config = NULL;
   trilha_error error = {0};
-  if (signals < 0) {
+  if (!trilha_os_signals_open(&signals, &set)) {
     trilha_error_set_errno(&error, TRILHA_IO, "THREAD_FAILED", errno, "cannot wait for signals");
     return trilha_cli_fail(cli, &error);
   }
   int status = trilha_cli_load_config(cli, args, &config);
-  if (status == TRILHA_EXIT_OK) status = serve_console(cli, args, config, signals);
+  if (status == TRILHA_EXIT_OK) status = serve_console(cli, args, config, &signals);
   trilha_config_free(config);
-  close(signals);
+  trilha_os_signals_close(&signals);
   return status;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/core/cli_internal.h"
+#include "os/os.h"
 
 void trilha_cli_notify(const char *state) {
   const char *path = getenv("NOTIFY_SOCKET");
@@ -17,7 +18,7 @@ void trilha_cli_notify(const char *state) {
   if (size == 0 || size >= sizeof to.sun_path || (path[0] != '/' && path[0] != '@')) return;
   memcpy(to.sun_path, path, size);
   if (path[0] == '@') to.sun_path[0] = '\0'; /* an abstract name */
-  int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  int fd = trilha_os_socket(AF_UNIX, SOCK_DGRAM, 0);
   if (fd < 0) return;
   (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&to,
                 (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size));

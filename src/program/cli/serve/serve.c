@@ -5,7 +5,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -15,6 +14,7 @@
 #include "cli/serve/serve_messages.h"
 #include "cli/service/service.h"
 #include "json/json.h"
+#include "os/os.h"
 
 /* --- diagnostics: one JSON object a line ------------------------------------------------------------------------ */
 
@@ -81,14 +81,14 @@ static void emit_json(void *user, const trilha_diagnostic *d) {
  */
 
 /* Before any thread is made, so that all of them leave the signals to the one loop below. */
-static int signals_open(void) {
+static bool signals_open(trilha_os_signals *signals) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
   sigaddset(&set, SIGHUP);
   pthread_sigmask(SIG_BLOCK, &set, NULL);
-  return signalfd(-1, &set, SFD_CLOEXEC);
+  return trilha_os_signals_open(signals, &set);
 }
 
 static void reload(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service) {
@@ -120,18 +120,19 @@ static int listen_and_announce(trilha_cli *cli, const trilha_cli_args *args, tri
   return TRILHA_EXIT_OK;
 }
 
-static int run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service, int signals) {
+static int run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service,
+                             trilha_os_signals *signals) {
   int watchdog_ms = trilha_cli_watchdog_ms(), status = TRILHA_EXIT_OK;
   while (status == TRILHA_EXIT_OK) {
-    struct pollfd p = {.fd = signals, .events = POLLIN};
-    struct signalfd_siginfo info;
+    struct pollfd p = {.fd = signals->fd, .events = POLLIN};
     bool retries = service->server == NULL && (watchdog_ms < 0 || watchdog_ms > TRILHA_PART_RESTART_MS_MIN);
     int ready = poll(&p, 1, retries ? TRILHA_PART_RESTART_MS_MIN : watchdog_ms);
     if (ready < 0 && errno != EINTR) break;
     if (watchdog_ms > 0) trilha_cli_notify("WATCHDOG=1");
     if (ready == 0 && service->server == NULL) status = listen_and_announce(cli, args, service);
-    if (ready <= 0 || read(signals, &info, sizeof info) != sizeof info) continue;
-    if (info.ssi_signo != SIGHUP) break;
+    const int number = ready <= 0 ? 0 : trilha_os_signals_next(signals);
+    if (number == 0) continue;
+    if (number != SIGHUP) break;
     reload(cli, args, service);
   }
   return status;
@@ -139,7 +140,8 @@ static int run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilh
 
 /* --- the subcommand ---------------------------------------------------------------------------------------------- */
 
-static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service, int signals) {
+static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service,
+                       trilha_os_signals *signals) {
   trilha_config *config = NULL;
   trilha_error error = {0};
   service->file = trilha_file_digest_of(cli->config_path);
@@ -162,13 +164,18 @@ static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_serv
 static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_cli_user(cli->user, sizeof cli->user);
   if (trilha_cli_has(args, "reload")) return trilha_cli_reload_service(cli, args);
-  int signals = signals_open();
+  trilha_os_signals signals;
+  if (!signals_open(&signals)) {
+    trilha_error error = {0};
+    trilha_error_set_errno(&error, TRILHA_IO, "THREAD_FAILED", errno, "cannot wait for signals");
+    return trilha_cli_fail(cli, &error);
+  }
   json_log log = {.fd = cli->err.fd, .verbose = cli->verbose};
   pthread_mutex_init(&log.mutex, NULL);
   trilha_service service = {.cli = cli, .diagnostics = {.emit = emit_json, .user = &log}};
-  int status = run_service(cli, args, &service, signals);
+  int status = run_service(cli, args, &service, &signals);
   trilha_service_done(&service);
-  close(signals);
+  trilha_os_signals_close(&signals);
   return status;
 }
 

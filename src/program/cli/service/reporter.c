@@ -14,6 +14,7 @@
 #include "base/wait.h"
 #include "cli/service/check.h"
 #include "doctor/instances.h"
+#include "os/os.h"
 #include "trilha/instances.h"
 #include "view/object.h"
 
@@ -273,7 +274,7 @@ trilha_status trilha_reporter_new(trilha_supervisor *supervisor, const char *pat
 trilha_status trilha_reporter_start(trilha_reporter *r, trilha *log, trilha_serve *server, trilha_error *error) {
   r->log = log;
   r->server = server;
-  const int failed = pthread_create(&r->thread, NULL, report_loop, r);
+  const int failed = trilha_os_thread_start(&r->thread, report_loop, r);
   r->runs = failed == 0;
   return r->runs ? TRILHA_OK
                  : trilha_error_set_errno(error, TRILHA_IO, "THREAD_FAILED", failed,

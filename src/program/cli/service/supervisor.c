@@ -13,6 +13,7 @@
 #include "base/wait.h"
 #include "cli/core/stop.h"
 #include "doctor/instances.h"
+#include "os/os.h"
 #include "view/object.h"
 
 enum {
@@ -260,7 +261,7 @@ static void log_not_started(const trilha_part *part) {
 }
 
 static void launch(runner *r) {
-  r->has_thread = pthread_create(&r->thread, NULL, run_part, r) == 0;
+  r->has_thread = trilha_os_thread_start(&r->thread, run_part, r) == 0;
   r->finished = !r->has_thread;
   if (!r->has_thread) {
     r->failures++;
@@ -377,7 +378,7 @@ static trilha_status start_all(trilha_supervisor *s, trilha_plan *plan, trilha_e
 
 trilha_status trilha_supervisor_run(trilha_plan *plan, trilha_error *error) {
   trilha_supervisor *s = NULL;
-  trilha_cli_stop stop = {.signals = -1, .wake = -1};
+  trilha_cli_stop stop = {.signals.fd = -1, .waker = TRILHA_OS_NO_WAKER};
   trilha_status status = trilha_supervisor_new(&s, error);
   if (s == NULL) return status;
   plan->foreground->supervisor = s;

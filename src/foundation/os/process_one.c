@@ -1,14 +1,14 @@
-/* cli/core/process_one: the duties of process 1 in a container that has no init.
+/* os/process_one: the duties of process 1 in a container that has no init.
  *
  * The kernel hands every orphan to process 1, and drops the signals for which process 1 has no handler. So process 1
  * only forwards signals and reaps, and a child runs the command as an ordinary process. */
-#include "cli/core/process_one.h"
-
 #include <signal.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "os/os.h"
 
 enum { KILLED_BY_SIGNAL = 128 };
 
@@ -28,7 +28,7 @@ static _Noreturn void supervise(pid_t command, const sigset_t *signals) {
   }
 }
 
-void trilha_cli_leave_process_one(void) {
+void trilha_os_leave_process_one(void) {
   static const int awaited[] = {SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
   if (getpid() != 1) return;
   sigset_t signals, before;

@@ -1,0 +1,37 @@
+# os: `trilha doctor --self-test` passes here, and fails on a faulty system.
+"""test_self_test.py PROGRAM FAULTS"""
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "support"))
+import tap
+
+PROGRAM, FAULTS = map(os.path.abspath, sys.argv[1:3])
+
+
+def self_test(**variables):
+    with tempfile.TemporaryDirectory() as folder:
+        done = subprocess.run([PROGRAM, "doctor", "--self-test", "--json"], cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False)
+        findings = {finding["check"]: finding for finding in map(json.loads, done.stdout.splitlines())}
+        assert os.path.realpath(folder) in findings["system"]["text"] and os.listdir(folder) == [], done
+    return done.returncode, findings
+
+
+def test_it_passes_without_opening_the_users_store():
+    status, findings = self_test(TRILHA_STORE="postgresql://127.0.0.1:1/none")
+    assert (status, {name: finding["level"] for name, finding in findings.items()}) == (
+        0, dict.fromkeys(("system", "locks", "wake_ups", "killed_writer"), "ok")), findings
+
+
+def test_faulty_locks_are_a_problem():
+    for fault, text in (("locks do nothing", "a lock was given twice"), ("no locks", "No locks available"), ("locks crash", "crashed")):
+        status, findings = self_test(LD_PRELOAD=FAULTS, OS_FAULT=fault)
+        assert status == 1 and text in findings["locks"]["text"] and findings["wake_ups"]["level"] == "ok", findings
+    assert findings["killed_writer"]["level"] == "problem"
+
+
+tap.run(globals())
