@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -181,14 +181,17 @@ node-package: ## build the npm package for this machine and its libraries (build
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
-dist: ## build the self-contained npm package and program for every Linux target into build/dist (T=linux-x64: one)
+dist: ## build the self-contained npm package and program for Linux and macOS into build/dist (T=linux-x64: one)
 	@tools/install-deps build dist
 	@tools/install-tools dist
 	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(T)
 
-test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu
+test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu; inspect those for macOS
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
+
+test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
+	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'
 
 test-node: ## run the npm package's tests on Node 20, 22 and 24 (T=MAJOR: one), after `make test`; needs micromamba
 	@tools/test-on-node build-test $(T)
@@ -221,6 +224,6 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 	@tools/try-fresh
 
 clean: ## remove every build folder
-	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-deb build-ci \
+	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-deb build-portable build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
 	  tests/orm/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

@@ -84,7 +84,7 @@ addon_code = [dep_doctor, dep_typefile, dep_view, dep_trilha_static]
 if get_option('shared_core')
   # OpenSSL stays undefined in it, and comes from the process.
   lib_core = shared_library('trilha-core', link_whole : [lib_cli, lib_doctor, lib_typefile, lib_view, libs_trilha.get_static_lib()],
-    link_args : never_unloaded + (is_mac ? [] : ['-Wl,-Bsymbolic']), override_options : 'b_lundef=false')
+    link_args : never_unloaded + [is_mac ? '-Wl,-install_name,@rpath/libtrilha-core.dylib' : '-Wl,-Bsymbolic'], override_options : 'b_lundef=false')
   program_code = declare_dependency(link_with : lib_core, include_directories : [include_public, include_modules],
     compile_args : '-DTRILHA_SHARED_CORE', dependencies : dep_sqlite.partial_dependency(compile_args : true))
   addon_code = program_code
@@ -94,7 +94,7 @@ exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies 
   # Relocating an instrumented program's tables takes a quarter of each start, and the tests start it thousands of times.
   link_args : (get_option('b_sanitize').startswith('address') ? ['-no-pie'] : [])
     # tools/dist links OpenSSL only to the program. The addon uses Node's.
-    + dep_crypto.get_variable('program_libs', default_value : '').split(), install : true)
+    + (get_option('shared_core') and not is_mac ? ['-Wl,--no-as-needed'] : []) + dep_crypto.get_variable('program_libs', default_value : '').split(), install : true)
 if meson.can_run_host_binaries() # the program writes its own pages
   subdir('man')
 endif

@@ -17,6 +17,10 @@ GLIBC = ("ld-linux*", "libc.so.6", "libm.so.6", "libdl.so.2", "libpthread.so.0",
 MUSL = {cpu: Source("musl 1.2.5", f"m/musl/musl_1.2.5-3.1~deb13u1_{name}.deb", sha256, "MIT", ()) for cpu, name, sha256 in (
     ("x86_64", "amd64", "fd4231e1c189c0ebe01182747f83817593fefa7f6b690c484410646288b60058"),
     ("aarch64", "arm64", "46cf1fcaa2d49d1573ef0ceabdb36e04a359a9a37d8e4304024f9018682e3f35"))}
+DEBIAN_13 = [Source(path, path, sha256, "", ()) for path, sha256 in (
+    ("g/glibc/libc6_2.41-12+deb13u5_amd64.deb", "b59b0625cd1a791375d40dab23a4d5d3d0641e3d0a773501becdc3725b7f99cf"),
+    ("g/gcc-14/libstdc++6_14.2.0-19_amd64.deb", "ab1fa05837aa7a92aae748fd07a18a35f7d18bb4a71c4724fe2bbf0e32089de0"),
+    ("g/gcc-14/libgcc-s1_14.2.0-19_amd64.deb", "3c71917b490d1a17aed43196a2787a256ecf060526cdb20216a74bedc061b150"))]
 
 
 def node_wheel(target):
@@ -30,7 +34,7 @@ def node_wheel(target):
 class Root:
     """The package stands where its own tests expect it. Its development dependencies are mounted above it."""
 
-    def __init__(self, path, target, dist):
+    def __init__(self, path, target, dist, debian_13=False):
         self.path, self.target, self.emulated = path, target, target.cpu != "x86_64"
         for name in ("lib", "tmp", "proc", "dev", "etc", "opt", "app/node_modules", PACKAGE[1:]):
             (path / name).mkdir(parents=True)
@@ -38,7 +42,7 @@ class Root:
         with zipfile.ZipFile(node_wheel(target)) as wheel:
             wheel.extractall(path / "node", [name for name in wheel.namelist() if name.endswith("/bin/node") or ".libs/" in name])
         (path / NODE[1:]).chmod(0o755)
-        self.add_c_library()
+        self.add_c_library(debian_13)
         if self.emulated:
             shutil.copy("/usr/bin/qemu-aarch64-static", path / "qemu")
             self.add_libsql()
@@ -48,7 +52,7 @@ class Root:
         shutil.copytree(ROOT / "bindings/node/dist/test", path / PACKAGE[1:] / "dist/test")
         shutil.copytree(ROOT / "examples/types", path / "app/examples/types")
 
-    def add_c_library(self):
+    def add_c_library(self, debian_13):
         if self.target.libc == "musl":
             run("dpkg-deb", "-x", archive(MUSL[self.target.cpu]), self.path / "musl")
             next(self.path.glob("musl/usr/lib/*/libc.so")).rename(self.path / f"lib/ld-musl-{self.target.cpu}.so.1")
@@ -56,8 +60,12 @@ class Root:
             shutil.copy(next(self.path.glob("node/*.libs/libgcc_s*")), self.path / "lib/libgcc_s.so.1")
             return
         folder = pathlib.Path("/usr/aarch64-linux-gnu/lib" if self.emulated else "/lib/x86_64-linux-gnu")
+        for package in DEBIAN_13 if debian_13 else ():
+            run("dpkg-deb", "-x", archive(package), self.path / "debian")
+            folder = self.path / "debian/usr/lib/x86_64-linux-gnu"
         for pattern in GLIBC:
             shutil.copy(next(folder.glob(pattern)), self.path / "lib")
+        shutil.rmtree(self.path / "debian", ignore_errors=True)
 
     def add_libsql(self):
         """The package's tests use it as an application's own SQLite, and npm has installed only this machine's build."""

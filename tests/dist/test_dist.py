@@ -1,4 +1,4 @@
-# dist: the self-contained package and program, on each target, in a root that has nothing else.
+# dist: the self-contained package and program, on each Linux target, in a root that has nothing else.
 """test_dist.py FOLDER [TARGET...], after `make dist`. It needs an x86-64 host, user namespaces and TRILHA_TEST_POSTGRES_URL."""
 import contextlib
 import functools
@@ -19,6 +19,7 @@ import time
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
+import macos
 import postgres
 import tap
 from roots import NODE, PACKAGE, PROGRAM, TIMEOUT_S, Root, run
@@ -33,7 +34,8 @@ TYPE = "tipo: order.placed\nversao: 1.0.0\nschema: {type: object, x-redacao: man
 
 @functools.cache
 def root_of(name):
-    return Root(pathlib.Path(STACK.enter_context(tempfile.TemporaryDirectory())), TARGETS[name], DIST)
+    target, _, system = name.partition(" on ")
+    return Root(pathlib.Path(STACK.enter_context(tempfile.TemporaryDirectory())), TARGETS[target], DIST, system == "Debian 13")
 
 
 def stores():
@@ -50,7 +52,7 @@ def no_file_needs_more_than_the_oldest_c_library(root):
         assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", described)), default=0) <= 28 and "GLIBC_ABI" not in described, path
         assert set(re.findall(r"R(?:UN)?PATH\).*\[(.*)\]", described)) <= {"$ORIGIN"}, path
     [addon] = (path for path in files if path.name == "trilha.node")
-    assert "openssl" not in run("readelf", "--dynamic", addon)
+    assert "openssl" not in run("readelf", "--dynamic", addon, addon.with_name("libtrilha-core.so"))
     exported = {line.split()[-1] for line in run("nm", "--dynamic", "--defined-only", addon).splitlines()}
     assert exported - {"_init", "_fini"} == {"napi_register_module_v1", "node_api_module_get_api_version_v1"}, sorted(exported)[:20]
 
@@ -61,7 +63,7 @@ def this_machines_node_has_all_of_openssl_that_is_used(root):
         return {line.split()[-1].partition("@")[0] for line in run("nm", "--dynamic", which, path).splitlines()}
     folder, node = root.path / PACKAGE[1:] / "prebuilds" / root.target.name, shutil.which("node")
     provided = symbols(node, "--defined-only").union(*(symbols(path, "--defined-only") for path in re.findall(r"=> (/\S+)", run("ldd", node))))
-    for name in ("trilha.node", "libtrilha-pq.so", "libtrilha-curl.so"):
+    for name in ("trilha.node", "libtrilha-core.so", "libtrilha-pq.so", "libtrilha-curl.so"):
         used = symbols(folder / name, "--undefined-only") & symbols(folder / "libtrilha-openssl.so", "--defined-only")
         assert used and used <= provided, (name, used - provided)
 
@@ -70,7 +72,7 @@ def the_packages_tests_pass(root):
     """Under qemu a program cannot start another."""
     suites = {"sqlite": ["bus", "subjects", "search"], "postgresql": ["bus"]}
     if not root.emulated:
-        suites = {"sqlite": [*suites["sqlite"], "threads", "concurrency"], "postgresql": ["bus", "signals"]}
+        suites = {"sqlite": [*suites["sqlite"], "threads", "concurrency", "nestjs"], "postgresql": ["bus", "signals"]}
     for store, names in suites.items():
         for name in names:
             output = root.run(NODE, "--test-reporter=tap", f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
@@ -101,6 +103,19 @@ def the_package_finds_its_program(root):
     assert f"/{root.target.name}/" in program and root.run(program, "--version") == root.run(PROGRAM, "--version")
 
 
+def the_self_tests_pass(root):
+    assert "problems: 0, warnings: 0, skipped: 0, passed: 4" in root.run(PROGRAM, "doctor", "--self-test")
+    if not root.emulated:
+        script = f"require('{PACKAGE}/dist/src/testing.js').selfTest().then((all) => console.log(JSON.stringify(all)))"
+        findings = json.loads(root.run(NODE, "-e", script))
+        assert [finding["level"] for finding in findings] == ["ok"] * 4, findings
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
 def receiver(root):
     """An HTTPS server whose certificate the root trusts, where Debian's and Alpine's ca-certificates put theirs. Returns its port and its requests."""
     key, certificate, bodies = root.path / "tmp/receiver.key", root.path / "etc/ssl/cert.pem", queue.Queue()
@@ -124,31 +139,36 @@ def receiver(root):
     return server.server_port, bodies
 
 
-def the_service_answers_and_sends_a_webhook_over_tls(root):
+def the_service_shows_its_console_and_sends_a_webhook_over_tls(root):
     (port, bodies), store = receiver(root), stores()[1]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        status_port = free.getsockname()[1]
+    status_port, api_port = free_port(), free_port()
+    trust = ssl.create_default_context(cafile=root.path / "etc/ssl/cert.pem")
+    get = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)).open
     root.run(PROGRAM, "init", TRILHA_STORE=store)
     root.run(PROGRAM, "outbox", "install", "--schema", "billing", TRILHA_STORE=store)
     root.run(PROGRAM, "outbox", "route", "--schema", "billing", "*", "erp", TRILHA_STORE=store)
     postgres.query(store, """SELECT billing.outbox_enqueue('acme', 'order', '1', 'order.placed', '1.0.0', '{"n":7}', 'shop', gen_random_uuid())""")
     postgres.disconnect(store)
     webhook = {"url": f"https://127.0.0.1:{port}/", "allow_networks": ["127.0.0.1/32"], "secret_file": root.write("secret", "whsec_" + "A" * 43 + "=")}
-    configuration = {"store": store, "serve": {"status": {"port": status_port}}, "sources": [{"name": "billing", "store": store, "schema": "billing"}],
-                     "destinations": [{"name": "erp", "webhook": webhook}]}
+    api = {"port": api_port, "allow": ["127.0.0.1"], "certificate": "/etc/ssl/cert.pem", "certificate_key": "receiver.key"}
+    oidc = {"issuer": f"https://127.0.0.1:{port}", "client_id": "trilha", "client_secret_file": root.write("oidc.secret", "secret")}
+    configuration = {"store": store, "serve": {"status": {"port": status_port}, "api": api}, "console": {"url": f"https://127.0.0.1:{api_port}", "oidc": oidc},
+                     "sources": [{"name": "billing", "store": store, "schema": "billing"}], "destinations": [{"name": "erp", "webhook": webhook}]}
     with root.start(PROGRAM, "serve", "--config", root.write("serve.yaml", json.dumps(configuration))) as service:
         try:
-            end, body, parts = time.monotonic() + TIMEOUT_S, None, None
-            while body is None or parts is None:
+            end, body, page = time.monotonic() + TIMEOUT_S / 5, None, None
+            while body is None or page is None:
                 assert service.poll() is None, service.stdout.read()
                 assert time.monotonic() < end
                 with contextlib.suppress(queue.Empty):
                     body = bodies.get(timeout=0.1)
                 with contextlib.suppress(OSError):
-                    parts = json.load(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{status_port}/statusz"))["parts"]
+                    page = get(f"https://127.0.0.1:{api_port}/").read()
+            parts = json.load(get(f"http://127.0.0.1:{status_port}/statusz"))["parts"]
         finally:
             service.terminate()
     assert service.returncode == 0 and b'"n":7' in body.replace(b" ", b"") and "worker/billing/erp" in [part["name"] for part in parts]
+    assert b"<title>Trilha" in page, page
 
 
 def test_the_checksums_match_and_the_package_is_small():
@@ -156,10 +176,14 @@ def test_the_checksums_match_and_the_package_is_small():
     assert (DIST / "trilha-node.tgz").stat().st_size < 40e6
 
 
-for target in sys.argv[2:] or TARGETS:
+chosen = sys.argv[2:] or list(TARGETS)
+for target in (name for name in chosen if TARGETS[name].mac):
+    for check in macos.CHECKS:
+        globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(macos.unpack(DIST, target, STACK))
+for target in [name for name in chosen if not TARGETS[name].mac] + ["linux-x64 on Debian 13"] * ("linux-x64" in chosen):
     for check in (no_file_needs_more_than_the_oldest_c_library, yaml_patterns_host_names_and_sealed_fields_work, the_program_publishes_archives_and_replays,
-                  the_service_answers_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
-                  the_package_finds_its_program):
+                  the_service_shows_its_console_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
+                  the_package_finds_its_program, the_self_tests_pass):
         globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(root_of(target))
 with STACK:
     tap.run(globals())

@@ -83,7 +83,8 @@ def utf8proc(b: Build) -> None:
 
 
 def idn2(b: Build) -> None:
-    b.configure("--disable-doc", "--disable-nls", "--with-included-libunistring", "--disable-gcc-warnings", *["am_cv_func_iconv=no"] * b.target.mac)
+    on_a_mac = ["am_cv_func_iconv=no", "ac_cv_func_strchrnul=no"] if b.target.mac else []  # macOS before 15.4 lacks strchrnul()
+    b.configure("--disable-doc", "--disable-nls", "--with-included-libunistring", "--disable-gcc-warnings", *on_a_mac)
     for folder in ("gl", "unistring", "lib"):
         b.make("-C", folder)
     b.headers("lib/idn2.h")
