@@ -33,7 +33,7 @@ def each_file_finds_its_libraries_beside_it(files):
         assert set(re.findall(r"LC_RPATH\n.*\n\s+path (\S+)", commands)) == ({"@loader_path"} if needed else set()), name
         assert "minos 13.5" in commands and ("LC_CODE_SIGNATURE" in commands or "X86_64" in commands), name
         assert name == "trilha" or "@rpath/libtrilha-openssl.dylib" not in needed, name
-    assert exports(files["trilha.node"]) - {"_dso_handle", "_mh_dylib_header"} == {"napi_register_module_v1", "node_api_module_get_api_version_v1"}
+    assert exports(files["trilha.node"]) - {"__dso_handle", "_mh_dylib_header"} == {"napi_register_module_v1", "node_api_module_get_api_version_v1"}
 
 
 def the_system_is_asked_only_for_what_the_list_has(files):

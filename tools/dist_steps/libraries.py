@@ -192,15 +192,19 @@ def nettle(b: Build) -> None:
 
 def gnutls(b: Build) -> None:
     """For the listener of `trilha serve`. It reads no configuration file, since the system's is written for the system's build."""
-    disabled = "doc tools cxx tests nls libdane gost dsa padlock ssl2-support dtls-srtp-support psk-authentication anon-authentication gcc-warnings"
+    disabled = "doc tools cxx tests nls libdane gost dsa padlock ssl2-support dtls-srtp-support anon-authentication ocsp gcc-warnings"
     b.configure(*(f"--disable-{name}" for name in disabled.split()), *(f"--without-{name}" for name in "idn p11-kit tpm tpm2 zlib brotli zstd".split()),
                 "--with-included-libtasn1", "--with-included-unistring", "--with-system-priority-file=/dev/null", f"CFLAGS={SMALL} -w",
                 f"CPPFLAGS=-I{b.include}", f"LDFLAGS=-L{b.lib}")
     for folder in ("gl", "lib"):
         b.make("-C", folder)
     b.headers("lib/includes/gnutls/*.h", folder="gnutls")
+    # What libmicrohttpd and Trilha call. The linker drops the code that only other functions reach.
+    used = "alpn_* bye certificate_* cipher_get credentials_set deinit dh_params_* free global_* handshake init malloc priority_* protocol_get_version psk_*"
+    used += " record_* session_?et_ptr strerror transport_* x509_crt_deinit x509_crt_get_expiration_time"
+    (b.source / "used.map").write_text(f"{{ global: {''.join(f'gnutls_{name}; ' for name in used.split())}local: *; }};")
     b.shared("gnutls", "3.8.13", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *(b.lib / f"lib{name}.a" for name in ("hogweed", "nettle", "gmp")),
-                                  "-Wl,--gc-sections", "-Wl,--undefined-version", "-Wl,--version-script=lib/libgnutls.map"])
+                                  "-Wl,--gc-sections", "-Wl,--version-script=used.map"])
 
 
 def microhttpd(b: Build) -> None:
