@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -156,6 +156,13 @@ bench: ## run the benchmarks (at most 15 minutes; T=NAME: one)
 	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--no-suite peers --no-suite large); \
 	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox footprint))
+
+bench-dist: ## compare the self-contained addon's publishing rate with that of a build on Debian's libraries
+	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=build-bench/self-contained
+	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null
+	@ninja -C build-bench --quiet bindings/node/trilha.node
+	@PATH=$$(tools/install-node --find):$$PATH bench/record bench/results/dist.json bench/against-postgres node bench/node/builds.mjs \
+	  build-bench/self-contained/dist/trilha-node.tgz build-bench/bindings/node/trilha.node; $(call SHOWN,dist)
 
 bench-large: ## run the benchmarks on up to ten million rows (about two hours)
 	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims search sealed growth)'

@@ -106,6 +106,7 @@ BROKEN = {
         ({"src/log/append.c": '/* log/append: x. */\nvoid trilha_x(void) { fprintf(stderr, "x"); }\n'}, "stderr")],
     "time_comes_through_base_clock": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { time(NULL); }\n"}, "'time'"),
                                       ({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { usleep (3); }\n"}, "'usleep'")],
+    "what_differs_on_macos_comes_through_os": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { eventfd(0, 0); }\n"}, "'eventfd'")],
     "calls_that_went_wrong_before_are_not_used": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(char *a) { strcpy(a, a); }\n"},
                                                    "no bound")],
     "nothing_global_can_change": [

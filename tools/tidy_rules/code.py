@@ -23,6 +23,9 @@ VAGUE = re.compile(r"(^|_|-)(utils?|commons?|helpers?|managers?|misc|stuff)(_|-|
 PRINTING = re.compile(r"\b(v?printf|puts|putchar|perror)\s*\(|\b(stdout|stderr)\b")
 TIME = re.compile(r"\b(time|clock_gettime|gettimeofday|clock_nanosleep|nanosleep|usleep|sleep|clock|timespec_get|ftime|"
                   r"localtime|localtime_r|gmtime|gmtime_r|mktime|timegm|strftime)\s*\(")
+LINUX_ONLY = re.compile(r"(?<![\w>.])(eventfd|epoll_\w+|signalfd|timerfd_\w+|inotify_\w+|syscall|prctl|pipe2|accept4|ppoll|getrandom|fdatasync|fallocate|"
+                        r"posix_fallocate|posix_fadvise|qsort_r|sem_init|sigwaitinfo|sigtimedwait|pthread_condattr_setclock|pthread_mutex_timedlock|"
+                        r"pthread_create|SOCK_CLOEXEC|SOCK_NONBLOCK)\b")
 BANNED = {
     "strcpy": "has no bound", "strcat": "has no bound", "sprintf": "has no bound", "vsprintf": "has no bound", "gets": "has no bound",
     "stpcpy": "has no bound", "alloca": "has no bound", "strtok": "keeps state", "strerror": "is not thread-safe",
@@ -93,6 +96,14 @@ def time_comes_through_base_clock(tree):
                     yield source.path, number, f"'{match.group(1)}': time only through base/clock"
 
 
+def what_differs_on_macos_comes_through_os(tree):
+    for source in tree.c_files("src/", "bindings/node/"):
+        if not source.path.startswith("src/foundation/os/"):
+            for number, line in enumerate(source.without_preprocessor(), 1):
+                for match in LINUX_ONLY.finditer(line):
+                    yield source.path, number, f"'{match.group(1)}' is missing or different on macOS: use os/os.h"
+
+
 def calls_that_went_wrong_before_are_not_used(tree):
     for source in tree.c_files("src/"):
         for number, line in enumerate(source.without_preprocessor(), 1):
@@ -159,4 +170,5 @@ def tests_are_named_as_sentences(tree):
 
 
 RULES = [files_are_short, functions_are_short, file_names_say_what_is_inside, library_code_never_prints, time_comes_through_base_clock,
-         calls_that_went_wrong_before_are_not_used, nothing_global_can_change, no_sql_in_c, tests_are_named_as_sentences]
+         what_differs_on_macos_comes_through_os, calls_that_went_wrong_before_are_not_used, nothing_global_can_change, no_sql_in_c,
+         tests_are_named_as_sentences]

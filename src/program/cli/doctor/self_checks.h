@@ -1,4 +1,4 @@
-/* cli/doctor/self_checks: what `trilha doctor --self-test` tries. */
+/* cli/self_checks: what `trilha doctor --self-test` tries. */
 #ifndef TRILHA_CLI_DOCTOR_SELF_CHECKS_H
 #define TRILHA_CLI_DOCTOR_SELF_CHECKS_H
 

@@ -1,4 +1,4 @@
-/* cli/doctor/self_test: `trilha doctor --self-test`. */
+/* cli/self_test: `trilha doctor --self-test`. */
 #ifndef TRILHA_CLI_DOCTOR_SELF_TEST_H
 #define TRILHA_CLI_DOCTOR_SELF_TEST_H
 
