@@ -247,7 +247,8 @@ def build(target: Target) -> pathlib.Path:
         shutil.rmtree(b.source)
         mark.touch()
     # Not bundled, so their headers are the build machine's. On a Mac the system's GnuTLS would not help: that libmicrohttpd has no TLS.
-    of_the_system = ({"rdkafka": ("librdkafka", "librdkafka.1.dylib"), "gnutls": ("gnutls", "./")} if target.mac
+    homebrew = "/usr/local" if target.cpu == "x86_64" else "/opt/homebrew"  # dlopen() searches neither
+    of_the_system = ({"rdkafka": ("librdkafka", f"{homebrew}/lib/librdkafka.1.dylib"), "gnutls": ("gnutls", "./")} if target.mac
                      else {"rdkafka": ("librdkafka", "librdkafka.so.1")})
     for package, (headers, soname) in of_the_system.items():
         shutil.copytree(f"/usr/include/{headers}", b.include / headers, dirs_exist_ok=True)

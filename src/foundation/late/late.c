@@ -35,6 +35,10 @@ static trilha_status missing(const trilha_late_library *library, const char *why
         err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
         "%s, which is needed for %s, cannot be loaded: keep all files of Trilha's folder together: %s",
         library->file + 2, library->needed_for, why == NULL ? "no reason given" : why);
+  if (strstr(library->file, ".dylib") != NULL)
+    return trilha_error_set(err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
+                            "%s, which is needed for %s, cannot be loaded: install it with Homebrew: %s", library->file,
+                            library->needed_for, why == NULL ? "no reason given" : why);
   return trilha_error_set(err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",
                           "%s, which is needed for %s, cannot be loaded: install it (Debian's package %s): %s",
                           library->file, library->needed_for, library->package, why == NULL ? "no reason given" : why);

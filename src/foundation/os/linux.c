@@ -84,6 +84,10 @@ void trilha_os_counter_raise(uint32_t *counter) {
   syscall(SYS_futex, counter, FUTEX_WAKE, INT_MAX, NULL, NULL, 0);
 }
 
+int trilha_os_wait_readable(int fd, int ms) {
+  return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, ms);
+}
+
 /* epoll's events have the values of poll()'s. */
 struct trilha_os_poller {
   int fd;

@@ -56,6 +56,9 @@ int trilha_os_lock_within(pthread_mutex_t *mutex, int seconds);
 void trilha_os_counter_wait(const uint32_t *counter, uint32_t seen, int64_t ms);
 void trilha_os_counter_raise(uint32_t *counter);
 
+/* poll() for a user's input, which may be any kind of file. `ms` is not negative. */
+int trilha_os_wait_readable(int fd, int ms);
+
 /* A set of descriptors that one thread waits for. Events are those of poll(); none takes a descriptor out. */
 typedef struct trilha_os_poller trilha_os_poller;
 enum { TRILHA_OS_READY_BATCH = 64 };
@@ -112,6 +115,8 @@ bool trilha_os_random(void *out, size_t size);
 void trilha_os_program_path(char *out, size_t size);
 /* In process 1 of a container, returns in a child, while process 1 forwards signals and reaps. Call it first. */
 void trilha_os_leave_process_one(void);
+/* Lets the process open as many files as Linux usually does. */
+void trilha_os_raise_file_limit(void);
 
 /* fsync(), through the drive's own cache. */
 int trilha_os_sync(int fd);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -125,6 +126,16 @@ void trilha_os_counter_raise(uint32_t *counter) {  // NOLINT(readability-non-con
   __atomic_add_fetch(counter, 1, __ATOMIC_SEQ_CST);
 }
 
+/* poll() on macOS never reports the end of a named pipe. */
+int trilha_os_wait_readable(int fd, int ms) {
+  if (fd < 0 || fd >= FD_SETSIZE) return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, ms);
+  struct timeval most = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
+  fd_set wanted;
+  FD_ZERO(&wanted);
+  FD_SET(fd, &wanted);
+  return select(fd + 1, &wanted, NULL, NULL, &most);
+}
+
 struct trilha_os_poller {
   struct pollfd *fds;
   size_t count, capacity;
@@ -178,10 +189,16 @@ static void *forward_signals(void *user) {
   }
 }
 
+static void do_nothing(int number) {}
+
+/* On macOS a signal needs a handler even though it is blocked. Otherwise an ignored one is dropped, and one that comes
+ * just after another has ended sigwait() kills the process. */
 bool trilha_os_signals_open(trilha_os_signals *signals, const sigset_t *set) {
   int ends[2];
   signals->fd = -1;
   if (!trilha_os_pipe(ends)) return false;
+  for (int number = 1; number < NSIG; number++)
+    if (sigismember(set, number) == 1) sigaction(number, &(struct sigaction){.sa_handler = do_nothing}, NULL);
   fcntl(ends[1], F_SETFL, O_NONBLOCK);
   signals->write_fd = ends[1];
   signals->set = *set;
@@ -198,13 +215,12 @@ int trilha_os_signals_next(trilha_os_signals *signals) {
   return read(signals->fd, &number, sizeof number) == sizeof number ? number : 0;
 }
 
-/* The thread is woken by a signal of the set. macOS drops one that is ignored, as SIGHUP is under nohup and SIGINT in a
- * background job, so it gets them all. */
 void trilha_os_signals_close(trilha_os_signals *signals) {
   if (signals->fd < 0) return;
   signals->closing = true;
-  for (int number = 1; number < NSIG; number++)
-    if (sigismember(&signals->set, number) == 1) pthread_kill(signals->thread, number);
+  int number = 1;
+  while (sigismember(&signals->set, number) == 0) number++;
+  pthread_kill(signals->thread, number);
   pthread_join(signals->thread, NULL);
   close(signals->write_fd);
   close(signals->fd);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/resource.h>
 #include <sys/sysctl.h>
 #include <unistd.h>
 
@@ -38,6 +39,14 @@ void trilha_os_program_path(char *out, size_t size) {
 }
 
 void trilha_os_leave_process_one(void) {}
+
+/* The default is 256. */
+void trilha_os_raise_file_limit(void) {
+  struct rlimit limit;
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= FD_SETSIZE) return;
+  limit.rlim_cur = limit.rlim_max < FD_SETSIZE ? limit.rlim_max : FD_SETSIZE;
+  setrlimit(RLIMIT_NOFILE, &limit);
+}
 
 /* fsync() alone leaves the data in the drive's cache. It is all that some file systems have, such as SMB. */
 int trilha_os_sync(int fd) {

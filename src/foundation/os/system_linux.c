@@ -45,6 +45,8 @@ void trilha_os_program_path(char *out, size_t size) {
   out[got < 0 ? 0 : got] = '\0';
 }
 
+void trilha_os_raise_file_limit(void) {}
+
 int trilha_os_sync(int fd) {
   return fsync(fd);
 }

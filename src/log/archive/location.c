@@ -51,6 +51,7 @@ static void note_mount(const char *folder, void *user) {
 }
 
 const char *trilha_archive_volume_doubt(const char *folder, int64_t database_device) {
+  static const char *const for_volumes[] = {"/mnt", "/mnt/*", "/media", "/media/*", "/Volumes/*", NULL};
   char existing[TRILHA_ARCHIVE_LOCATION_MAX];
   struct stat about = {0}, root = {0};
   snprintf(existing, sizeof existing, "%s", folder);
@@ -62,8 +63,7 @@ const char *trilha_archive_volume_doubt(const char *folder, int64_t database_dev
   (void)trilha_os_each_mount(TRILHA_OS_FSTAB, note_mount, &expected);
   if (trilha_os_each_mount(TRILHA_OS_MOUNTED, note_mount, &mounted) && expected.deepest > mounted.deepest)
     return "/etc/fstab has a volume for it that is not mounted";
-  if ((is_within(folder, "/mnt", strlen("/mnt")) || is_within(folder, "/media", strlen("/media"))) &&
-      stat("/", &root) == 0 && root.st_dev == about.st_dev && mounted.deepest == 0)
+  if (matches_any(folder, for_volumes) && stat("/", &root) == 0 && root.st_dev == about.st_dev && mounted.deepest == 0)
     return "no volume is mounted there";
   const trilha_os_volume volume = may_be_beside ? TRILHA_OS_ORDINARY : trilha_os_volume_of(existing);
   if (volume == TRILHA_OS_CONTAINER) return "it is in a container's own file system, which ends with the container";

@@ -92,6 +92,7 @@ int trilha_cli_main(int argc, char **argv) {
   signal(SIGPIPE, SIG_IGN); /* a reader that went away is seen by write() */
   trilha_cli_hide_secrets(argc, argv);
   trilha_os_leave_process_one();
+  trilha_os_raise_file_limit();
   signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error of write(), not a silent end */
   trilha_cli_init(&cli);
   if (trilha_cli_parse(&cli, argc, argv, &args, &status)) status = run_subcommand(&cli, &args);

@@ -114,6 +114,8 @@ static int rename_without_replacing(const char *from, const char *to) {
   if (link(from, to) == 0) return unlink(from);
 #ifdef RENAME_NOREPLACE
   if (errno != EEXIST) return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);
+#elif defined(RENAME_EXCL)
+  if (errno != EEXIST) return renamex_np(from, to, RENAME_EXCL);
 #endif
   return -1;
 }

@@ -134,6 +134,17 @@ static void signals_from_before_and_after_the_open_arrive(void **state) {
   assert_int_equal(signals.fd, -1);
 }
 
+static void input_is_readable_with_bytes_and_at_its_end(void **state) {
+  int ends[2];
+  char byte = 0;
+  assert_true(trilha_os_pipe(ends));
+  assert_int_equal(trilha_os_wait_readable(ends[0], 1), 0);
+  assert_true(write(ends[1], "", 1) == 1 && trilha_os_wait_readable(ends[0], PATIENCE_MS) == 1);
+  assert_true(read(ends[0], &byte, 1) == 1 && trilha_os_wait_readable(ends[0], 0) == 0);
+  assert_true(close(ends[1]) == 0 && trilha_os_wait_readable(ends[0], PATIENCE_MS) == 1);
+  close(ends[0]);
+}
+
 static void descriptors_close_on_exec(void **state) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t size = sizeof address;
@@ -163,6 +174,7 @@ int main(void) {
                                      cmocka_unit_test(timed_waits_end_with_a_timeout),
                                      cmocka_unit_test(a_poller_gives_every_ready_descriptor_a_turn),
                                      cmocka_unit_test(signals_from_before_and_after_the_open_arrive),
+                                     cmocka_unit_test(input_is_readable_with_bytes_and_at_its_end),
                                      cmocka_unit_test(descriptors_close_on_exec),
                                      cmocka_unit_test(reserving_keeps_a_files_content)};
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -155,7 +155,9 @@ static int wait_ms(const trilha_webhook *w) {
   return w->timed ? (int)trilha_deadline_left_ms(w->timer, LOOK_MS) : LOOK_MS;
 }
 
+/* macOS reports a refused connection as POLLHUP alone, and libcurl fails a request for an error that comes alone. */
 static int readiness(int events) {
+  if (events == POLLHUP) events |= POLLIN | POLLOUT;
   return ((events & POLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0) |
          ((events & (POLLERR | POLLHUP)) != 0 ? CURL_CSELECT_ERR : 0);
 }

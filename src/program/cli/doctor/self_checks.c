@@ -200,6 +200,7 @@ static bool signal_arrives(trilha_error *error) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGUSR1);
+  sigaddset(&set, SIGUSR2);
   pthread_sigmask(SIG_BLOCK, &set, NULL);
   if (!called(trilha_os_signals_open(&signals, &set), "wait for signals", error)) return false;
   kill(getpid(), SIGUSR1);

@@ -1,6 +1,5 @@
 /* cli/log/publish_stream: `trilha publish --ndjson`: requests line by line, published in batches, in bounded memory. */
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,6 +7,7 @@
 #include "cli/core/lines.h"
 #include "cli/core/messages.h"
 #include "cli/log/publish_internal.h"
+#include "os/os.h"
 
 enum { LOOK_AT_STOP_MS = 500 };
 
@@ -118,9 +118,8 @@ static void take_records(stream *s) {
 
 /* Waits for input; publishes what is gathered rather than let it wait. False: asked to stop. */
 static bool wait_for_input(stream *s) {
-  struct pollfd waiting = {.fd = s->fd, .events = POLLIN};
   while (!*trilha_cli_interrupted()) {
-    int ready = poll(&waiting, 1, s->count > 0 ? 0 : LOOK_AT_STOP_MS);
+    int ready = trilha_os_wait_readable(s->fd, s->count > 0 ? 0 : LOOK_AT_STOP_MS);
     if (ready > 0 || (ready < 0 && errno != EINTR)) return true; /* read() tells what is wrong */
     if (ready == 0) finish_batch(s);
     if (s->stop_status != 0) return false;

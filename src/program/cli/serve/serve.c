@@ -28,6 +28,8 @@ static void add_field(trilha_buffer *line, const trilha_field *field) {
     trilha_json_write_string(line, field->text);
 }
 
+enum { LINE_BYTES_MAX = 4096 }; /* Linux's PIPE_BUF; that of macOS would drop ordinary lines */
+
 typedef struct json_log {
   int fd;
   bool verbose;
@@ -39,7 +41,7 @@ typedef struct json_log {
  */
 static void write_line(json_log *log, const trilha_buffer *line) {
   struct pollfd p = {.fd = log->fd, .events = POLLOUT};
-  bool fits = line->size <= PIPE_BUF && poll(&p, 1, 0) == 1 && (p.revents & POLLOUT) != 0;
+  bool fits = line->size <= LINE_BYTES_MAX && poll(&p, 1, 0) == 1 && (p.revents & POLLOUT) != 0;
   if (!fits || write(log->fd, line->data, line->size) != (ssize_t)line->size) log->lost++;
 }
 
