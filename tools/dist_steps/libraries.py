@@ -203,8 +203,8 @@ def gnutls(b: Build) -> None:
     used = "alpn_* bye certificate_* cipher_get credentials_set deinit dh_params_* free global_* handshake init malloc priority_* protocol_get_version psk_*"
     used += " record_* session_?et_ptr strerror transport_* x509_crt_deinit x509_crt_get_expiration_time"
     (b.source / "used.map").write_text(f"{{ global: {''.join(f'gnutls_{name}; ' for name in used.split())}local: *; }};")
-    b.shared("gnutls", "3.8.13", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *(b.lib / f"lib{name}.a" for name in ("hogweed", "nettle", "gmp")),
-                                  "-Wl,--gc-sections", "-Wl,--version-script=used.map"])
+    below = (b.lib / f"lib{name}.a" for name in ("hogweed", "nettle", "gmp"))
+    b.shared("gnutls", "3.8.13", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *below, "-Wl,--gc-sections", "-Wl,--version-script=used.map"])
 
 
 def microhttpd(b: Build) -> None:
@@ -216,12 +216,13 @@ def microhttpd(b: Build) -> None:
                                         *([] if b.target.mac else [f"-L{b.lib}", "-ltrilha-gnutls", "-Wl,-rpath,$ORIGIN"])])
 
 
-RECIPES: tuple[Callable[[Build], None], ...] = (openssl, sqlite, utf8proc, idn2, pq, pcre2, fyaml, zstd, curl, gmp, nettle, gnutls, microhttpd)
-NEEDS = {pq: openssl, curl: openssl, nettle: gmp, gnutls: nettle, microhttpd: gnutls}
+Recipe = Callable[[Build], None]
+RECIPES: tuple[Recipe, ...] = (openssl, sqlite, utf8proc, idn2, pq, pcre2, fyaml, zstd, curl, gmp, nettle, gnutls, microhttpd)
+NEEDS: dict[Recipe, Recipe] = {pq: openssl, curl: openssl, nettle: gmp, gnutls: nettle, microhttpd: gnutls}
 NOT_ON_A_MAC = (gmp, nettle, gnutls)
 
 
-def mark_of(b: Build, recipe: Callable[[Build], None]) -> pathlib.Path:
+def mark_of(b: Build, recipe: Recipe) -> pathlib.Path:
     """The file that exists if the library was built from this source, by this recipe, with this compiler and against this other library."""
     inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), pathlib.Path(b.tools["CC"]).read_text(),
               inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake), SMALL]
