@@ -128,7 +128,7 @@ export class RunningConsumer extends RunningWorker {
       },
     );
     this.#session = session;
-    this.#options = { ...rest, retry, tipos: [...options.tipos] };
+    this.#options = { ...rest, tipos: [...options.tipos] };
     this.#progress = progress;
     this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
   }
@@ -170,11 +170,11 @@ export class RunningConsumer extends RunningWorker {
     });
   }
 
-  /** Whether the newest delivered event may come again, because it has neither moved a cursor nor become a dead letter. */
-  async #mayRetry(cursors: ConsumerState[]): Promise<boolean> {
-    const { colonia, retry } = this.#options;
+  /** Whether the newest delivered event has neither moved a cursor nor become a dead letter yet. */
+  async #isUnsettled(cursors: ConsumerState[]): Promise<boolean> {
+    const { colonia } = this.#options;
     const { delivered, eventId } = this.#progress;
-    if (!retry || cursors.some((row) => row.last_sequence >= delivered)) return false;
+    if (cursors.some((row) => row.last_sequence >= delivered)) return false;
     const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id: eventId })) as unknown[];
     return letters.length === 0;
   }
@@ -214,7 +214,7 @@ export class RunningConsumer extends RunningWorker {
     if (cursors !== undefined && (this.#options.concurrency ?? 1) > 1)
       return await this.#onlyDeadLettersFollow(cursors);
     const { delivered } = this.#progress;
-    if (cursors === undefined || (await this.#mayRetry(cursors))) return false;
+    if (cursors === undefined || (await this.#isUnsettled(cursors))) return false;
     for (const { tipo, last_sequence } of cursors) {
       const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;
       const due = (await this.#session.job('queryEvents', {

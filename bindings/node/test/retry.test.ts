@@ -58,6 +58,25 @@ if (onPostgres) {
       await starting;
     });
   });
+
+  for (const receive of ['consume', 'subscribe'] as const) {
+    test(`waitForDeliveries waits until a failed call's dead letter is stored: ${receive}`, async (t) => {
+      const { bus, store } = await freshBus(t);
+      let calls = 0;
+      const handler = (): never => assert.fail(`call ${++calls}`);
+      if (receive === 'consume') await bus.consume({ colonia: 'billing', tipos: ['a'], handler });
+      else bus.subscribe('a', 'billing', handler);
+      await withClient(store, async (client) => {
+        await client.query('BEGIN; LOCK core.dead_letter_queue IN EXCLUSIVE MODE');
+        await publish(bus, 'a', 1);
+        await until(() => calls);
+        await assert.rejects(bus.waitForDeliveries(200), { code: 'DELIVERIES_UNFINISHED' });
+        await client.query('COMMIT');
+      });
+      await settled(bus);
+      assert.equal((await letters(bus)).length, 1);
+    });
+  }
 }
 
 test('an outage makes no dead letter, keeps the order and shows in health', async (t) => {
