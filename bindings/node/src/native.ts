@@ -132,7 +132,11 @@ function loadError(cause: unknown): TrilhaError {
     const message = `Trilha needs ${file}: install it (Debian's package ${DEBIAN_PACKAGES[library]})`;
     return new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   }
-  const message = `Trilha's addon cannot be loaded (${reason}): install the package that 'make dist' builds, or run 'make node-package' on a system like this one`;
+  const advice =
+    'bun' in process.versions || 'deno' in process.versions
+      ? 'run the application with Node'
+      : "install the package that 'make dist' builds, or run 'make node-package' on a system like this one";
+  const message = `Trilha's addon cannot be loaded (${reason}): ${advice}`;
   return new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message }, { cause });
 }
 

@@ -8,7 +8,7 @@ import { type EventBus, openBus } from './bus.js';
 /** One result of selfTest(). */
 export interface SelfTestFinding {
   check: 'system' | 'locks' | 'wake_ups' | 'killed_writer';
-  level: 'ok' | 'problem';
+  level: 'ok' | 'warning' | 'problem';
   text: string;
 }
 
@@ -111,11 +111,11 @@ async function inTime<T>(work: Promise<T>): Promise<T> {
   return await Promise.race([work, late]).finally(() => clearTimeout(timer));
 }
 
-function makeFolder(): string {
+function makeFolder(parent: string): string | undefined {
   try {
-    return mkdtempSync(resolve('trilha-self-test-'));
+    return mkdtempSync(resolve(parent, 'trilha-self-test-'));
   } catch {
-    return mkdtempSync(join(tmpdir(), 'trilha-self-test-'));
+    return undefined;
   }
 }
 
@@ -124,9 +124,18 @@ function makeFolder(): string {
  * processes, needs real timers, and touches no other store. A failed check is a finding, not a rejection.
  */
 export async function selfTest(): Promise<SelfTestFinding[]> {
-  const folder = makeFolder();
+  const here = makeFolder('.');
+  const folder = here ?? makeFolder(tmpdir());
+  if (folder === undefined) {
+    const text = `cannot create a folder here or in ${tmpdir()}: run it in a writable folder`;
+    return [{ check: 'system', level: 'problem', text }];
+  }
   const system = `Node ${process.version} on ${process.platform} ${release()} ${process.arch}, in ${folder}`;
-  const findings: SelfTestFinding[] = [{ check: 'system', level: 'ok', text: system }];
+  const findings: SelfTestFinding[] = [
+    here === undefined
+      ? { check: 'system', level: 'warning', text: `${system}; the current folder is not writable, and was not tried` }
+      : { check: 'system', level: 'ok', text: system },
+  ];
   for (const check of ['locks', 'wake_ups', 'killed_writer'] as const) {
     const trial = new Trial(`sqlite:${join(folder, check)}.db`);
     try {

@@ -115,6 +115,7 @@ export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
   readonly shutdownTimeoutMs: number;
   readonly aroundDelivery: AroundDelivery | undefined;
+  /** @internal */
   readonly test: TestSettings;
   readonly #warned = new Set<string>();
   readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { PACKAGE, counterType, scratch } from './fixture.js';
@@ -55,6 +55,17 @@ test('ESM and CommonJS load the same classes, also of the NestJS module', () => 
   assert.equal(run(app, 'both.mjs', source), 'true true true true function\n');
 });
 
+test('the declarations of every entry point compile without skipLibCheck', () => {
+  const { exports } = JSON.parse(readFileSync(join(PACKAGE, 'package.json'), 'utf8'));
+  const entries = Object.keys(exports).filter((name) => !name.endsWith('.json'));
+  writeFileSync(join(app, 'all.ts'), entries.map((name) => `import 'trilha${name.slice(1)}';`).join('\n'));
+  const [tsc, types] = ['typescript/bin/tsc', '@types'].map((name) => join(PACKAGE, 'node_modules', name));
+  const flags = '--noEmit --strict --module node20 --target es2022 --listFiles --types node --typeRoots'.split(' ');
+  const { stdout } = spawnSync(process.execPath, [tsc, ...flags, types, 'all.ts'], { cwd: app, encoding: 'utf8' });
+  assert.match(stdout, /node_modules\/trilha\/dist\/src\/testing\.d\.ts$/m);
+  assert.doesNotMatch(stdout, /^(node_modules\/trilha\/|all\.ts|error).*TS\d+/m);
+});
+
 test('a missing system library is reported with its Debian package', () => {
   // The copy asks for a version of the library that no system has.
   const bytes = readFileSync(addon)
@@ -98,6 +109,9 @@ test('the self-test passes and leaves no file, and reports an addon that does no
     require('fs').readdirSync('.').filter((name) => name.startsWith('trilha-self-test')).length))`;
   assert.equal(run(app, 'self.cjs', script), 'ok ok ok ok 0\n');
   assert.equal(run(app, 'self.cjs', script, { TRILHA_NODE_ADDON: 'none.node' }), 'ok problem problem problem 0\n');
+  const elsewhere = `process.chdir('/proc'); ${script}`;
+  assert.equal(run(app, 'self.cjs', elsewhere), 'warning ok ok ok 0\n');
+  assert.equal(run(app, 'self.cjs', elsewhere, { TMPDIR: '/proc' }), 'problem 0\n');
 });
 
 test("the package's command becomes the program, with its input and status", async () => {
@@ -114,6 +128,25 @@ test("the package's command becomes the program, with its input and status", asy
   publisher.stdin.end();
   assert.deepEqual(await once(publisher, 'close'), [0, null]);
   assert.match(running, /prebuilds\/[^/]+\/trilha$/);
+});
+
+test("the package's command ignores a preload, runs as JavaScript, and explains a lost executable bit", async () => {
+  const command = join(app, 'node_modules/.bin/trilha');
+  const options = { cwd: app, env: { ...env, TRILHA_STORE: 'sqlite:command.db' }, encoding: 'utf8' } as const;
+  writeFileSync(join(app, 'agent.cjs'), "console.log('an agent has started');");
+  const preloaded = spawnSync(command, ['--version'], { ...options, env: { ...env, NODE_OPTIONS: '-r ./agent.cjs' } });
+  assert.match(preloaded.stdout, /^trilha \d/);
+
+  assert.equal(spawnSync(process.execPath, [command, 'no-such-command'], options).status, 2);
+  const follower = spawn(process.execPath, [command, 'events', 'tail', '--from-start'], options);
+  await once(follower.stdout, 'data');
+  follower.kill('SIGTERM');
+  assert.deepEqual(await once(follower, 'close'), [0, null]);
+
+  chmodSync(join(app, `node_modules/trilha/prebuilds/linux-${process.arch}/trilha`), 0o644);
+  const refused = spawnSync(command, ['--version'], options);
+  assert.equal(refused.status, 1);
+  assert.match(refused.stderr, /^trilha: \S+ is not executable: run chmod \+x on it\n$/);
 });
 
 if (process.env.TRILHA_TEST_GIT === '1') {

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static bool has_fault(const char *name) {
   const char *fault = getenv("OS_FAULT");
@@ -21,6 +22,7 @@ __attribute__((visibility("default"))) int fcntl64(int fd, int command, ...) {
   va_end(arguments);
   if (command == F_OFD_SETLK && has_fault("locks do nothing")) return 0;
   if (command == F_OFD_SETLK && has_fault("locks crash")) (void)raise(SIGKILL);
+  if (command == F_OFD_SETLK && has_fault("locks interrupt") && kill(getppid(), SIGINT) == 0) pause();
   if (command == F_OFD_SETLK && has_fault("no locks")) {
     errno = ENOLCK;
     return -1;

@@ -34,4 +34,17 @@ def test_faulty_locks_are_a_problem():
     assert findings["killed_writer"]["level"] == "problem"
 
 
+def test_a_folder_that_is_not_writable_is_a_warning():
+    done = subprocess.run([PROGRAM, "doctor", "--self-test", "--json"], cwd="/proc", capture_output=True, text=True, check=False)
+    system = json.loads(done.stdout.splitlines()[0])
+    assert system["level"] == "warning" and "not writable" in system["text"], done
+
+
+def test_an_interruption_is_not_blamed_on_the_machine():
+    with tempfile.TemporaryDirectory() as folder:
+        done = subprocess.run([PROGRAM, "doctor", "--self-test"], cwd=folder, env=os.environ | {"LD_PRELOAD": FAULTS, "OS_FAULT": "locks interrupt"},
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == 1 and "was interrupted" in done.stdout and os.listdir(folder) == [], done
+
+
 tap.run(globals())

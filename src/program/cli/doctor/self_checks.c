@@ -139,7 +139,8 @@ bool trilha_cli_check_killed_writer(trilha_error *error) {
 
 static bool process_wakes_process(trilha_error *error) {
   const int fd = open("counter", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (!called(fd >= 0 && trilha_os_reserve(fd, sizeof(uint32_t)) == 0, "create a file", error)) return false;
+  if (fd >= 0) errno = trilha_os_reserve(fd, sizeof(uint32_t));
+  if (!called(fd >= 0 && errno == 0, "create a file", error)) return false;
   uint32_t *counter = mmap(NULL, sizeof *counter, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (!called(counter != MAP_FAILED, "map a file", error)) return false;
   const pid_t child = fork();

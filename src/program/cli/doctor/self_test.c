@@ -50,7 +50,9 @@ static void run_check(const check *c, const char *folder, char problem[TEXT_SIZE
     struct pollfd answer = {.fd = ends[0], .events = POLLIN};
     setpgid(child, child);
     while (poll(&answer, 1, LOOK_MS) <= 0 && !trilha_deadline_passed(deadline) && !*trilha_cli_interrupted()) continue;
-    if (answer.revents == 0 || read(ends[0], problem, TEXT_SIZE) != TEXT_SIZE)
+    if (*trilha_cli_interrupted())
+      snprintf(problem, TEXT_SIZE, "the self-test was interrupted, so there is no result");
+    else if (answer.revents == 0 || read(ends[0], problem, TEXT_SIZE) != TEXT_SIZE)
       snprintf(problem, TEXT_SIZE, answer.revents == 0 ? "the check did not finish" : "the check's process crashed");
     kill(-child, SIGKILL);
     while (waitpid(child, NULL, 0) < 0 && errno == EINTR) continue;
@@ -59,13 +61,14 @@ static void run_check(const check *c, const char *folder, char problem[TEXT_SIZE
 }
 
 /* The current folder comes first, because its file system is the one that a database would be on. */
-static bool make_folder(char folder[PATH_MAX]) {
+static bool make_folder(char folder[PATH_MAX], bool *ret_elsewhere) {
   char current[PATH_MAX];
   const char *const parents[] = {getcwd(current, sizeof current), getenv("TMPDIR"), "/tmp"};
   for (size_t i = 0; i < sizeof parents / sizeof parents[0]; i++) {
     if (parents[i] == NULL || *parents[i] == '\0') continue;
     const int size =
         snprintf(folder, PATH_MAX, "%s/trilha-self-test-XXXXXX", strcmp(parents[i], "/") == 0 ? "" : parents[i]);
+    *ret_elsewhere = i > 0;
     if (size < PATH_MAX && mkdtemp(folder) != NULL) return true;
   }
   return false;
@@ -81,28 +84,29 @@ static void remove_folder(const char *folder) {
 }
 
 /* Leases on SQLite count from the boot. */
-static trilha_finding describe_system(const char *folder, char *text, size_t size) {
+static trilha_finding describe_system(const char *folder, bool elsewhere, char *text, size_t size) {
   struct utsname system = {0};
   char boot_id[37];
   uname(&system);
   trilha_clock_boot_id(boot_id);
-  snprintf(text, size, "Trilha %s on %s %s %s, in %s%s", trilha_version(), system.sysname, system.release,
-           system.machine, folder,
+  snprintf(text, size, "Trilha %s on %s %s %s, in %s%s%s", trilha_version(), system.sysname, system.release,
+           system.machine, folder, elsewhere ? "; the current folder is not writable, and was not tried" : "",
            *boot_id == '\0' ? "; the system has no boot id, so a lease can outlast a reboot" : "");
-  return (trilha_finding){*boot_id == '\0' ? TRILHA_FINDING_WARNING : TRILHA_FINDING_OK, "system", "machine", text,
-                          NULL};
+  return (trilha_finding){elsewhere || *boot_id == '\0' ? TRILHA_FINDING_WARNING : TRILHA_FINDING_OK, "system",
+                          "machine", text, NULL};
 }
 
 void trilha_cli_self_test(void (*visit)(void *user, const trilha_finding *finding), void *user) {
   char folder[PATH_MAX], text[PATH_MAX + TEXT_SIZE];
+  bool elsewhere = false;
   trilha_cli_interrupt_install();
-  if (!make_folder(folder)) {
+  if (!make_folder(folder, &elsewhere)) {
     visit(user,
           &(trilha_finding){TRILHA_FINDING_PROBLEM, "system", "machine",
                             "cannot create a folder here, in TMPDIR or in /tmp: run it in a writable folder", NULL});
     return;
   }
-  const trilha_finding system = describe_system(folder, text, sizeof text);
+  const trilha_finding system = describe_system(folder, elsewhere, text, sizeof text);
   visit(user, &system);
   for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
     run_check(&checks[i], folder, text);
