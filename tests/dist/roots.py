@@ -1,5 +1,6 @@
 """A root file system that has only Node, the libraries that Node needs, and Trilha's two archives."""
 import json
+import os
 import pathlib
 import shlex
 import shutil
@@ -77,11 +78,12 @@ class Root:
         run("tar", "-xf", next(folder.glob("*.tgz")), "--strip-components=1", "-C", folder)
 
     def start(self, *words, **variables):
-        """In mounts of its own, as a user who is root only there."""
+        """In mounts of its own. A user namespace is only for those who are not root, since a chroot allows none."""
         command = shlex.join([*["/qemu"] * self.emulated, *words])
         modules = shlex.quote(str(ROOT / "bindings/node/node_modules"))
         script = f"mount --rbind /proc proc; mount --rbind /dev dev; mount --bind {modules} app/node_modules; exec unshare --root=. --wd=/tmp {command}"
-        return subprocess.Popen(["unshare", "--map-root-user", "--mount", "sh", "-ec", script], cwd=self.path, env={"PATH": "/usr/bin:/bin", **variables},
+        user = [] if os.geteuid() == 0 else ["--map-root-user"]
+        return subprocess.Popen(["unshare", *user, "--mount", "sh", "-ec", script], cwd=self.path, env={"PATH": "/usr/bin:/bin", **variables},
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def run(self, *words, status=0, stdin="", **variables):
