@@ -29,7 +29,15 @@ int fault_server(const char *verb, const char *more) {
 }
 
 void fault_server_expect(const char *verb) {
-  if (fault_server(verb, "") != 0) fail_msg("the server cannot %s: see %s.said", verb, server_folder);
+  char path[FAULT_SERVER_PATH + 8], said[4000] = "";
+  if (fault_server(verb, "") == 0) return;
+  snprintf(path, sizeof path, "%s.said", server_folder);
+  FILE *file = fopen(path, "r");
+  if (file != NULL) {
+    said[fread(said, 1, sizeof said - 1, file)] = '\0';
+    fclose(file);
+  }
+  fail_msg("the server cannot %s: %s", verb, said);
 }
 
 bool fault_server_starts(const char *parent) {
