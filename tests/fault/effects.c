@@ -161,6 +161,7 @@ int effects_role_worker(const char *outbox_url, const char *inbox_url, const cha
   worker w = {.history = fault_open_history(history)};
   prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that fails leaves nobody behind */
   trilha_reaction_options options = {.inbox = trilha_producer_options(&inbox), .react = react, .ordered = true};
+  if (strcmp(how, "follow-unordered") == 0) options.ordered = false;
   if (strcmp(how, "batches") == 0) /* not ordered: the effects show the relay's own order */
     options =
         (trilha_reaction_options){.inbox = options.inbox, .react_batch = react_batch, .batch_max = 4, .at_once = 2};

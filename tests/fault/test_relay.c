@@ -51,8 +51,8 @@ static void end_leases(const trilha_producer *p) {
                                        : "UPDATE {p}outbox_lane SET due_us = 1 WHERE state = 'L'");
 }
 
-static void drain(const trilha_producer *p, const char *path) {
-  pid_t pid = effects_start_worker(p->f->url, path, "follow", NULL);
+static void drain(const trilha_producer *p, const char *path, const char *how) {
+  pid_t pid = effects_start_worker(p->f->url, path, how, NULL);
   bool drained = effects_wait(p);
   fault_kill(pid);
   assert_true(drained);
@@ -72,7 +72,7 @@ static void killed_at_every_fault_point_a_relay_loses_repeats_and_reorders_no_ef
       expect_killed(effects_start_worker(p.f->url, path, "follow", fault), fault);
     }
   end_leases(&p);
-  drain(&p, path);
+  drain(&p, path, "follow");
   effects_expect_clean(&p, path);
   trilha_producer_close(&p);
 }
@@ -88,7 +88,8 @@ static void killed_at_every_fault_point_of_a_batch_no_effect_is_lost_repeated_or
     effects_say(&p, MESSAGES); /* new ones among those that come again */
     fault_expect_end(effects_start_worker(p.f->url, path, "batches", NULL));
   }
-  drain(&p, path);
+  effects_say(&p, MESSAGES);
+  drain(&p, path, "follow-unordered"); /* an ordered inbox would wait for what an unordered one has accepted */
   effects_expect_clean(&p, NULL);
   trilha_producer_close(&p);
 }
