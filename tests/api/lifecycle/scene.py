@@ -118,6 +118,7 @@ class Receiver:
         self.connection.execute("PRAGMA synchronous = OFF")
         self.connection.execute("CREATE TABLE booked (name, message_id, sequence)")
         self.with_inbox, self.lock, self.answering = with_inbox, threading.Lock(), threading.Event()
+        self.ordered = True
         self.answering.set()
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), self.handler(), bind_and_activate=False)
         self.server.request_queue_size = 256
@@ -143,9 +144,12 @@ class Receiver:
         message, sequence, outcome = headers["ce-id"], int(headers["ce-sequence"]), "new"
         with self.lock, self.connection as db:
             if self.with_inbox:
-                db.execute("INSERT INTO billing_inbox_accept_ordered VALUES (?, 'erp', ?, ?, 'order', ?, ?, ?)",
-                           (headers["ce-tenantid"], message, hashlib.sha256(body).hexdigest(), urllib.parse.unquote(headers["ce-subject"]),
-                            sequence, int(headers["ce-previoussequence"] or 0)))
+                identity = headers["ce-tenantid"], message, hashlib.sha256(body).hexdigest()
+                if self.ordered:
+                    db.execute("INSERT INTO billing_inbox_accept_ordered VALUES (?, 'erp', ?, ?, 'order', ?, ?, ?)",
+                               (*identity, urllib.parse.unquote(headers["ce-subject"]), sequence, int(headers["ce-previoussequence"] or 0)))
+                else:
+                    db.execute("INSERT INTO billing_inbox_accept VALUES (?, 'erp', ?, ?)", identity)
                 [(outcome,)] = db.execute("DELETE FROM billing_inbox_answer RETURNING outcome")
             if outcome == "new":
                 db.execute("INSERT INTO booked VALUES (?, ?, ?)", (json.loads(body)["pedido"], message, sequence))

@@ -251,6 +251,31 @@ def test_purged_losses_are_named_and_abandoning_them_frees_the_lane():
         assert report(compared)[0] == {} and "the inbox was purged" in compared.err
 
 
+def test_a_resend_gives_an_inbox_that_becomes_ordered_its_positions():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        guided(receiver)
+        receiver.ordered = False
+        app.install()
+        for key in "xy":
+            app.enqueue(f"{key}1", key=key)
+        deliver(app, *receiver.worker)
+        app.run(*PURGE, "--messages", "0s")
+        for key in "yz":
+            app.enqueue(f"{key}2", key=key)
+        deliver(app, *receiver.worker)
+        before = receiver.names()
+        receiver.ordered = True
+        for key in "yz":
+            app.enqueue(f"{key}3", key=key)
+        deliver(app, *receiver.worker, "--attempts", "1")
+        assert receiver.names() == before
+        apply(app, "--since", "36500d", "--abandon-purged")
+        app.enqueue("x3", key="x")
+        deliver(app, *receiver.worker)
+        assert [of(receiver.names(), key) for key in "xyz"] == [["x1", "x3"], ["y1", "y2", "y3"], ["z2", "z3"]], (receiver.names(), lanes(app))
+
+
 def test_a_resend_skips_discards_and_other_destinations_and_crosses_a_jump():
     with Scene() as scene:
         app, receiver = scene.app, scene.receiver()
