@@ -291,6 +291,11 @@ def a_commit_that_a_failover_lost_is_delivered_again():
         until(lambda: sorted(effects(s)) == ["a", "b", "c"], s.log)
 
 
+def is_waiting(s, event_id):
+    """Then the call before it is settled. A commit that is lost sooner counts as a rollback, and makes a dead letter."""
+    return (s.path / f"go.{event_id}").exists()
+
+
 def a_failover_loses_no_dead_letter_and_keeps_the_order_of_a_key():
     topic = Topic(1)
     with pair.CLEANUP:
@@ -313,7 +318,7 @@ def a_failover_loses_no_dead_letter_and_keeps_the_order_of_a_key():
             until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("1",), ("1",)], s.log)
             servers.cut_standby()
             holds_position, lost, follows, _ = write("other", "SLOW"), write("k", "lost"), write("k", "SLOW"), write("third", "FAIL")
-            until(lambda: lost in applied() and len(colonies_with_dead_letter()) == 2, s.log)
+            until(lambda: lost in applied() and is_waiting(s, follows) and len(colonies_with_dead_letter()) == 2, s.log)
             servers.fail_over()
             s.write("go", "")
             until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("5",), ("5",)], s.log)
@@ -327,7 +332,7 @@ def a_lost_position_makes_no_dead_letter_without_concurrency():
         s.create_effects()
         ids = [topic.write({"pedido": order}) for order in ("lost", "SLOW")]
         s.member(sys.argv[2], "atomic", "0", GO=str(s.path / "go"))
-        until(lambda: s.sql("SELECT 1 FROM effect"), s.log)
+        until(lambda: s.sql("SELECT 1 FROM effect") and is_waiting(s, ids[1]), s.log)
         s.sql("DELETE FROM effect; DELETE FROM core.kafka_inbox; UPDATE core.kafka_position SET next_offset = 0")
         s.write("go", "")
         until(lambda: s.sql("SELECT next_offset FROM core.kafka_position") == [("2",)], s.log)

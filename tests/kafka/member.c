@@ -8,7 +8,7 @@
  * every first attempt fails. BATCH 0 means a handler of single events. RETRY_ATTEMPTS and RETRY_DELAY_MS ask
  * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists.
  * CONCURRENCY asks for so many calls at once. STALL hangs, except with `once`. SLOW waits for the file that GO
- * names. */
+ * names, and makes the folder GO.EVENT_ID to show it. */
 #include <libpq-fe.h>
 #include <pthread.h>
 #include <signal.h>
@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "trilha/retry.h"
@@ -56,6 +57,13 @@ static void give_back(connection *c) {
   pthread_mutex_unlock(&idle_mutex);
 }
 
+static void wait_for(const char *go, const trilha_event *e) {
+  char waiting[4096];
+  (void)snprintf(waiting, sizeof waiting, "%s.%s", go, e->event_id);
+  (void)mkdir(waiting, 0700);
+  while (access(go, F_OK) != 0) usleep(10000);
+}
+
 static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
   char sql[256 * 1024];
   size_t size = (size_t)snprintf(sql, sizeof sql, "INSERT INTO effect (event_id, aggregate, n, process) VALUES ");
@@ -72,7 +80,7 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
     }
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
     if (strstr(e->payload, "HANG") != NULL || (strstr(e->payload, "STALL") != NULL && !once)) pause();
-    while (go != NULL && strstr(e->payload, "SLOW") != NULL && access(go, F_OK) != 0) usleep(10000);
+    if (go != NULL && strstr(e->payload, "SLOW") != NULL) wait_for(go, e);
     if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
     aborts |= strstr(e->payload, "ABORT") != NULL;
     regrets |= strstr(e->payload, "REGRET") != NULL;
