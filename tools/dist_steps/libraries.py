@@ -8,8 +8,8 @@ import pathlib
 import shutil
 from collections.abc import Callable, Iterable
 
-from . import sources
-from .toolchain import JOBS, TOOLS, Target, Word, programs, run, say, write_if_changed
+from . import sources, user_cache
+from .toolchain import JOBS, ROOT, TOOLS, Target, Word, programs, run, say, write_if_changed
 
 # For code that is large and not on the path of an event. It keeps the npm package small.
 SMALL = "-Os -fno-asynchronous-unwind-tables -fno-unwind-tables -ffunction-sections -fdata-sections"
@@ -224,7 +224,8 @@ NOT_ON_A_MAC = (gmp, nettle, gnutls)
 
 def mark_of(b: Build, recipe: Recipe) -> pathlib.Path:
     """The file that exists if the library was built from this source, by this recipe, with this compiler and against this other library."""
-    inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), pathlib.Path(b.tools["CC"]).read_text(),
+    compiler = pathlib.Path(b.tools["CC"]).read_text().replace(str(ROOT), "")
+    inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), compiler,
               inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake), SMALL]
     if needed := NEEDS.get(recipe):
         inputs.append(mark_of(Build(b.target, needed.__name__), needed).name)
@@ -233,10 +234,13 @@ def mark_of(b: Build, recipe: Recipe) -> pathlib.Path:
 
 def build(target: Target) -> pathlib.Path:
     """Builds the libraries that are not up to date. Returns the prefix."""
-    for recipe in RECIPES:
+    marks = {recipe: mark_of(Build(target, recipe.__name__), recipe) for recipe in RECIPES if not (target.mac and recipe in NOT_ON_A_MAC)}
+    key = f"{target.name}-{hashlib.sha256(' '.join(mark.name for mark in marks.values()).encode()).hexdigest()[:16]}"
+    if not all(mark.exists() for mark in marks.values()):
+        user_cache.restore(key, target.home / "prefix")
+    for recipe, mark in marks.items():
         b, source = Build(target, recipe.__name__), sources.SOURCES[recipe.__name__]
-        mark = mark_of(b, recipe)
-        if mark.exists() or (target.mac and recipe in NOT_ON_A_MAC):
+        if mark.exists():
             continue
         say(f"building {source.title} for {target.name}")
         sources.unpack(source, b.source)
@@ -247,6 +251,7 @@ def build(target: Target) -> pathlib.Path:
         recipe(b)
         shutil.rmtree(b.source)
         mark.touch()
+    user_cache.keep(key, b.prefix)
     # Not bundled, so their headers are the build machine's. On a Mac the system's GnuTLS would not help: that libmicrohttpd has no TLS.
     homebrew = "/usr/local" if target.cpu == "x86_64" else "/opt/homebrew"  # dlopen() searches neither
     of_the_system = ({"rdkafka": ("librdkafka", f"{homebrew}/lib/librdkafka.1.dylib"), "gnutls": ("gnutls", "./")} if target.mac

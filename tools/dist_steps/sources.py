@@ -7,7 +7,8 @@ import sys
 import tempfile
 import urllib.request
 
-from .toolchain import CACHE, run, say
+from . import user_cache
+from .toolchain import run, say
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,7 +73,7 @@ def from_debian(origin: str, scratch: pathlib.Path) -> bytes:
 
 
 def archive(source: Source) -> pathlib.Path:
-    path = CACHE / "sources" / source.origin.rpartition("/")[2]
+    path = user_cache.folder() / "sources" / source.origin.rpartition("/")[2]
     path.parent.mkdir(parents=True, exist_ok=True)
     if path.exists():
         content = path.read_bytes()
@@ -86,7 +87,8 @@ def archive(source: Source) -> pathlib.Path:
     if hashlib.sha256(content).hexdigest() != source.sha256:
         path.unlink(missing_ok=True)
         sys.exit(f"dist: {source.origin} does not have the pinned SHA-256, and was not used; the next run downloads it again")
-    path.write_bytes(content)
+    if not path.exists():
+        user_cache.write(path, content)
     return path
 
 
