@@ -75,22 +75,6 @@ ORDER BY e.sequence_number * $7::int8 LIMIT $5::int8 OFFSET $6::int8;
 -- Kind and text of what the operation $1 would affect. No locks. Reads the catalogs.
 SELECT a.kind, a.finding FROM core.log_attachments($1::text) a ORDER BY 1, 2;
 
--- name: readable
--- Whether this role may read only a part of the log; the boundary; and the first event above $1 that is below the boundary and may be in no file,
--- with its part's month. No locks. Index: the primary keys.
-WITH last AS (SELECT (SELECT coalesce(max(p.last_sequence), 0) FROM core.archive_part p WHERE p.state <> 'planned' AND p.last_sequence > $1::int8) AS boundary,
-    (SELECT coalesce(max(p.last_sequence), 0) FROM core.archive_part p WHERE p.state = 'archived' AND p.last_sequence > $1) AS archived),
-stranded AS (SELECT (SELECT min(e.sequence_number) FROM core.event_log e WHERE e.sequence_number > $1 AND e.sequence_number <= l.archived) AS number
-    FROM last l WHERE l.archived > $1
-    UNION ALL SELECT p.first_sequence FROM core.archive_part p WHERE p.state IN ('verified', 'restoring') AND p.last_sequence > $1
-        AND p.events < (SELECT count(*) FROM core.event_position e WHERE e.sequence_number <= p.last_sequence
-            AND e.sequence_number > (SELECT coalesce(max(o.last_sequence), 0) FROM core.archive_part o WHERE o.last_sequence < p.last_sequence)))
-SELECT (EXISTS (SELECT FROM core.archive_part p WHERE p.state <> 'planned') AND (pg_catalog.row_security_active('core.event_log')
-        OR (NOT pg_catalog.has_table_privilege('core.event_log', 'SELECT') AND EXISTS (SELECT FROM pg_catalog.pg_attribute a
-            WHERE a.attrelid = 'core.event_row'::regclass AND NOT pg_catalog.has_column_privilege('core.event_log', a.attname::text, 'SELECT')))))::int4::int8,
-    greatest(l.boundary, $1), s.number, (SELECT p.month FROM core.archive_part p WHERE p.last_sequence >= s.number ORDER BY p.last_sequence LIMIT 1)
-FROM last l, (SELECT min(number) FROM stranded) s (number);
-
 -- name: blocker
 -- Among the $3 events after $1 and the boundary: the first that was stored at or after $2, if that time is an hour or more ahead of the clock or of a
 -- later event that could be archived. Returns its number, id and time of storage. No locks. Index: event_log_pkey.

@@ -144,7 +144,9 @@ static trilha_status on_log(trilha_store *store, const trilha_statement_call *ca
   trilha_pg_store *s = trilha_pg_of(store);
   add_values(&p, call);
   const query *q = &QUERIES[call->statement];
-  const trilha_pg_step step = step_of(q, q->sql, &p);
+  trilha_pg_step step = step_of(q, q->sql, &p);
+  /* Each page from the archive asks this, and planning it takes longer than reading the page. */
+  if (call->statement == TRILHA_STATEMENT_archive_readable) step.plan_anew = step.once = false;
   const trilha_deadline deadline =
       call->deadline != NULL ? *call->deadline
                              : trilha_deadline_in_ms(q->of_subjects ? s->lock_timeout_ms : TRILHA_STATEMENT_MS);
