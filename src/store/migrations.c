@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/operator.h"
 #include "trilha/version.h"
 
 enum { VERSION_PARTS = 3 };
@@ -59,6 +60,21 @@ trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha
   return trilha_error_set(err, TRILHA_UNSUPPORTED, code,
                           "the %s was upgraded and needs Trilha %lu.%lu.%lu or later; this is " TRILHA_VERSION, what,
                           needed[0], needed[1], needed[2]);
+}
+
+static trilha_status check_mark(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_migrations m = {.outbox = true};
+  (void)user;
+  snprintf(m.newer, sizeof m.newer, "%.*s", (int)row[0].text.size, row[0].text.data);
+  return trilha_migrations_check_release(&m, err);
+}
+
+trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_error *err) {
+  trilha_error own = {0};
+  const trilha_statement_call call = {TRILHA_STATEMENT_needed_release, .visit = check_mark};
+  const trilha_status status = store->op->statements->on_outbox(store, &call, &own);
+  if (status == TRILHA_OK || status == TRILHA_NOT_FOUND || status == TRILHA_DENIED) return TRILHA_OK;
+  return trilha_error_copy(err, &own);
 }
 
 const char *trilha_migrations_first_pending(const trilha_migrations *m) {

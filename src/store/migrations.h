@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/sql.h"
 #include "base/text.h"
+#include "store/outbox.h"
 
 enum { TRILHA_MIGRATION_NAME_SIZE = 128 };
 
@@ -29,6 +30,9 @@ trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, tril
 /* Call it after the last row. Returns UNSUPPORTED (STORE_NEWER or OUTBOX_NEWER) if the database needs a later release.
  */
 trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
+/* The same for whoever uses an outbox and does not install it. An outbox that is missing, or whose migrations the role
+ * may not read, passes: the next statement reports what is wrong. */
+trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_error *err) TRILHA_MUST_USE;
 /* The name of the first migration that the database lacks, or NULL. */
 const char *trilha_migrations_first_pending(const trilha_migrations *m);
 

@@ -69,6 +69,7 @@ enum {
   X(destination_probe, true, "n") /* destination, user, reason: it was failing; no row: unknown destination */ \
   X(blocked, false, "tttnwt") /* tenant, limit */ \
   X(tenants, false, "ttnnnn") /* tenant, limit */ \
+  X(needed_release, false, "t") /* the last migration that names one */ \
   X(aggregate_id, false, "n") /* tenant, type, key */ \
   X(message_ids, false, "tt") /* as event_ids, tenants as JSON or NULL */ \
   X(message_correlation_ids, false, "tt") \

@@ -11,8 +11,8 @@ BOOKS = ("{core}trilha_migration", "{p}outbox_migration")
 VERSION = tuple(map(int, re.search(r'TRILHA_VERSION "(.*)"', (ROOT / "include/trilha/version.h").read_text())[1].split(".")))
 
 
-def record(site, name):
-    for book in BOOKS:
+def record(site, name, books=BOOKS):
+    for book in books:
         row = {**site.query(f"SELECT * FROM {book} LIMIT 1")[0], "name": name}
         site.execute(f"INSERT INTO {book} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})")
 
@@ -41,6 +41,22 @@ def test_a_later_upgrade_stops_this_release_only_if_it_says_so():
 
         record(site, f"29990201000000_needs_{major}_{minor + 10}_0")
         assert_refused(site, f"needs Trilha {major}.{minor + 10}.0 or later")
+
+
+def test_an_outbox_that_needs_a_later_release_stops_workers_and_operators():
+    major, minor, _ = VERSION
+    commands = (("worker", "run", "--destination", "erp", "--once", "--stdout"), ("outbox", "status"), ("outbox", "route", "*", "other"),
+                ("purge", "run", "--messages", "1s", "--restore", "1s", "--reason", "test"))
+    with Deployment(STORE, PROGRAM) as site:
+        scenario.install(site)
+        site.run("outbox", "route", "*", "erp", *OUTBOX)
+        record(site, f"29990101000000_needs_{major}_{minor}_0", BOOKS[1:])
+        for words in commands:
+            site.run(*words, *OUTBOX)
+        record(site, f"29990201000000_needs_{major}_{minor + 10}_0", BOOKS[1:])
+        for words in commands:
+            done = site.run(*words, *OUTBOX, status=None)
+            assert done.returncode > 0 and "OUTBOX_NEWER" in done.stderr and f"needs Trilha {major}.{minor + 10}.0" in done.stderr, (words, done.stderr)
 
 
 def test_every_list_of_migrations_ends_with_the_oldest_release_that_may_use_it():

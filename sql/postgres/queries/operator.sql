@@ -180,6 +180,10 @@ FROM {{p}}outbox_blocked($1::text, $2::int8) f;
 SELECT f.tenant_id, f.destination, f.lanes, f.dead, f.leased, f.backlog
 FROM {{p}}outbox_tenants($1::text, $2::int8) f;
 
+-- name: needed_release
+-- No locks. Index: outbox_migration_pkey.
+SELECT m.name::text FROM {{p}}outbox_migration m WHERE pg_catalog.strpos(m.name, '_needs_') > 0 ORDER BY m.name DESC LIMIT 1;
+
 -- name: aggregate_id
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_aggregate_id($1::text, $2::text, $3::text);

@@ -221,6 +221,10 @@ SELECT l.tenant_id, d.name, count(*), sum(l.state = 'X'), sum(l.state = 'L' AND 
 FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE ?1 IS NULL OR l.tenant_id = ?1 GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
 
+-- name: needed_release
+-- No locks. Index: the primary key.
+SELECT m.name FROM {{p}}outbox_migration m WHERE instr(m.name, '_needs_') > 0 ORDER BY m.name DESC LIMIT 1;
+
 -- name: aggregate_id
 -- No locks. Index: outbox_aggregate_key.
 SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1 AND a.aggregate_type = ?2 AND a.aggregate_key = ?3;

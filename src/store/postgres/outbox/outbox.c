@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "store/migrations.h"
 #include "store/postgres/restore.h"
 #include "store/postgres/statements.h"
 
@@ -70,6 +71,14 @@ static bool renews(const char *query) {
          query == trilha_sql_postgres_outbox_worker_beat_before;
 }
 
+/* Before the first statement, since opening does not connect. The check is itself a call. */
+static trilha_status check_release(trilha_pg_outbox *o, trilha_error *err) {
+  if (atomic_exchange(&o->release_checked, true)) return TRILHA_OK;
+  const trilha_status status = trilha_migrations_check_outbox(&o->port, err);
+  if (status != TRILHA_OK) atomic_store(&o->release_checked, false);
+  return status;
+}
+
 static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, const trilha_pg_parameters *p,
                           PGresult **ret_result, trilha_error *err) {
   trilha_error own = {0}; /* its SQLSTATE is looked at, so there has to be one */
@@ -78,6 +87,7 @@ static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, co
   trilha_outbox_sql(&sql, query, o->prefix);
   trilha_status status = trilha_pg_outbox_check_process(o->pid, &own);
   if (status == TRILHA_OK) status = trilha_buffer_check(&sql, &own);
+  if (status == TRILHA_OK) status = check_release(o, &own);
   const trilha_pg_step step = {.sql = sql.data,
                                .parameters = p,
                                .made_from = query,

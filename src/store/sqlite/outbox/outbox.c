@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/migrations.h"
 #include "store/sqlite/restore.h"
 #include "store/sqlite/statements.h"
 
@@ -194,6 +195,10 @@ trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, con
   o->s = trilha_sqlite_of(store);
   o->s->of_outbox = true;
   trilha_sqlite_outbox_prefix(schema, o->prefix);
-  *ret_store = &o->port;
-  return TRILHA_OK;
+  status = trilha_migrations_check_outbox(&o->port, err);
+  if (status == TRILHA_OK)
+    *ret_store = &o->port;
+  else
+    close_outbox(&o->port);
+  return status;
 }
