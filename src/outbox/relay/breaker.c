@@ -78,6 +78,14 @@ static int64_t pause_ms(const trilha_stored_breaker *b, const trilha_failure *f,
   return pause < TRILHA_BREAKER_PAUSE_MS_MAX ? pause : TRILHA_BREAKER_PAUSE_MS_MAX;
 }
 
+/* A relay that ends when nothing is due would leave one message to each later run. So while the destination answers, it
+ * probes without a pause until only messages that failed before are left. */
+static int64_t gate_ms(const trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options) {
+  const bool goes_on =
+      options->once && f->kind == TRILHA_FAILURE_ERROR && f->pause_ms == 0 && !(f->probe && f->failed_before_us != 0);
+  return goes_on || f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options);
+}
+
 int64_t trilha_stored_breaker_delay_ms(const trilha_stored_breaker *b, const trilha_failure *f,
                                        const trilha_relay_options *options) {
   if (b->probe_us != 0) return f->retry_after_ms; /* the gate spaces the probes */
@@ -139,8 +147,7 @@ void trilha_stored_breaker_fail(trilha_stored_breaker *b, const trilha_failure *
   }
   int64_t asked_us = b->now_us + f->retry_after_ms * 1000;
   if (f->retry_after_ms > 0 && asked_us > b->retry_us) b->retry_us = asked_us;
-  if (was_gated ? f->probe : gates)
-    b->probe_us = b->now_us + (f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options) * 1000);
+  if (was_gated ? f->probe : gates) b->probe_us = b->now_us + gate_ms(b, f, options) * 1000;
   if (b->probe_us != 0 && b->probe_us < b->retry_us) b->probe_us = b->retry_us;
 }
 

@@ -283,6 +283,21 @@ static void a_run_tries_every_new_message_and_a_later_one_probes_a_few(void **st
   close_scene(s);
 }
 
+static void a_run_reaches_the_good_messages_behind_those_that_cause_errors(void **state) {
+  enum { BAD = 300, GOOD = 10 };
+  scene *s = open_scene(*state, "bad", TRILHA_INTERNAL);
+  never_retry(s);
+  fill(s, "bad", BAD, 1);
+  assert_int_equal(drain_with(s->options, 1).failed, BAD);
+  assert_true(is_open(s));
+  assert_in_range(drain_with(s->options, 1).failed, 1, BAD / 10);
+  fill(s, "bad-new", BAD / 10, 1);
+  fill(s, "", GOOD, 1);
+  assert_int_equal(drain_with(s->options, 2).sent, GOOD);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
 static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **state) {
   scene *s = open_scene(*state, "bad", TRILHA_INVALID);
   never_retry(s);
@@ -531,6 +546,7 @@ int main(void) {
       TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
       TEST(a_retried_message_counts_as_one_lane),
       TEST(refusals_delay_no_other_message_and_die_once_one_is_accepted),
+      TEST(a_run_reaches_the_good_messages_behind_those_that_cause_errors),
       TEST(a_run_tries_every_new_message_and_a_later_one_probes_a_few),
       TEST(a_second_refusal_is_final_also_while_new_refusals_are_held),
       TEST(a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again),
