@@ -215,11 +215,11 @@ def test_an_upgrade_by_a_superuser_keeps_the_releases_duties_and_closes_its_hole
 
 def test_an_upgrade_takes_no_duty_from_a_role_that_may_execute_every_function():
     accept = f"SELECT * FROM shop.inbox_accept('acme', 'stock', gen_random_uuid(), '{'a' * 64}')"
-    for scripted in (False, True):
+    for scripted, roles in ((False, "app, usual"), (True, "app, usual"), (False, "app, usual, PUBLIC")):
         with Cluster("app", "usual") as c:
             c.install_release()
             c.sql("owner", "SELECT shop.outbox_grant('app', 'producer'), shop.outbox_grant('usual', 'consumer'), shop.outbox_route_add('*', 'erp');"
-                  "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA shop TO app, usual;"
+                  f"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA shop TO {roles};"
                   "ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT EXECUTE ON FUNCTIONS TO usual")
             planned = c.trilha("owner", "outbox", "install", *SHOP, "--dry-run").err
             assert all(f"role {role} may execute every function, so it keeps the duties consumer, producer, relay;" in planned for role in ("app", "usual"))
@@ -228,6 +228,7 @@ def test_an_upgrade_takes_no_duty_from_a_role_that_may_execute_every_function():
             else:
                 c.trilha("owner", "outbox", "install", *SHOP)
             assert c.may("app", ENQUEUE) and c.may("usual", accept)
+            c.trilha("owner", "outbox", "revoke", "app", *SHOP, "--duty", "relay")
             c.trilha("owner", "outbox", "revoke", "app", *SHOP, "--duty", "extra")
             assert c.may("app", ENQUEUE) and not c.may("app", "SELECT * FROM shop.outbox_status()")
 
