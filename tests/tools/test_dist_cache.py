@@ -58,8 +58,20 @@ def test_libraries_that_nobody_has_used_for_a_month_are_removed():
         for kept in (top / "cache/trilha/dist/libraries").iterdir():
             os.utime(kept, (0, 0))
         assert not compiles(top / "second", top / "cache", "2")
+        assert compiles(top / "second", top / "cache", "3")
         assert not compiles(top / "third", top / "cache", "2")
         assert compiles(top / "third", top / "cache")
+
+
+def test_a_moved_checkout_keeps_its_libraries_and_a_damaged_entry_is_replaced():
+    with scratch() as top:
+        assert compiles(top / "first", top / "cache")
+        [kept] = (top / "cache/trilha/dist/libraries").iterdir()
+        for number, content in enumerate((kept.read_bytes()[:-6], b"")):
+            kept.write_bytes(content)
+            assert compiles(top / f"damaged{number}", top / "cache")
+            assert not compiles(top / f"mended{number}", top / "cache")
+        assert not compiles((top / "first").rename(top / "moved"), top / "empty")
 
 
 def test_a_user_without_a_cache_folder_can_build():

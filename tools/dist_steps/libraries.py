@@ -5,6 +5,7 @@ import concurrent.futures
 import hashlib
 import inspect
 import pathlib
+import re
 import shutil
 from collections.abc import Callable, Iterable
 
@@ -232,16 +233,23 @@ def mark_of(b: Build, recipe: Recipe) -> pathlib.Path:
     return b.prefix / "built" / f"{b.name}-{hashlib.sha256(''.join(inputs).encode()).hexdigest()[:16]}"
 
 
+def relocate(prefix: pathlib.Path) -> None:
+    """The libraries may come from another checkout. Only their pkg-config files depend on where they are."""
+    for path in prefix.glob("lib/pkgconfig/*.pc"):
+        write_if_changed(path, re.sub(r"(?m)^(lib|include)dir=.*", lambda line: f"{line[1]}dir={prefix}/{line[1]}", path.read_text()))
+
+
 def build(target: Target) -> pathlib.Path:
     """Builds the libraries that are not up to date. Returns the prefix."""
     marks = {recipe: mark_of(Build(target, recipe.__name__), recipe) for recipe in RECIPES if not (target.mac and recipe in NOT_ON_A_MAC)}
     key = f"{target.name}-{hashlib.sha256(' '.join(mark.name for mark in marks.values()).encode()).hexdigest()[:16]}"
+    prefix = target.home / "prefix"
     if not all(mark.exists() for mark in marks.values()):
-        user_cache.restore(key, target.home / "prefix")
-    for recipe, mark in marks.items():
+        user_cache.restore(key, prefix)
+    relocate(prefix)
+    missing = {recipe: mark for recipe, mark in marks.items() if not mark.exists()}
+    for recipe, mark in missing.items():
         b, source = Build(target, recipe.__name__), sources.SOURCES[recipe.__name__]
-        if mark.exists():
-            continue
         say(f"building {source.title} for {target.name}")
         sources.unpack(source, b.source)
         for folder in (b.lib, mark.parent):
@@ -251,12 +259,13 @@ def build(target: Target) -> pathlib.Path:
         recipe(b)
         shutil.rmtree(b.source)
         mark.touch()
-    user_cache.keep(key, b.prefix)
+    if missing:
+        user_cache.keep(key, prefix)
     # Not bundled, so their headers are the build machine's. On a Mac the system's GnuTLS would not help: that libmicrohttpd has no TLS.
     homebrew = "/usr/local" if target.cpu == "x86_64" else "/opt/homebrew"  # dlopen() searches neither
     of_the_system = ({"rdkafka": ("librdkafka", f"{homebrew}/lib/librdkafka.1.dylib"), "gnutls": ("gnutls", "./")} if target.mac
                      else {"rdkafka": ("librdkafka", "librdkafka.so.1")})
     for package, (headers, soname) in of_the_system.items():
-        shutil.copytree(f"/usr/include/{headers}", b.include / headers, dirs_exist_ok=True)
-        describe(b.prefix, package, run("pkg-config", "--modversion", package).strip(), soname=soname)
-    return b.prefix
+        shutil.copytree(f"/usr/include/{headers}", prefix / "include" / headers, dirs_exist_ok=True)
+        describe(prefix, package, run("pkg-config", "--modversion", package).strip(), soname=soname)
+    return prefix

@@ -10,6 +10,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOOLS = ROOT / "build-tools/dist"
 CACHE = ROOT / "build-tools/dist-cache"
 JOBS = len(os.sched_getaffinity(0))
+FLAGS = ("CFLAGS", "CPPFLAGS", "CXXFLAGS", "LDFLAGS", "LIBS")  # a shell's own must not reach cached libraries
 Word = str | pathlib.Path
 
 
@@ -47,7 +48,8 @@ def say(text: str) -> None:
 
 def run(*words: Word, cwd: pathlib.Path | None = None, **variables: str) -> str:
     """Returns the output. On a failure, prints its end and exits."""
-    done = subprocess.run(words, cwd=cwd, env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    inherited = {name: value for name, value in os.environ.items() if name not in FLAGS}
+    done = subprocess.run(words, cwd=cwd, env=inherited | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace", check=False)
     if done.returncode != 0:
         sys.exit(f"{done.stdout[-4000:]}\ndist: this failed in {cwd or '.'}: {shlex.join(map(str, words))[:300]}")

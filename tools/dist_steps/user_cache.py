@@ -4,13 +4,13 @@ import functools
 import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 import time
 
 from .toolchain import CACHE, say
 
 UNUSED_SECONDS = 30 * 86400
-PLACEHOLDER = "@prefix@"
 
 
 @functools.cache
@@ -32,35 +32,26 @@ def write(path: pathlib.Path, content: bytes) -> None:
         pathlib.Path(scratch, "new").replace(path)
 
 
-def copy(source: pathlib.Path, destination: pathlib.Path, old: str, new: str) -> None:
-    """Copies a prefix into place at once. Only its pkg-config files depend on where it is."""
-    destination.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=destination.parent) as scratch:
-        made = shutil.copytree(source, pathlib.Path(scratch, "prefix"), copy_function=shutil.copy)
-        for path in made.glob("lib/pkgconfig/*.pc"):
-            path.write_text(path.read_text().replace(old, new))
-        try:
-            made.rename(destination)
-        except OSError:
-            if not destination.exists():  # else another checkout was faster
-                raise
-
-
 def restore(key: str, prefix: pathlib.Path) -> None:
-    kept = folder() / "libraries" / key
-    if kept.exists():
-        say(f"using the libraries in {kept}")
+    """Replaces the prefix if the cache has a sound copy."""
+    kept = folder() / "libraries" / f"{key}.tar.gz"
+    if not kept.exists():
+        return
+    with tempfile.TemporaryDirectory(dir=prefix.parent) as scratch:
+        if subprocess.run(["tar", "-xz", "--no-same-owner", "-f", kept, "-C", scratch, prefix.name], capture_output=True, check=False).returncode != 0:
+            say(f"{kept} is damaged, and will be replaced")
+            return
+        say(f"using the libraries of {kept}")
         kept.touch()
         shutil.rmtree(prefix, ignore_errors=True)
-        copy(kept, prefix, PLACEHOLDER, str(prefix))
+        pathlib.Path(scratch, prefix.name).rename(prefix)
 
 
 def keep(key: str, prefix: pathlib.Path) -> None:
-    kept = folder() / "libraries" / key
-    if not kept.exists():
-        copy(prefix, kept, str(prefix), PLACEHOLDER)
-    kept.touch()
-    for other in kept.parent.iterdir():
-        with contextlib.suppress(FileNotFoundError), tempfile.TemporaryDirectory(dir=folder()) as scratch:
+    kept = folder() / "libraries" / f"{key}.tar.gz"
+    kept.parent.mkdir(exist_ok=True)
+    write(kept, subprocess.run(["tar", "-czf", "-", "-C", prefix.parent, prefix.name], stdout=subprocess.PIPE, check=True).stdout)
+    for other in kept.parent.glob("*.tar.gz"):
+        with contextlib.suppress(FileNotFoundError):
             if other.stat().st_mtime < time.time() - UNUSED_SECONDS:
-                other.rename(pathlib.Path(scratch, "unused"))  # so that nobody finds half of it
+                other.unlink()
