@@ -304,7 +304,7 @@ const noTenant = () => [
     empty(
       t(
         'Trilha shows only the tenants that the identity provider puts into your token. Ask the administrator.',
-        'O Trilha só mostra os tenants que o provedor de identidade põe no seu token. Fale com o administrador.',
+        'A Trilha só mostra os tenants que o provedor de identidade põe no seu token. Fale com o administrador.',
       ),
     ),
   ),

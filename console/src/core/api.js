@@ -21,7 +21,7 @@ const RETRY_MS = 3000,
 
 /** What is out of order, by the code of a server error. @param {string} code */
 function outage(code) {
-  if (code.endsWith('_BUSY')) return t('Trilha is busy.', 'O Trilha está ocupado.');
+  if (code.endsWith('_BUSY')) return t('Trilha is busy.', 'A Trilha está ocupada.');
   if (code.startsWith('ARCHIVE_')) return t('The archive cannot be read.', 'Não é possível ler o arquivamento.');
   if (code.startsWith('KAFKA_')) return t('Kafka cannot be used now.', 'Não é possível usar o Kafka agora.');
   switch (code) {
@@ -71,7 +71,7 @@ export class ApiError extends Error {
       case 0:
       case 502:
       case 504:
-        return t('Trilha does not answer.', 'O Trilha não responde.');
+        return t('Trilha does not answer.', 'A Trilha não responde.');
       case 401:
         return t('Your login has ended.', 'Sua sessão terminou.');
       case 403:
@@ -83,11 +83,11 @@ export class ApiError extends Error {
       case 429:
         return t('Too many requests. Wait a moment.', 'Muitas requisições. Aguarde um instante.');
       case 503:
-        return t('Trilha cannot serve this now.', 'O Trilha não consegue atender agora.');
+        return t('Trilha cannot serve this now.', 'A Trilha não consegue atender agora.');
       default:
         return this.status >= 500
           ? t('The request failed.', 'A requisição falhou.')
-          : t('Trilha refused this.', 'O Trilha recusou o pedido.');
+          : t('Trilha refused this.', 'A Trilha recusou o pedido.');
     }
   }
 }

@@ -386,7 +386,7 @@ const trilha_cli_verb trilha_cli_verb_archive_restore =
    .summary = {"move archived events back into the database", "trazer eventos arquivados de volta ao banco"},
    .explains = {"Only plain SQL needs this: Trilha itself reads the archive. Events keep their sequence numbers. No file is deleted, because older backups "
                 "refer to them. Raise archive.keep_months first, or 'trilha serve' archives the events again.",
-                "Só o SQL direto precisa disto: o Trilha lê o arquivamento por si. Os eventos mantêm seus números de sequência. Nenhum arquivo é apagado, "
+                "Só o SQL direto precisa disto: a Trilha lê o arquivamento por si. Os eventos mantêm seus números de sequência. Nenhum arquivo é apagado, "
                 "pois backups antigos se referem a eles. Aumente antes archive.keep_months, ou 'trilha serve' arquiva os eventos de novo."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,

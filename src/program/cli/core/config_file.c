@@ -116,7 +116,7 @@ int trilha_cli_load_optional(trilha_cli *cli, const char *part, trilha_config **
     trilha_config_free(*ret_config);
     *ret_config = configured;
   } else {
-    trilha_cli_hint(cli, SAY_CONFIG_PART_IGNORED, part, sources.path);
+    trilha_cli_hint(cli, SAY_CONFIG_IGNORED, sources.path);
     cli->config_ignored = true;
   }
   return TRILHA_EXIT_OK;

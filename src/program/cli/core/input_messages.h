@@ -30,6 +30,9 @@
 #define SAY_CONFIG_MISNAMED                                                         \
   "warning: %s is not read; rename it to trilha.yaml, or name it in TRILHA_CONFIG", \
       "aviso: %s não é lido; renomeie-o para trilha.yaml ou indique-o em TRILHA_CONFIG"
+#define SAY_CONFIG_IGNORED                                                                  \
+  "continuing without %s: its keyring, proxy, archive and telemetry settings are not used", \
+      "continuando sem %s: seus ajustes de keyring, proxy, archive e telemetry não são usados"
 #define SAY_CONFIG_PART_IGNORED "continuing without the '%s' setting of %s", "continuando sem o ajuste '%s' de %s"
 #define SAY_DEFAULT_STORE_UNUSED                                                          \
   "using the store that %s names, not the trilha.db in this folder; --store chooses one", \
