@@ -1,4 +1,4 @@
-/* store/inspect: the facts behind trilha/inspect.h. Room: store. */
+/* store/inspect: the facts behind trilha/inspect.h. */
 #ifndef TRILHA_STORE_INSPECT_H
 #define TRILHA_STORE_INSPECT_H
 

@@ -1,4 +1,4 @@
-/* store/kafka: what a consumer that is fed from Kafka keeps in its own store. Room: store. Thread-safe. */
+/* store/kafka: what a consumer that is fed from Kafka keeps in its own store. Thread-safe. */
 #ifndef TRILHA_STORE_KAFKA_H
 #define TRILHA_STORE_KAFKA_H
 

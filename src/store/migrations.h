@@ -1,4 +1,4 @@
-/* store/migrations: compares the migrations that a database has with those of this release. Room: store.
+/* store/migrations: compares the migrations that a database has with those of this release.
  *
  * A release that adds migrations ends each list with one named TIME_needs_MAJOR_MINOR_PATCH. That name records the
  * oldest release that may use the database, so a release accepts later migrations that only add. */

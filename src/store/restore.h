@@ -1,4 +1,4 @@
-/* store/restore: what a restore needs of a database. Room: store (ports). Module header.
+/* store/restore: what a restore needs of a database. Module header.
  *
  * The rules are in src/api/lifecycle; an adapter only reads the state and applies a step. */
 #ifndef TRILHA_STORE_RESTORE_H

@@ -1,4 +1,4 @@
-/* store/script: a store's migrations as SQL text for other tools. Room: store. Constant data. */
+/* store/script: a store's migrations as SQL text for other tools. Constant data. */
 #ifndef TRILHA_STORE_SCRIPT_H
 #define TRILHA_STORE_SCRIPT_H
 

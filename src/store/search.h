@@ -1,4 +1,4 @@
-/* store/search: what a payload search needs of a database. Room: store (ports). Module header. */
+/* store/search: what a payload search needs of a database. Module header. */
 #ifndef TRILHA_STORE_SEARCH_H
 #define TRILHA_STORE_SEARCH_H
 

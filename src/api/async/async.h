@@ -1,4 +1,4 @@
-/* async: the queues and threads behind trilha/async.h. Room: async. Module header.
+/* async: the queues and threads behind trilha/async.h. Module header.
  *
  * This module defines the public calls that need no handle. The caller composes the rest in this order: new, open the
  * handle with the sink, start; and stop, close the handle, free. */

@@ -1,4 +1,4 @@
-/* async: the state that this module's files share. Room: async. Private header.
+/* async: the state that this module's files share. Private header.
  *
  * One mutex guards all of it. The diagnostics sink takes that mutex, so never emit a diagnostic while holding it.
  * Functions marked "Locked" are called with the mutex held. */

@@ -1,4 +1,9 @@
-/* async/subscribe: plain subscriptions, their redeliveries and their dead letters. */
+/* async/subscribe: plain subscriptions, their redeliveries and their dead letters.
+ *
+ * Publishers' threads add deliveries to a colony's queue, the caller's thread or a time limit ends them, and the
+ * recorder's thread stores the failed ones. async->mutex guards the queues, the subscriptions and the recorder's list;
+ * it is not held while the store is used. Queues live as long as the trilha_async. A delivery copies what it needs of
+ * its subscription, which may end first, and is freed with its last reference. */
 #include <stdlib.h>
 
 #include "async/async_internal.h"

@@ -1,4 +1,4 @@
-/* doctor/check: what a check is given, and how it reports. Room: doctor. Checks are listed in doctor.c. */
+/* doctor/check: what a check is given, and how it reports. Checks are listed in doctor.c. */
 #ifndef TRILHA_DOCTOR_CHECK_H
 #define TRILHA_DOCTOR_CHECK_H
 

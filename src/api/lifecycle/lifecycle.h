@@ -1,4 +1,4 @@
-/* lifecycle: what happens to a database over its life, such as a restore. Room: lifecycle. Module header. */
+/* lifecycle: what happens to a database over its life, such as a restore. Module header. */
 #ifndef TRILHA_LIFECYCLE_LIFECYCLE_H
 #define TRILHA_LIFECYCLE_LIFECYCLE_H
 

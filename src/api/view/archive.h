@@ -1,4 +1,4 @@
-/* view/archive: the archive's parts and the log's status as JSON. Room: view. */
+/* view/archive: the archive's parts and the log's status as JSON. */
 #ifndef TRILHA_VIEW_ARCHIVE_H
 #define TRILHA_VIEW_ARCHIVE_H
 

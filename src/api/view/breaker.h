@@ -1,4 +1,4 @@
-/* view/breaker: JSON members of a destination's circuit breaker. Room: view. */
+/* view/breaker: JSON members of a destination's circuit breaker. */
 #ifndef TRILHA_VIEW_BREAKER_H
 #define TRILHA_VIEW_BREAKER_H
 

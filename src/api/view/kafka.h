@@ -1,4 +1,4 @@
-/* view/kafka: JSON members of Kafka's records. Room: view. */
+/* view/kafka: JSON members of Kafka's records. */
 #ifndef TRILHA_VIEW_KAFKA_H
 #define TRILHA_VIEW_KAFKA_H
 

@@ -1,4 +1,4 @@
-/* view/log: JSON members of the records of the event log and its consumers. Room: view.
+/* view/log: JSON members of the records of the event log and its consumers.
  *
  * Each function adds members to an open object (view/object.h). The CLI and the HTTP API both show them. */
 #ifndef TRILHA_VIEW_LOG_H

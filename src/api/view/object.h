@@ -1,4 +1,4 @@
-/* view/object: writes JSON objects into a buffer. Room: view.
+/* view/object: writes JSON objects into a buffer.
  *
  * The writer keeps no state: it reads the buffer's last byte to decide whether a comma is needed. Check the buffer for
  * failure once, at the end. Member names must need no escaping. */

@@ -1,4 +1,4 @@
-/* view/operator: JSON members of the records of trilha/browse.h, trilha/outbox_browse.h and trilha/pause.h. Room: view.
+/* view/operator: JSON members of the records of trilha/browse.h, trilha/outbox_browse.h and trilha/pause.h.
  *
  * Each function adds members to an open object (view/object.h). */
 #ifndef TRILHA_VIEW_OPERATOR_H

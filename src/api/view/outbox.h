@@ -1,4 +1,4 @@
-/* view/outbox: JSON members of the records of an outbox and its inbox; never a payload. Room: view.
+/* view/outbox: JSON members of the records of an outbox and its inbox; never a payload.
  *
  * Each function adds members to an open object (view/object.h). The CLI and the HTTP API both show them. */
 #ifndef TRILHA_VIEW_OUTBOX_H

@@ -1,4 +1,4 @@
-/* view/partition: the state and the steps of partitioning as JSON. Room: view. */
+/* view/partition: the state and the steps of partitioning as JSON. */
 #ifndef TRILHA_VIEW_PARTITION_H
 #define TRILHA_VIEW_PARTITION_H
 

@@ -1,4 +1,4 @@
-/* view/resend: the result of a resend, and the lanes that may need one. Room: view. */
+/* view/resend: the result of a resend, and the lanes that may need one. */
 #ifndef TRILHA_VIEW_RESEND_H
 #define TRILHA_VIEW_RESEND_H
 

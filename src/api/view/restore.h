@@ -1,4 +1,4 @@
-/* view/restore: the records of a restore as JSON. Room: view. Each function adds members to an open object. */
+/* view/restore: the records of a restore as JSON. Each function adds members to an open object. */
 #ifndef TRILHA_VIEW_RESTORE_H
 #define TRILHA_VIEW_RESTORE_H
 

@@ -1,4 +1,4 @@
-/* view/search: a page of a payload search, and the payload index. Room: view. */
+/* view/search: a page of a payload search, and the payload index. */
 #ifndef TRILHA_VIEW_SEARCH_H
 #define TRILHA_VIEW_SEARCH_H
 

@@ -1,4 +1,4 @@
-/* view/subject: the records of trilha/subject.h. Room: view. Each function adds members to an open object. */
+/* view/subject: the records of trilha/subject.h. Each function adds members to an open object. */
 #ifndef TRILHA_VIEW_SUBJECT_H
 #define TRILHA_VIEW_SUBJECT_H
 

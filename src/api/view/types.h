@@ -1,4 +1,4 @@
-/* view/types: the API's list of type versions, each with its explanation. Room: view. */
+/* view/types: the API's list of type versions, each with its explanation. */
 #ifndef TRILHA_VIEW_TYPES_H
 #define TRILHA_VIEW_TYPES_H
 

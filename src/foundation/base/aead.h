@@ -1,4 +1,4 @@
-/* base/aead: authenticated encryption with AES-256-GCM (OpenSSL). Room: base. */
+/* base/aead: authenticated encryption with AES-256-GCM (OpenSSL). */
 #ifndef TRILHA_BASE_AEAD_H
 #define TRILHA_BASE_AEAD_H
 

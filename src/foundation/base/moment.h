@@ -1,4 +1,4 @@
-/* base/moment: times and durations as people type them. Room: base. Thread-safe. */
+/* base/moment: times and durations as people type them. Thread-safe. */
 #ifndef TRILHA_BASE_MOMENT_H
 #define TRILHA_BASE_MOMENT_H
 

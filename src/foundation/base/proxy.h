@@ -1,4 +1,4 @@
-/* base/proxy: which outgoing requests go through the configured HTTP proxy. Room: base. Thread-safe. */
+/* base/proxy: which outgoing requests go through the configured HTTP proxy. Thread-safe. */
 #ifndef TRILHA_BASE_PROXY_H
 #define TRILHA_BASE_PROXY_H
 

@@ -1,4 +1,4 @@
-/* base/sized: structs that callers allocate and that may grow. Room: base.
+/* base/sized: structs that callers allocate and that may grow.
  *
  * Such a struct begins with `size_t size`, which the caller sets to the sizeof that it was compiled with. */
 #ifndef TRILHA_BASE_SIZED_H

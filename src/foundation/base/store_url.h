@@ -1,4 +1,4 @@
-/* base/store_url: what every module may need to know about a connection string as people paste it. Room: base.
+/* base/store_url: what every module may need to know about a connection string as people paste it.
  * Thread-safe. */
 #ifndef TRILHA_BASE_STORE_URL_H
 #define TRILHA_BASE_STORE_URL_H

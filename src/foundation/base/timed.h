@@ -1,4 +1,4 @@
-/* base/timed: runs foreign code on another thread and stops waiting for it at a deadline. Room: base. Thread-safe.
+/* base/timed: runs foreign code on another thread and stops waiting for it at a deadline. Thread-safe.
  *
  * C cannot end a thread safely, so a call past its limit is abandoned: it keeps its thread and its job until it
  * returns. A job must therefore own all the memory that its call uses. */

@@ -1,4 +1,4 @@
-/* base/wait: waiting for a condition variable until a deadline. Room: base. */
+/* base/wait: waiting for a condition variable until a deadline. */
 #ifndef TRILHA_BASE_WAIT_H
 #define TRILHA_BASE_WAIT_H
 

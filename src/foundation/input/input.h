@@ -1,4 +1,4 @@
-/* input/input: files as editors, shells and containers provide them. Room: input.
+/* input/input: files as editors, shells and containers provide them.
  *
  * Every file that a person writes passes through this module, so the parsers behind it see only UTF-8 and stay strict.
  * Each object has one owner. */

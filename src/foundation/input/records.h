@@ -1,4 +1,4 @@
-/* input/records: splits a stream into JSON texts, in linear time and bounded memory. Room: input.
+/* input/records: splits a stream into JSON texts, in linear time and bounded memory.
  *
  * The stream holds one value a line (NDJSON), pretty-printed objects, or one array whose items are the records; its
  * first line decides which. Records are not validated here: a malformed one is returned for the parser to refuse. */

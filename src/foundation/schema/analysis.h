@@ -1,4 +1,4 @@
-/* schema/analysis: which subschemas can apply together to one value. Room: schema.
+/* schema/analysis: which subschemas can apply together to one value.
  *
  * A value is reached by its seeds: the subschemas that its parent applies to it. Expanding the seeds follows references
  * and allOf and picks a branch of each union, which gives the cases: sets of subschemas that all hold at once. Every

@@ -1,4 +1,4 @@
-/* schema/inclusion: whether a newer schema accepts every object that an older one accepts. Room: schema.
+/* schema/inclusion: whether a newer schema accepts every object that an older one accepts.
  *
  * One assumption makes the answer useful: where the older schema lists an object's members and leaves other names open,
  * a name that only the newer schema lists was not in use. Adding an optional member is therefore compatible. */

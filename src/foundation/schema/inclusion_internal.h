@@ -1,4 +1,4 @@
-/* schema/inclusion_internal: what the files of the inclusion check share. Room: schema, inside. */
+/* schema/inclusion_internal: what the files of the inclusion check share. Private header. */
 #ifndef TRILHA_SCHEMA_INCLUSION_INTERNAL_H
 #define TRILHA_SCHEMA_INCLUSION_INTERNAL_H
 

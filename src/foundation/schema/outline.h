@@ -1,5 +1,5 @@
 /* schema/outline: the subschemas of a compiled schema, for analyses that have no instance. Values live as long as the
- * schema. Thread-safe. Room: schema. */
+ * schema. Thread-safe. */
 #ifndef TRILHA_SCHEMA_OUTLINE_H
 #define TRILHA_SCHEMA_OUTLINE_H
 

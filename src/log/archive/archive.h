@@ -1,4 +1,4 @@
-/* archive: old events in Parquet files, behind an unchanged store. Room: archive. Module header.
+/* archive: old events in Parquet files, behind an unchanged store. Module header.
  *
  * The archive is a prefix of the log, and never has the newest event. The calls have the contracts of
  * trilha/archive.h. */

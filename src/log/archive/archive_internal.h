@@ -1,4 +1,4 @@
-/* archive: what its files share. Room: archive. Private. */
+/* archive: what its files share. Private. */
 #ifndef TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
 #define TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* archive/place: which location is this log's archive, and whether this database owns it. Room: archive. Private.
+/* archive/place: which location is this log's archive, and whether this database owns it. Private.
  *
  * A log is identified by the id of its first event. The archive's marker file names the log, and has a random token
  * that the owner stored in its database before it wrote the marker. The database also records where it ran. A copy of

@@ -1,4 +1,4 @@
-/* archive: what the files of the S3 client share. Room: archive. Private. */
+/* archive: what the files of the S3 client share. Private. */
 #ifndef TRILHA_ARCHIVE_S3_INTERNAL_H
 #define TRILHA_ARCHIVE_S3_INTERNAL_H
 

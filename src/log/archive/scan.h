@@ -1,4 +1,4 @@
-/* archive/scan: one step of a payload search, in the archive or in the database. Room: archive. Module header. */
+/* archive/scan: one step of a payload search, in the archive or in the database. Module header. */
 #ifndef TRILHA_ARCHIVE_SCAN_H
 #define TRILHA_ARCHIVE_SCAN_H
 

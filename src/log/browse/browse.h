@@ -1,4 +1,4 @@
-/* browse: bounded searches of the log, newest first. Room: browse. The contracts are in trilha/browse.h. */
+/* browse: bounded searches of the log, newest first. The contracts are in trilha/browse.h. */
 #ifndef TRILHA_BROWSE_BROWSE_H
 #define TRILHA_BROWSE_BROWSE_H
 

@@ -1,4 +1,4 @@
-/* bus/deferred: publishing in two steps, and handlers that finish later on another thread. Room: bus. Module header.
+/* bus/deferred: publishing in two steps, and handlers that finish later on another thread. Module header.
  *
  * Thread-safe, except that a batch has one owner at a time. */
 #ifndef TRILHA_BUS_DEFERRED_H

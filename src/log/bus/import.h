@@ -1,4 +1,4 @@
-/* bus/import: events that another service published. Room: bus.
+/* bus/import: events that another service published.
  *
  * Such an event enters this log only when a dead letter must refer to it. Its row then has, in place of a digest, a
  * mark that no key id can collide with, and the sequence number that its publisher gave it. */

@@ -1,4 +1,4 @@
-/* bus/timeout: calls of handlers under a time limit. Room: bus, inside. */
+/* bus/timeout: calls of handlers under a time limit. Private header. */
 #ifndef TRILHA_BUS_TIMEOUT_H
 #define TRILHA_BUS_TIMEOUT_H
 

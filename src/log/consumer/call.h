@@ -1,4 +1,4 @@
-/* consumer/call: calls a handler and settles its result, for every feed. Room: consumer. Private header. */
+/* consumer/call: calls a handler and settles its result, for every feed. Private header. */
 #ifndef TRILHA_CONSUMER_CALL_H
 #define TRILHA_CONSUMER_CALL_H
 

@@ -1,4 +1,4 @@
-/* consumer/kafka: durable consumers that read from Kafka, or forward the log to it. Room: consumer. */
+/* consumer/kafka: durable consumers that read from Kafka, or forward the log to it. */
 #ifndef TRILHA_CONSUMER_KAFKA_H
 #define TRILHA_CONSUMER_KAFKA_H
 

@@ -1,4 +1,4 @@
-/* consumer/operate: what operators do to consumers: pausing them, and retrying chosen dead letters. Room: consumer. */
+/* consumer/operate: what operators do to consumers: pausing them, and retrying chosen dead letters. */
 #ifndef TRILHA_CONSUMER_OPERATE_H
 #define TRILHA_CONSUMER_OPERATE_H
 

@@ -1,4 +1,4 @@
-/* eventlog/outage: following the log through an outage of its database server. Room: eventlog, inside. */
+/* eventlog/outage: following the log through an outage of its database server. Private header. */
 #ifndef TRILHA_EVENTLOG_OUTAGE_H
 #define TRILHA_EVENTLOG_OUTAGE_H
 

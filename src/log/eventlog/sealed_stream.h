@@ -1,4 +1,4 @@
-/* eventlog/sealed_stream: a replay that also exposes the events' sealed values. Room: eventlog. */
+/* eventlog/sealed_stream: a replay that also exposes the events' sealed values. */
 #ifndef TRILHA_EVENTLOG_SEALED_STREAM_H
 #define TRILHA_EVENTLOG_SEALED_STREAM_H
 

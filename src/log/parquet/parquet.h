@@ -1,4 +1,4 @@
-/* parquet: events as a Parquet file. Room: parquet. Module header.
+/* parquet: events as a Parquet file. Module header.
  *
  * One flat schema with a column for each column of the log, PLAIN encoding, one zstd page a column chunk, and min/max
  * statistics. The reader takes only files of this shape, and trusts nothing in them.

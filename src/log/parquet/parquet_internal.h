@@ -1,4 +1,4 @@
-/* parquet: Thrift's compact protocol, in which Parquet keeps its metadata, and libzstd. Room: parquet. Private. */
+/* parquet: Thrift's compact protocol, in which Parquet keeps its metadata, and libzstd. Private. */
 #ifndef TRILHA_PARQUET_PARQUET_INTERNAL_H
 #define TRILHA_PARQUET_PARQUET_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* redaction/explain: what redaction does to each field of a schema, worked out without a payload. Room: redaction. */
+/* redaction/explain: what redaction does to each field of a schema, worked out without a payload. */
 #ifndef TRILHA_REDACTION_EXPLAIN_H
 #define TRILHA_REDACTION_EXPLAIN_H
 

@@ -1,4 +1,4 @@
-/* redaction/keyring_text: a keyring that the caller holds in memory. Room: redaction. Module header. */
+/* redaction/keyring_text: a keyring that the caller holds in memory. Module header. */
 #ifndef TRILHA_REDACTION_KEYRING_TEXT_H
 #define TRILHA_REDACTION_KEYRING_TEXT_H
 

@@ -1,4 +1,4 @@
-/* redaction/lookup: how a schema stores one field, and the tokens by which a value is found there. Room: redaction. */
+/* redaction/lookup: how a schema stores one field, and the tokens by which a value is found there. */
 #ifndef TRILHA_REDACTION_LOOKUP_H
 #define TRILHA_REDACTION_LOOKUP_H
 

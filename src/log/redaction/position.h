@@ -1,5 +1,5 @@
 /* redaction/position: whether the schema stores anything at a place of the payload, in any of its branches. It decides
- * whether a null or an emptied container stays. Room: redaction, inside. */
+ * whether a null or an emptied container stays. Private header. */
 #ifndef TRILHA_REDACTION_POSITION_H
 #define TRILHA_REDACTION_POSITION_H
 

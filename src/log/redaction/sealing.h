@@ -1,5 +1,5 @@
 /* redaction/sealing: redaction with sealed fields and per-type options. The redaction pass finds the values to seal and
- * their data subjects; the caller encrypts and stores them. Room: redaction. */
+ * their data subjects; the caller encrypts and stores them. */
 #ifndef TRILHA_REDACTION_SEALING_H
 #define TRILHA_REDACTION_SEALING_H
 

@@ -1,4 +1,4 @@
-/* redaction/subjects: what the key store of data subjects needs from the keyring and the rules. Room: redaction. */
+/* redaction/subjects: what the key store of data subjects needs from the keyring and the rules. */
 #ifndef TRILHA_REDACTION_SUBJECTS_H
 #define TRILHA_REDACTION_SUBJECTS_H
 

@@ -1,4 +1,4 @@
-/* registry/review: explains versions and compares them with earlier ones. Room: registry. */
+/* registry/review: explains versions and compares them with earlier ones. */
 #ifndef TRILHA_REGISTRY_REVIEW_H
 #define TRILHA_REGISTRY_REVIEW_H
 

@@ -1,4 +1,4 @@
-/* registry/typescript: TypeScript declarations of payloads, for the npm package. Room: registry. */
+/* registry/typescript: TypeScript declarations of payloads, for the npm package. */
 #ifndef TRILHA_REGISTRY_TYPESCRIPT_H
 #define TRILHA_REGISTRY_TYPESCRIPT_H
 

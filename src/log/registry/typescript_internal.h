@@ -1,4 +1,4 @@
-/* registry/typescript_internal: what the files of the TypeScript generator share. Room: registry. Private header. */
+/* registry/typescript_internal: what the files of the TypeScript generator share. Private header. */
 #ifndef TRILHA_REGISTRY_TYPESCRIPT_INTERNAL_H
 #define TRILHA_REGISTRY_TYPESCRIPT_INTERNAL_H
 

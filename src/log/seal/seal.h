@@ -1,4 +1,4 @@
-/* seal: sealed fields, subject keys, grants and erasure. Room: seal. Module header.
+/* seal: sealed fields, subject keys, grants and erasure. Module header.
  *
  * A trilha_sealer is thread-safe. It does no I/O until an event has sealed fields. */
 #ifndef TRILHA_SEAL_SEAL_H

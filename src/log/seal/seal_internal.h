@@ -1,4 +1,4 @@
-/* seal: what its files share. Room: seal. Private header. */
+/* seal: what its files share. Private header. */
 #ifndef TRILHA_SEAL_INTERNAL_H
 #define TRILHA_SEAL_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* search: finds events by the values in their payloads. Room: search. Module header. The contract is in
+/* search: finds events by the values in their payloads. Module header. The contract is in
  * trilha/search.h. */
 #ifndef TRILHA_SEARCH_SEARCH_H
 #define TRILHA_SEARCH_SEARCH_H

@@ -1,4 +1,4 @@
-/* search: what its files share. Room: search. Private. */
+/* search: what its files share. Private. */
 #ifndef TRILHA_SEARCH_SEARCH_INTERNAL_H
 #define TRILHA_SEARCH_SEARCH_INTERNAL_H
 

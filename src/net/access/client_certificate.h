@@ -1,4 +1,4 @@
-/* access/client_certificate: checking the files of a TLS client certificate before they are used. Room: access. */
+/* access/client_certificate: checking the files of a TLS client certificate before they are used. */
 #ifndef TRILHA_ACCESS_CLIENT_CERTIFICATE_H
 #define TRILHA_ACCESS_CLIENT_CERTIFICATE_H
 

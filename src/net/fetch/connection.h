@@ -1,4 +1,4 @@
-/* fetch/connection: libcurl's TLS, proxy and time limits, for every outgoing request. Room: fetch. Module header.
+/* fetch/connection: libcurl's TLS, proxy and time limits, for every outgoing request. Module header.
  *
  * Only http and https are spoken, no redirect is followed, TLS is 1.2 or later and its certificates are verified, and
  * environment variables that name proxies are ignored. */

@@ -1,4 +1,4 @@
-/* otlp/settings: what an exporter does, from trilha_otlp_options and OpenTelemetry's variables. Room: otlp. */
+/* otlp/settings: what an exporter does, from trilha_otlp_options and OpenTelemetry's variables. */
 #ifndef TRILHA_OTLP_SETTINGS_H
 #define TRILHA_OTLP_SETTINGS_H
 

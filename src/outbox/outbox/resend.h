@@ -1,4 +1,4 @@
-/* outbox/resend: walking through an outbox by ranges of aggregates, for resends and comparisons. Room: outbox. */
+/* outbox/resend: walking through an outbox by ranges of aggregates, for resends and comparisons. */
 #ifndef TRILHA_OUTBOX_RESEND_H
 #define TRILHA_OUTBOX_RESEND_H
 

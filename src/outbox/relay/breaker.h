@@ -1,4 +1,4 @@
-/* relay/breaker: the rules of a destination's circuit breaker, without I/O. Room: relay. */
+/* relay/breaker: the rules of a destination's circuit breaker, without I/O. */
 #ifndef TRILHA_RELAY_BREAKER_H
 #define TRILHA_RELAY_BREAKER_H
 

@@ -1,4 +1,4 @@
-/* config/declared: the destinations and consumers that the file declares. Room: config.
+/* config/declared: the destinations and consumers that the file declares.
  *
  * Everything lives as long as the configuration. Both lists are empty when only one section was loaded. */
 #ifndef TRILHA_CONFIG_DECLARED_H

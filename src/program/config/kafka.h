@@ -1,4 +1,4 @@
-/* config/kafka: the Kafka settings as the JSON that the library takes. Room: config. */
+/* config/kafka: the Kafka settings as the JSON that the library takes. */
 #ifndef TRILHA_CONFIG_KAFKA_H
 #define TRILHA_CONFIG_KAFKA_H
 

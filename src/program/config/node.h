@@ -1,4 +1,4 @@
-/* config/node: the file as a tree, for sections that have no row in the settings' table. Room: config.
+/* config/node: the file as a tree, for sections that have no row in the settings' table.
  *
  * The tree is validated against docs/trilha.schema.json, has ${NAME} expanded, and has the schema's defaults filled in
  * below every object that the file contains. Nodes and texts live as long as the configuration. */

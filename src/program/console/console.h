@@ -1,4 +1,4 @@
-/* console: the web console's pages, login and sessions. Room: console. Thread-safe unless said otherwise.
+/* console: the web console's pages, login and sessions. Thread-safe unless said otherwise.
  *
  * The pages are static and call the HTTP API. A session is a random cookie that stands for an identity, as a bearer
  * token does. Each instance keeps its sessions in memory, and shares a provider's logins through the store. */

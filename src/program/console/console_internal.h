@@ -1,4 +1,4 @@
-/* console/console_internal: what its files share. Room: console. */
+/* console/console_internal: what its files share. */
 #ifndef TRILHA_CONSOLE_CONSOLE_INTERNAL_H
 #define TRILHA_CONSOLE_CONSOLE_INTERNAL_H
 

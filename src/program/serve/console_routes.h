@@ -1,4 +1,4 @@
-/* serve/console_routes: the routes behind the console's screens; docs/openapi.yaml describes them. Room: serve. */
+/* serve/console_routes: the routes behind the console's screens; docs/openapi.yaml describes them. */
 #ifndef TRILHA_SERVE_CONSOLE_ROUTES_H
 #define TRILHA_SERVE_CONSOLE_ROUTES_H
 

@@ -1,4 +1,4 @@
-/* serve/history: recent samples of gauges, kept in memory for plots. Room: serve. Its owner serialises the calls. */
+/* serve/history: recent samples of gauges, kept in memory for plots. Its owner serialises the calls. */
 #ifndef TRILHA_SERVE_HISTORY_H
 #define TRILHA_SERVE_HISTORY_H
 

@@ -1,4 +1,4 @@
-/* serve/restore: the restore state in health, status and metrics. Room: serve. */
+/* serve/restore: the restore state in health, status and metrics. */
 #ifndef TRILHA_SERVE_RESTORE_H
 #define TRILHA_SERVE_RESTORE_H
 

@@ -1,4 +1,4 @@
-/* sources/archive_settings: the section `archive` of the configuration, applied to a handle. Room: sources. */
+/* sources/archive_settings: the section `archive` of the configuration, applied to a handle. */
 #ifndef TRILHA_SOURCES_ARCHIVE_SETTINGS_H
 #define TRILHA_SOURCES_ARCHIVE_SETTINGS_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/archive: the archive's port on PostgreSQL. Room: store/postgres. Module header. */
+/* store/postgres/archive: the archive's port on PostgreSQL. Module header. */
 #ifndef TRILHA_STORE_POSTGRES_ARCHIVE_H
 #define TRILHA_STORE_POSTGRES_ARCHIVE_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/kafka: the port of consumers that are fed from Kafka (store/kafka.h). Room: store/postgres. */
+/* store/postgres/kafka: the port of consumers that are fed from Kafka (store/kafka.h). */
 #ifndef TRILHA_STORE_POSTGRES_KAFKA_H
 #define TRILHA_STORE_POSTGRES_KAFKA_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/payloads: the port of payload search. Room: store/postgres. */
+/* store/postgres/payloads: the port of payload search. */
 #ifndef TRILHA_STORE_POSTGRES_PAYLOADS_H
 #define TRILHA_STORE_POSTGRES_PAYLOADS_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/restore: the port of restores (store/restore.h). Room: store/postgres, private header. */
+/* store/postgres/restore: the port of restores (store/restore.h). Private header. */
 #ifndef TRILHA_STORE_POSTGRES_RESTORE_H
 #define TRILHA_STORE_POSTGRES_RESTORE_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/setup: duties and migration scripts. Room: store/postgres. Module header (for src/api/lib only).
+/* store/postgres/setup: duties and migration scripts. Module header (for src/api/lib only).
  */
 #ifndef TRILHA_STORE_POSTGRES_SETUP_H
 #define TRILHA_STORE_POSTGRES_SETUP_H

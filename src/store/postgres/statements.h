@@ -1,4 +1,4 @@
-/* store/postgres/statements: the adapter's side of store/operator.h. Room: store/postgres. */
+/* store/postgres/statements: the adapter's side of store/operator.h. */
 #ifndef TRILHA_STORE_POSTGRES_STATEMENTS_H
 #define TRILHA_STORE_POSTGRES_STATEMENTS_H
 

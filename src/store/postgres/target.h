@@ -1,5 +1,5 @@
-/* store/postgres/target: the servers that a connection string names, and which of them a connection is on.
- * Room: store/postgres, inside. */
+/* store/postgres/target: the servers that a connection string names, and which of them a connection is on. Private
+ * header. */
 #ifndef TRILHA_STORE_POSTGRES_TARGET_H
 #define TRILHA_STORE_POSTGRES_TARGET_H
 

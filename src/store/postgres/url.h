@@ -1,4 +1,4 @@
-/* store/postgres/url: a connection string as a list of parameters. Room: store/postgres, inside. */
+/* store/postgres/url: a connection string as a list of parameters. Private header. */
 #ifndef TRILHA_STORE_POSTGRES_URL_H
 #define TRILHA_STORE_POSTGRES_URL_H
 

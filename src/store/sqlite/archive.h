@@ -1,4 +1,4 @@
-/* store/sqlite/archive: the archive's port on SQLite. Room: store/sqlite. Module header. */
+/* store/sqlite/archive: the archive's port on SQLite. Module header. */
 #ifndef TRILHA_STORE_SQLITE_ARCHIVE_H
 #define TRILHA_STORE_SQLITE_ARCHIVE_H
 

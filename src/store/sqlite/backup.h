@@ -1,4 +1,4 @@
-/* store/sqlite: online backup. Room: store/sqlite. Module header, for src/api/lib only. */
+/* store/sqlite: online backup. Module header, for src/api/lib only. */
 #ifndef TRILHA_STORE_SQLITE_BACKUP_H
 #define TRILHA_STORE_SQLITE_BACKUP_H
 

@@ -1,4 +1,4 @@
-/* store/sqlite/kafka: the port of consumers that are fed from Kafka (store/kafka.h). Room: store/sqlite. */
+/* store/sqlite/kafka: the port of consumers that are fed from Kafka (store/kafka.h). */
 #ifndef TRILHA_STORE_SQLITE_KAFKA_H
 #define TRILHA_STORE_SQLITE_KAFKA_H
 

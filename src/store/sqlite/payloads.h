@@ -1,4 +1,4 @@
-/* store/sqlite/payloads: the port of payload search. Room: store/sqlite. */
+/* store/sqlite/payloads: the port of payload search. */
 #ifndef TRILHA_STORE_SQLITE_PAYLOADS_H
 #define TRILHA_STORE_SQLITE_PAYLOADS_H
 

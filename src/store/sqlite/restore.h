@@ -1,4 +1,4 @@
-/* store/sqlite/restore: the port of restores (store/restore.h). Room: store/sqlite, private header. */
+/* store/sqlite/restore: the port of restores (store/restore.h). Private header. */
 #ifndef TRILHA_STORE_SQLITE_RESTORE_H
 #define TRILHA_STORE_SQLITE_RESTORE_H
 

@@ -1,4 +1,4 @@
-/* store/sqlite: Trilha's VFS and the state of the SQLite library. Room: store/sqlite. Module header, for src/api/lib.
+/* store/sqlite: Trilha's VFS and the state of the SQLite library. Module header, for src/api/lib.
  */
 #ifndef TRILHA_STORE_SQLITE_SAFETY_H
 #define TRILHA_STORE_SQLITE_SAFETY_H

@@ -1,4 +1,4 @@
-/* store/sqlite/setup: migration scripts. Room: store/sqlite. Module header (for src/api/lib only). */
+/* store/sqlite/setup: migration scripts. Module header (for src/api/lib only). */
 #ifndef TRILHA_STORE_SQLITE_SETUP_H
 #define TRILHA_STORE_SQLITE_SETUP_H
 

@@ -1,4 +1,4 @@
-/* store/sqlite/statements: the adapter's side of store/operator.h. Room: store/sqlite. */
+/* store/sqlite/statements: the adapter's side of store/operator.h. */
 #ifndef TRILHA_STORE_SQLITE_STATEMENTS_H
 #define TRILHA_STORE_SQLITE_STATEMENTS_H
 

@@ -1,4 +1,4 @@
-/* store/sqlite/url: other tools' spellings of a database file. Room: store/sqlite, inside. */
+/* store/sqlite/url: other tools' spellings of a database file. Private header. */
 #ifndef TRILHA_STORE_SQLITE_URL_H
 #define TRILHA_STORE_SQLITE_URL_H
 

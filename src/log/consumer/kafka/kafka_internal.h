@@ -1,4 +1,4 @@
-/* consumer/kafka: what a group member's files share. Room: consumer, private header.
+/* consumer/kafka: what a group member's files share. Private header.
  *
  * Kafka assigns the partitions. The store fences them: a member claims each one's position with a new token, and
  * every later write of that position is refused under an older token. One owner: the thread in trilha_consumer_run().

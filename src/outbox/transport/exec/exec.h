@@ -1,4 +1,4 @@
-/* transport/exec: an outbox message goes to the standard input of a program. Room: transport/exec. */
+/* transport/exec: an outbox message goes to the standard input of a program. */
 #ifndef TRILHA_TRANSPORT_EXEC_EXEC_H
 #define TRILHA_TRANSPORT_EXEC_EXEC_H
 

@@ -1,5 +1,5 @@
-/* transport/kafka/client: a librdkafka client made from the settings, and what it can ask of the cluster.
- * Room: transport/kafka. One owner: librdkafka runs its callbacks on the thread that polls. */
+/* transport/kafka/client: a librdkafka client made from the settings, and what it can ask of the cluster. One owner:
+ * librdkafka runs its callbacks on the thread that polls. */
 #ifndef TRILHA_TRANSPORT_KAFKA_CLIENT_H
 #define TRILHA_TRANSPORT_KAFKA_CLIENT_H
 

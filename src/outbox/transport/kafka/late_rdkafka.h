@@ -1,4 +1,4 @@
-/* transport/kafka/late_rdkafka: librdkafka, loaded on first use (late/late.h). Room: transport/kafka. */
+/* transport/kafka/late_rdkafka: librdkafka, loaded on first use (late/late.h). */
 #ifndef TRILHA_TRANSPORT_KAFKA_LATE_RDKAFKA_H
 #define TRILHA_TRANSPORT_KAFKA_LATE_RDKAFKA_H
 

@@ -1,4 +1,4 @@
-/* transport/kafka/record: an event as a Kafka record, in the CloudEvents Kafka binding. Room: transport/kafka. */
+/* transport/kafka/record: an event as a Kafka record, in the CloudEvents Kafka binding. */
 #ifndef TRILHA_TRANSPORT_KAFKA_RECORD_H
 #define TRILHA_TRANSPORT_KAFKA_RECORD_H
 

@@ -1,4 +1,4 @@
-/* transport/kafka/settings: the `kafka` section, parsed from JSON. Room: transport/kafka. Immutable once parsed. */
+/* transport/kafka/settings: the `kafka` section, parsed from JSON. Immutable once parsed. */
 #ifndef TRILHA_TRANSPORT_KAFKA_SETTINGS_H
 #define TRILHA_TRANSPORT_KAFKA_SETTINGS_H
 

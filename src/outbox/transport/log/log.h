@@ -1,4 +1,4 @@
-/* transport/log: an outbox message becomes an event of the log. Room: transport/log. */
+/* transport/log: an outbox message becomes an event of the log. */
 #ifndef TRILHA_TRANSPORT_LOG_LOG_H
 #define TRILHA_TRANSPORT_LOG_LOG_H
 

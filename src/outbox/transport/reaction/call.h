@@ -1,5 +1,4 @@
-/* transport/reaction/call: one call of a reaction's handler, with or without a time limit. Room: transport/reaction,
- * inside. */
+/* transport/reaction/call: one call of a reaction's handler, with or without a time limit. Private header. */
 #ifndef TRILHA_TRANSPORT_REACTION_CALL_H
 #define TRILHA_TRANSPORT_REACTION_CALL_H
 

@@ -1,5 +1,4 @@
-/* transport/reaction/envelopes: copies of envelopes for a call that may outlive its lease. Room: transport/reaction,
- * inside. */
+/* transport/reaction/envelopes: copies of envelopes for a call that may outlive its lease. Private header. */
 #ifndef TRILHA_TRANSPORT_REACTION_ENVELOPES_H
 #define TRILHA_TRANSPORT_REACTION_ENVELOPES_H
 

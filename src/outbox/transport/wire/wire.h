@@ -1,4 +1,4 @@
-/* transport/wire: an envelope as bytes: JSON, CloudEvents, headers (trilha/transport.h). Room: transport/wire. */
+/* transport/wire: an envelope as bytes: JSON, CloudEvents, headers (trilha/transport.h). */
 #ifndef TRILHA_TRANSPORT_WIRE_WIRE_H
 #define TRILHA_TRANSPORT_WIRE_WIRE_H
 

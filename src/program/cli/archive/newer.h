@@ -1,4 +1,4 @@
-/* cli/newer: reports an archive that is ahead of a restored database. Room: cli. */
+/* cli/newer: reports an archive that is ahead of a restored database. */
 #ifndef TRILHA_CLI_ARCHIVE_NEWER_H
 #define TRILHA_CLI_ARCHIVE_NEWER_H
 

@@ -1,4 +1,4 @@
-/* cli/partition: what the archive's commands share with `trilha log partition`. Room: cli. */
+/* cli/partition: what the archive's commands share with `trilha log partition`. */
 #ifndef TRILHA_CLI_ARCHIVE_PARTITION_H
 #define TRILHA_CLI_ARCHIVE_PARTITION_H
 

@@ -1,4 +1,4 @@
-/* cli/delivery_options: options that several subcommands of consume and dlq share. Room: cli. */
+/* cli/delivery_options: options that several subcommands of consume and dlq share. */
 #ifndef TRILHA_CLI_CONSUMER_DELIVERY_OPTIONS_H
 #define TRILHA_CLI_CONSUMER_DELIVERY_OPTIONS_H
 

@@ -1,4 +1,4 @@
-/* cli/input_messages: texts about files, times and the configuration, in English and Portuguese. Room: cli. */
+/* cli/input_messages: texts about files, times and the configuration, in English and Portuguese. */
 #ifndef TRILHA_CLI_CORE_INPUT_MESSAGES_H
 #define TRILHA_CLI_CORE_INPUT_MESSAGES_H
 

@@ -1,4 +1,4 @@
-/* cli/lines: the records of a file of many JSON values, in bounded memory. Room: cli. */
+/* cli/lines: the records of a file of many JSON values, in bounded memory. */
 #ifndef TRILHA_CLI_CORE_LINES_H
 #define TRILHA_CLI_CORE_LINES_H
 

@@ -1,4 +1,4 @@
-/* cli/newest: --newest-first for lists that the library returns in ascending order. Room: cli. */
+/* cli/newest: --newest-first for lists that the library returns in ascending order. */
 #ifndef TRILHA_CLI_CORE_NEWEST_H
 #define TRILHA_CLI_CORE_NEWEST_H
 

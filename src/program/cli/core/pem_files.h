@@ -1,4 +1,4 @@
-/* cli/pem_files: PEM files that libcurl reads itself, and that therefore cannot be converted. Room: cli. */
+/* cli/pem_files: PEM files that libcurl reads itself, and that therefore cannot be converted. */
 #ifndef TRILHA_CLI_CORE_PEM_FILES_H
 #define TRILHA_CLI_CORE_PEM_FILES_H
 

@@ -1,4 +1,4 @@
-/* cli/record: prints a record of src/api/view as one line of JSON. Room: cli. */
+/* cli/record: prints a record of src/api/view as one line of JSON. */
 #ifndef TRILHA_CLI_CORE_RECORD_H
 #define TRILHA_CLI_CORE_RECORD_H
 

@@ -1,4 +1,4 @@
-/* cli/sqlite_warning: the warning about SQLite's WAL-reset bug. Room: cli. */
+/* cli/sqlite_warning: the warning about SQLite's WAL-reset bug. */
 #ifndef TRILHA_CLI_CORE_SQLITE_WARNING_H
 #define TRILHA_CLI_CORE_SQLITE_WARNING_H
 

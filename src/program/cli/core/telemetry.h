@@ -1,4 +1,4 @@
-/* cli/telemetry: opening a store with the program's telemetry settings. Room: cli. */
+/* cli/telemetry: opening a store with the program's telemetry settings. */
 #ifndef TRILHA_CLI_CORE_TELEMETRY_H
 #define TRILHA_CLI_CORE_TELEMETRY_H
 

@@ -1,4 +1,4 @@
-/* cli/installation: the installation that `trilha doctor` and `trilha status` look at. Room: cli. */
+/* cli/installation: the installation that `trilha doctor` and `trilha status` look at. */
 #ifndef TRILHA_CLI_DOCTOR_INSTALLATION_H
 #define TRILHA_CLI_DOCTOR_INSTALLATION_H
 

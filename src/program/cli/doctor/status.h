@@ -1,4 +1,4 @@
-/* cli/status: the sections of `trilha status`. They are listed in status.c. Room: cli. */
+/* cli/status: the sections of `trilha status`. They are listed in status.c. */
 #ifndef TRILHA_CLI_DOCTOR_STATUS_H
 #define TRILHA_CLI_DOCTOR_STATUS_H
 

@@ -1,4 +1,4 @@
-/* cli/kafka_settings: the Kafka settings of a command, as the JSON that the library takes. Room: cli. */
+/* cli/kafka_settings: the Kafka settings of a command, as the JSON that the library takes. */
 #ifndef TRILHA_CLI_KAFKA_SETTINGS_H
 #define TRILHA_CLI_KAFKA_SETTINGS_H
 

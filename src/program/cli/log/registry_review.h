@@ -1,4 +1,4 @@
-/* cli/registry_review: the warnings of `registry apply`. Room: cli. */
+/* cli/registry_review: the warnings of `registry apply`. */
 #ifndef TRILHA_CLI_LOG_REGISTRY_REVIEW_H
 #define TRILHA_CLI_LOG_REGISTRY_REVIEW_H
 

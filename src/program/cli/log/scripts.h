@@ -1,4 +1,4 @@
-/* cli/scripts: the options by which `init` and `outbox install` export their migrations. Room: cli. */
+/* cli/scripts: the options by which `init` and `outbox install` export their migrations. */
 #ifndef TRILHA_CLI_LOG_SCRIPTS_H
 #define TRILHA_CLI_LOG_SCRIPTS_H
 

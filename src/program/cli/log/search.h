@@ -1,4 +1,4 @@
-/* cli/search: `trilha events list --where`. Room: cli. */
+/* cli/search: `trilha events list --where`. */
 #ifndef TRILHA_CLI_LOG_SEARCH_H
 #define TRILHA_CLI_LOG_SEARCH_H
 

@@ -1,4 +1,4 @@
-/* cli/type_filter: explains a --type filter that can match nothing. Room: cli. */
+/* cli/type_filter: explains a --type filter that can match nothing. */
 #ifndef TRILHA_CLI_LOG_TYPE_FILTER_H
 #define TRILHA_CLI_LOG_TYPE_FILTER_H
 

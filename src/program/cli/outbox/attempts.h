@@ -1,4 +1,4 @@
-/* cli/attempts: prints a message's failed attempts. Room: cli. */
+/* cli/attempts: prints a message's failed attempts. */
 #ifndef TRILHA_CLI_OUTBOX_ATTEMPTS_H
 #define TRILHA_CLI_OUTBOX_ATTEMPTS_H
 

@@ -1,4 +1,4 @@
-/* cli/destination: finds a mistyped destination before a worker registers for it. Room: cli. */
+/* cli/destination: finds a mistyped destination before a worker registers for it. */
 #ifndef TRILHA_CLI_OUTBOX_DESTINATION_H
 #define TRILHA_CLI_OUTBOX_DESTINATION_H
 

@@ -1,4 +1,4 @@
-/* cli/lanes_table: `trilha outbox lanes` for people, within 100 columns. Room: cli. */
+/* cli/lanes_table: `trilha outbox lanes` for people, within 100 columns. */
 #ifndef TRILHA_CLI_OUTBOX_LANES_TABLE_H
 #define TRILHA_CLI_OUTBOX_LANES_TABLE_H
 

@@ -1,4 +1,4 @@
-/* cli/outbox_options: options that several subcommands of outbox and worker share. Room: cli. */
+/* cli/outbox_options: options that several subcommands of outbox and worker share. */
 #ifndef TRILHA_CLI_OUTBOX_OUTBOX_OPTIONS_H
 #define TRILHA_CLI_OUTBOX_OUTBOX_OPTIONS_H
 

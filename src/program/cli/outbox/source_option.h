@@ -1,4 +1,4 @@
-/* cli/source_option: gives --source to every subcommand that works on one outbox. Room: cli. */
+/* cli/source_option: gives --source to every subcommand that works on one outbox. */
 #ifndef TRILHA_CLI_OUTBOX_SOURCE_OPTION_H
 #define TRILHA_CLI_OUTBOX_SOURCE_OPTION_H
 

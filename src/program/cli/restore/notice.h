@@ -1,4 +1,4 @@
-/* cli/notice: reports a restore, begun or forgotten, from commands other than `trilha restore`. Room: cli.
+/* cli/notice: reports a restore, begun or forgotten, from commands other than `trilha restore`.
  *
  * These checks never fail a command: if the state cannot be read, they report nothing. */
 #ifndef TRILHA_CLI_RESTORE_NOTICE_H

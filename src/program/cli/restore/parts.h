@@ -1,4 +1,4 @@
-/* cli/parts: the log and the outboxes of one database, which `trilha restore` works on. Room: cli. */
+/* cli/parts: the log and the outboxes of one database, which `trilha restore` works on. */
 #ifndef TRILHA_CLI_RESTORE_PARTS_H
 #define TRILHA_CLI_RESTORE_PARTS_H
 

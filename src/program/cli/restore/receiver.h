@@ -1,4 +1,4 @@
-/* cli/receiver: the ways in which `trilha restore reconcile` asks a destination what it has. Room: cli. */
+/* cli/receiver: the ways in which `trilha restore reconcile` asks a destination what it has. */
 #ifndef TRILHA_CLI_RESTORE_RECEIVER_H
 #define TRILHA_CLI_RESTORE_RECEIVER_H
 

@@ -1,4 +1,4 @@
-/* cli/error_page: a code's row of docs/reference/error-codes.md, which is built in. Room: cli. */
+/* cli/error_page: a code's row of docs/reference/error-codes.md, which is built in. */
 #ifndef TRILHA_CLI_SERVE_ERROR_PAGE_H
 #define TRILHA_CLI_SERVE_ERROR_PAGE_H
 

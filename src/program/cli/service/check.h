@@ -1,4 +1,4 @@
-/* cli/check: validates what a configuration names, without connecting to anything. Room: cli. */
+/* cli/check: validates what a configuration names, without connecting to anything. */
 #ifndef TRILHA_CLI_SERVICE_CHECK_H
 #define TRILHA_CLI_SERVICE_CHECK_H
 

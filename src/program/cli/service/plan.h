@@ -1,4 +1,4 @@
-/* cli/plan: the parts that a configuration declares for this instance. Room: cli. */
+/* cli/plan: the parts that a configuration declares for this instance. */
 #ifndef TRILHA_CLI_SERVICE_PLAN_H
 #define TRILHA_CLI_SERVICE_PLAN_H
 

@@ -1,4 +1,4 @@
-/* cli/service: the HTTP server and the declared parts of `trilha serve` as one. Room: cli. One thread. */
+/* cli/service: the HTTP server and the declared parts of `trilha serve` as one. One thread. */
 #ifndef TRILHA_CLI_SERVICE_SERVICE_H
 #define TRILHA_CLI_SERVICE_SERVICE_H
 

@@ -1,4 +1,4 @@
-/* cli/supervisor: runs each part on a thread, restarts it after a failure, and applies a changed plan. Room: cli.
+/* cli/supervisor: runs each part on a thread, restarts it after a failure, and applies a changed plan.
  *
  * One thread owns the supervisor. Other threads may only stop it, start a part again and write its state. */
 #ifndef TRILHA_CLI_SERVICE_SUPERVISOR_H

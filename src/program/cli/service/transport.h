@@ -1,4 +1,4 @@
-/* cli/transport: the transports that an entry of `destinations` can choose. Room: cli.
+/* cli/transport: the transports that an entry of `destinations` can choose.
  *
  * To add one, describe its object in docs/trilha.schema.json, define a trilha_transport_kind in a file of its own and
  * list it in kinds.c. */

@@ -1,4 +1,4 @@
-/* cli/subject: what the subcommands of `trilha subject` share, and their part in a restore. Room: cli. */
+/* cli/subject: what the subcommands of `trilha subject` share, and their part in a restore. */
 #ifndef TRILHA_CLI_SUBJECT_SUBJECT_H
 #define TRILHA_CLI_SUBJECT_SUBJECT_H
 

@@ -1,4 +1,4 @@
-/* store/postgres/install: what migrating the log and an outbox share. Room: store/postgres, private header.
+/* store/postgres/install: what migrating the log and an outbox share. Private header.
  *
  * Throughout, `outbox` is the checked name of an outbox's schema, and NULL stands for the log. */
 #ifndef TRILHA_STORE_POSTGRES_INSTALL_INSTALL_H

@@ -1,4 +1,4 @@
-/* store/sqlite/vfs: the SQLite VFS of Trilha's connections. Room: store/sqlite. Private header.
+/* store/sqlite/vfs: the SQLite VFS of Trilha's connections. Private header.
  *
  * Reads, writes and fsyncs go to the process's default VFS. This layer replaces its locking: the same bytes are locked,
  * but with open file description (OFD) locks. Those belong to one connection, survive any close() elsewhere in the
