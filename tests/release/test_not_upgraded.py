@@ -1,4 +1,4 @@
-# release: this version on a database of 0.1.0 that has not been upgraded yet.
+# release: this version on a database of an earlier release that has not been upgraded yet.
 """test_not_upgraded.py STORE PROGRAM OWN_CONNECTION"""
 import sys
 
@@ -33,6 +33,15 @@ def test_commands_that_need_the_upgrade_name_it_and_change_no_lane():
                 assert "erp" in site.run("outbox", name, *OUTBOX).stdout
             else:
                 refused(site, ("outbox", name, *OUTBOX), "trilha outbox install", "OUTBOX_NOT_INSTALLED")
+
+
+def test_a_worker_leases_nothing_from_an_outbox_of_release_0_2_0():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.2.0")
+        lanes = site.query("SELECT * FROM {p}outbox_lane")
+        assert any(lane["state"] == "R" for lane in lanes)
+        refused(site, (*worker_for(site, "erp"), "--stdout"), "trilha outbox install", "OUTBOX_NOT_INSTALLED")
+        assert site.query("SELECT * FROM {p}outbox_lane") == lanes
 
 
 def test_applications_and_released_operations_keep_working():

@@ -28,13 +28,24 @@ static trilha_status read_breaker(trilha_relay_round *round, trilha_stored_break
   return store->op->breakers(store, keep_breaker, &lookup, err);
 }
 
+static trilha_status fetch_nothing(trilha_relay_round *round, trilha_error *err) {
+  trilha_outbox_store *store = round->worker->store;
+  TRILHA_ARENA_SCOPED arena;
+  trilha_arena_init(&arena, 0);
+  return store->op->fetch(store, round->transport->destination, NULL, 0, 1, TRILHA_RELAY_RUN_BYTES_MAX, &arena, NULL,
+                          NULL, err);
+}
+
 trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) {
   if (worker->version_checked) return TRILHA_OK;
   trilha_stored_breaker unused;
   trilha_error own = {0};
   trilha_status status = read_breaker(&worker->rounds[0], &unused, &own);
-  /* The claim reports a missing right, and names the worker's duty. */
-  worker->version_checked = status == TRILHA_OK || status == TRILHA_DENIED;
+  if (status == TRILHA_OK)
+    status = fetch_nothing(&worker->rounds[0], &own);
+  else if (status == TRILHA_DENIED)
+    status = TRILHA_OK; /* the claim reports a missing right, and names the worker's duty */
+  worker->version_checked = status == TRILHA_OK;
   return worker->version_checked ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 

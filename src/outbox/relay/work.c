@@ -211,8 +211,8 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   while (!trilha_relay_stops(relay) || sum_of(w, false) > 0) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? relay->open(&relay->options.outbox, &w->store, &own) : TRILHA_OK;
-    if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
+    if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
     if (status != TRILHA_OK) {
       abandon(w);
