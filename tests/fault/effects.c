@@ -133,6 +133,10 @@ trilha_relay_options effects_relay_options(const trilha_fixture *outbox, const t
                                 .scan_ms = 20};
 }
 
+static bool is_unordered(const char *how) {
+  return strcmp(how, "batches") == 0 || strcmp(how, "follow-unordered") == 0;
+}
+
 static int run_worker(worker *w, const trilha_fixture *outbox, const char *how) {
   const trilha_transport transport = {TRILHA_TEXT("everything"),
                                       send_noted,
@@ -141,7 +145,7 @@ static int run_worker(worker *w, const trilha_fixture *outbox, const char *how) 
                                       .send_batch = w->inner.send_batch != NULL ? send_batch_noted : NULL,
                                       .batch_max = w->inner.batch_max,
                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
-  trilha_relay_options options = effects_relay_options(outbox, strcmp(how, "batches") == 0 ? &w->inner : &transport);
+  trilha_relay_options options = effects_relay_options(outbox, is_unordered(how) ? &w->inner : &transport);
   options.once = strstr(how, "follow") == NULL;
   trilha_relay *relay = NULL;
   trilha_relay_counts counts = {0};
@@ -161,8 +165,7 @@ int effects_role_worker(const char *outbox_url, const char *inbox_url, const cha
   worker w = {.history = fault_open_history(history)};
   prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that fails leaves nobody behind */
   trilha_reaction_options options = {.inbox = trilha_producer_options(&inbox), .react = react, .ordered = true};
-  if (strcmp(how, "follow-unordered") == 0) options.ordered = false;
-  if (strcmp(how, "batches") == 0) /* not ordered: the effects show the relay's own order */
+  if (is_unordered(how)) /* not ordered: the effects show the relay's own order */
     options =
         (trilha_reaction_options){.inbox = options.inbox, .react_batch = react_batch, .batch_max = 4, .at_once = 2};
   if (strcmp(how, "follow-batches") == 0) /* ordered, as the inbox of those who follow beside it */

@@ -43,7 +43,7 @@ trilha_relay_options effects_relay_options(const trilha_fixture *outbox, const t
 /* A role's whole life. `outbox_url` and `inbox_url` name the same database, perhaps by different ways. how: "once"
  * (until nothing is due), "follow" (until killed), "careless" (as once, and effects without the inbox), "batches" (as
  * once, several in a transaction, and no history of sends), "follow-batches" (as follow, several in a transaction),
- * "follow-unordered" (as follow, with the inbox of "batches"). Its last line is `lost N`: leases that were somebody
+ * "follow-unordered" (as batches, until killed). Its last line is `lost N`: leases that were somebody
  * else's. The exit status. */
 int effects_role_worker(const char *outbox_url, const char *inbox_url, const char *history, const char *how);
 pid_t effects_start_worker(const char *url, const char *history, const char *how, const char *fault);

@@ -83,7 +83,8 @@ static void killed_at_every_fault_point_of_a_batch_no_effect_is_lost_repeated_or
   for (int i = 0; i < POINTS; i++) {
     effects_say(&p, MESSAGES);
     snprintf(fault, sizeof fault, "%s=kill:1", points[i]);
-    expect_killed(effects_start_worker(p.f->url, path, "batches", fault), fault);
+    /* It follows, because the server may finish a killed worker's claim after end_leases(), and then nothing is due. */
+    expect_killed(effects_start_worker(p.f->url, path, "follow-unordered", fault), fault);
     end_leases(&p);
     effects_say(&p, MESSAGES); /* new ones among those that come again */
     fault_expect_end(effects_start_worker(p.f->url, path, "batches", NULL));
