@@ -82,8 +82,9 @@ TRILHA_API void trilha_relay_free(trilha_relay *relay);                /**< NULL
  * message's. What the log refuses (type, payload), and an id whose content there differs (ruling R32), is
  * dead-lettered. A version that was deprecated after enqueued_at_us, or up to 5 s before, is still published.
  * A new id whose aggregate sequence the same outbox gave to another event of the log is dead-lettered too
- * (AGGREGATE_SEQUENCE_REUSED): its producer was restored, and needs trilha_restore_begin(). Only a relay that has this
- * function as its transport's `send` names the outbox; for any other caller, every event of the same origin counts. */
+ * (AGGREGATE_SEQUENCE_REUSED): its producer was restored, and needs trilha_restore_begin(). A transport of your own may
+ * call it, on any thread. If no relay of this process is sending a message with that id, its outbox is unknown, and
+ * every event of the same origin counts. */
 TRILHA_API trilha_status trilha_send_to_bus(void *user, const trilha_envelope *envelope, trilha_error *error);
 
 #ifdef __cplusplus

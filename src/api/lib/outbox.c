@@ -153,18 +153,12 @@ trilha_status trilha_inbox_finish_sqlite(struct sqlite3 *connection, const char 
 /* --- the relay ------------------------------------------------------------------------------------------------------
  */
 
-static trilha_status send_to_log(void *user, const trilha_envelope *e, int64_t outbox_id, trilha_error *error) {
-  trilha *handle = user;
-  trilha_status status = trilha_handle_check(handle, error);
-  return status == TRILHA_OK ? trilha_log_transport_send(handle->bus, handle->store, e, outbox_id, error) : status;
-}
-
 trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay **ret_relay, trilha_error *error) {
   if (options == NULL || ret_relay == NULL || (options->transports == NULL && options->transport_count != 0))
     return trilha_outbox_missing(error, "options, their transports and the output pointer");
   int adapter = find_adapter(options->outbox.url, true);
-  return trilha_relay_make(options, open_store, (trilha_relay_log_sender){trilha_send_to_bus, send_to_log},
-                           adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay, error);
+  return trilha_relay_make(options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay,
+                           error);
 }
 
 trilha_status trilha_relay_run(trilha_relay *relay, trilha_error *error) {
@@ -215,5 +209,8 @@ trilha_status trilha_reaction_new(const trilha_reaction_options *options, trilha
  */
 
 trilha_status trilha_send_to_bus(void *user, const trilha_envelope *e, trilha_error *error) {
-  return send_to_log(user, e, 0, error);
+  trilha *handle = user;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_log_transport_send(handle->bus, handle->store, e, trilha_relay_outbox_of(e->message_id), error);
 }

@@ -148,9 +148,8 @@ static void name_owner(trilha_relay *r) {
   snprintf(r->owner, sizeof r->owner, "%s:%ld:%s", host, (long)getpid(), hex);
 }
 
-trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open,
-                                trilha_relay_log_sender log, unsigned scan_ms, trilha_relay **ret_relay,
-                                trilha_error *err) {
+trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open, unsigned scan_ms,
+                                trilha_relay **ret_relay, trilha_error *err) {
   trilha_relay_options filled = *options;
   fill_in(&filled, scan_ms);
   trilha_status status = check_counts(&filled, err);
@@ -161,7 +160,6 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   if (r == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&r->lock, NULL);
   r->open = open;
-  r->log = log;
   r->lanes_grow = options->lanes == 0;
   r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;

@@ -9,21 +9,16 @@
 typedef trilha_status (*trilha_relay_opener)(const trilha_outbox_options *options, trilha_outbox_store **ret_store,
                                              trilha_error *err);
 
-/* The log needs the outbox's id, which the released trilha_envelope cannot carry. So a transport whose `send` is
- * public_send is called through `send` instead. */
-typedef struct trilha_relay_log_sender {
-  trilha_status (*public_send)(void *user, const trilha_envelope *envelope, trilha_error *error);
-  trilha_status (*send)(void *user, const trilha_envelope *envelope, int64_t outbox_id, trilha_error *error);
-} trilha_relay_log_sender;
-
 /* Copies what it needs of the options. */
-trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open,
-                                trilha_relay_log_sender log, unsigned scan_ms, trilha_relay **ret_relay,
-                                trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open, unsigned scan_ms,
+                                trilha_relay **ret_relay, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_relay_work(trilha_relay *relay, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_ask_to_stop(trilha_relay *relay);
 void trilha_relay_ring(trilha_relay *relay);
 void trilha_relay_count(const trilha_relay *relay, trilha_relay_counts *ret_counts);
 void trilha_relay_release(trilha_relay *take_relay);
+
+/* The id of the outbox whose message a transport in this process is sending; 0: none is. From any thread. */
+int64_t trilha_relay_outbox_of(trilha_text message_id);
 
 #endif

@@ -42,7 +42,8 @@ typedef struct trilha_relay_answer trilha_relay_answer;
 /* A lane under our lease. It is in one place at a time: waiting for its turn, being sent (then the transport's, until
  * trilha_sending_done), arrived, finished. */
 struct trilha_sending {
-  trilha_sending *next; /* in the queue it is in */
+  trilha_sending *next;                              /* in the queue it is in */
+  trilha_sending *older_in_flight, **link_in_flight; /* while it is being sent: in_flight.c */
   trilha_relay_round *round;
   trilha_relay_group *group;
   trilha_lane_lease *lease;
@@ -209,7 +210,6 @@ struct trilha_relay_worker {
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_relay_opener open;
-  trilha_relay_log_sender log;
   trilha_transport *transports;
   char *url, *schema, *credential;
   char owner[64];     /* host:pid:random, for operators */
@@ -305,6 +305,10 @@ size_t trilha_relay_gather(trilha_relay_round *round);
  * none of one message, or without memory. */
 void trilha_relay_make_batch(trilha_sending *first, size_t others);
 void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status);
+
+/* in_flight.c */
+void trilha_relay_add_in_flight(trilha_sending *lane);
+void trilha_relay_remove_in_flight(trilha_sending *lane);
 
 /* send.c */
 /* Of the lane's message `at`; borrows the lane's texts and `occurred_at`, which it writes. */

@@ -101,12 +101,9 @@ void trilha_relay_give_back(trilha_relay_round *round) {
 
 void trilha_relay_send_now(trilha_sending *lane) {
   const trilha_transport *transport = lane->round->transport;
-  const trilha_relay_log_sender *log = &lane->round->worker->relay->log;
   trilha_send_result result = {0};
   if (lane->batch != NULL)
     result.status = transport->send_batch(transport->user, lane->batch->envelopes, lane->batch->count, &result.error);
-  else if (transport->send == log->public_send)
-    result.status = log->send(transport->user, &lane->envelope, lane->messages[lane->at].outbox_id, &result.error);
   else
     result.status = transport->send(transport->user, &lane->envelope, &result.error);
   trilha_sending_done(lane, &result);
@@ -123,6 +120,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
   round->sending++;
+  trilha_relay_add_in_flight(lane);
   if (TRILHA_FAULT("relay.send.before")) {
     trilha_send_result result = {.status = TRILHA_UNAVAILABLE};
     trilha_error_set(&result.error, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.send.before");
@@ -258,6 +256,7 @@ static void keep_result(trilha_sending *lane, const trilha_send_result *result) 
 
 void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result *result) {
   trilha_relay_worker *worker = take_sending->round->worker;
+  trilha_relay_remove_in_flight(take_sending);
   keep_result(take_sending, result);
   pthread_mutex_lock(&worker->lock);
   bool first = worker->arrived.count == 0; /* the worker takes all that is there: only the first has to wake it */
