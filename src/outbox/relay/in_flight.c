@@ -4,41 +4,75 @@
  * One mutex guards the list and the lanes' links, and no other lock is taken under it. Lanes are borrowed: a worker
  * adds one before it calls the transport, and whichever thread finishes the sending removes it. In between, nothing
  * that a lookup reads changes. */
+#include <strings.h>
+
 #include "relay/relay_internal.h"
 
 static struct {
   pthread_mutex_t lock;
+  pthread_once_t fork_handlers_once;
   trilha_sending *first;
-} in_flight = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} in_flight = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_ONCE_INIT, NULL};
+
+static void take_lock(void) {
+  pthread_mutex_lock(&in_flight.lock);
+}
+
+static void unlock_list(void) {
+  pthread_mutex_unlock(&in_flight.lock);
+}
+
+static void forget_in_child(void) {
+  in_flight.first = NULL;
+  unlock_list();
+}
+
+static void install_fork_handlers(void) {
+  pthread_atfork(take_lock, unlock_list, forget_in_child);
+}
+
+static void lock_list(void) {
+  pthread_once(&in_flight.fork_handlers_once, install_fork_handlers);
+  take_lock();
+}
 
 void trilha_relay_add_in_flight(trilha_sending *lane) {
-  pthread_mutex_lock(&in_flight.lock);
+  lock_list();
   lane->older_in_flight = in_flight.first;
   lane->link_in_flight = &in_flight.first;
   if (in_flight.first != NULL) in_flight.first->link_in_flight = &lane->older_in_flight;
   in_flight.first = lane;
-  pthread_mutex_unlock(&in_flight.lock);
+  unlock_list();
 }
 
 void trilha_relay_remove_in_flight(trilha_sending *lane) {
-  pthread_mutex_lock(&in_flight.lock);
+  lock_list();
   *lane->link_in_flight = lane->older_in_flight;
   if (lane->older_in_flight != NULL) lane->older_in_flight->link_in_flight = lane->link_in_flight;
-  pthread_mutex_unlock(&in_flight.lock);
+  unlock_list();
 }
 
-static bool sends(const trilha_sending *lane, trilha_text message_id) {
-  const trilha_envelope *envelopes = lane->batch != NULL ? lane->batch->envelopes : &lane->envelope;
-  for (size_t left = lane->batch != NULL ? lane->batch->count : 1; left > 0; left--)
-    if (trilha_text_equal(envelopes[left - 1].message_id, message_id)) return true;
-  return false;
+/* The lane's own text of this id; NULL: it is not sending that message. */
+static const char *find_id(const trilha_sending *lane, trilha_text id) {
+  const trilha_envelope *e = lane->batch != NULL ? lane->batch->envelopes : &lane->envelope;
+  for (const trilha_envelope *end = e + (lane->batch != NULL ? lane->batch->count : 1); e < end; e++)
+    if (e->message_id.size == id.size && strncasecmp(e->message_id.data, id.data, id.size) == 0)
+      return e->message_id.data;
+  return NULL;
 }
 
+/* Two outboxes can hold the same id. Its address tells them apart, unless the caller copied the text. */
 int64_t trilha_relay_outbox_of(trilha_text message_id) {
-  pthread_mutex_lock(&in_flight.lock);
-  const trilha_sending *lane = in_flight.first;
-  while (lane != NULL && !sends(lane, message_id)) lane = lane->older_in_flight;
-  const int64_t outbox_id = lane != NULL ? lane->messages[lane->at].outbox_id : 0;
-  pthread_mutex_unlock(&in_flight.lock);
-  return outbox_id;
+  int64_t found = 0;
+  bool ambiguous = false, exact = false;
+  lock_list();
+  for (const trilha_sending *lane = in_flight.first; lane != NULL && !exact; lane = lane->older_in_flight) {
+    const char *own = find_id(lane, message_id);
+    if (own == NULL) continue;
+    exact = own == message_id.data;
+    ambiguous |= found != 0 && found != lane->messages[lane->at].outbox_id;
+    found = lane->messages[lane->at].outbox_id;
+  }
+  unlock_list();
+  return exact || !ambiguous ? found : 0;
 }

@@ -18,7 +18,7 @@ void trilha_relay_ring(trilha_relay *relay);
 void trilha_relay_count(const trilha_relay *relay, trilha_relay_counts *ret_counts);
 void trilha_relay_release(trilha_relay *take_relay);
 
-/* The id of the outbox whose message a transport in this process is sending; 0: none is. From any thread. */
+/* The id of the outbox whose message a transport in this process is sending; 0: none, or several. From any thread. */
 int64_t trilha_relay_outbox_of(trilha_text message_id);
 
 #endif

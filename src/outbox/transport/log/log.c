@@ -75,6 +75,9 @@ static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publicat
 
 trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
                                         trilha_error *error) {
+  /* An outbox's progress is kept for each aggregate, which a program's own transport may have left out. */
+  if (e->tenant_id.size == 0 || e->aggregate_type.size == 0 || e->aggregate_key.size == 0 || e->aggregate_sequence == 0)
+    outbox_id = 0;
   trilha_status checked = check_sequence(log, e, outbox_id, error);
   if (checked != TRILHA_OK) return checked;
   const trilha_publication publication = {.tipo = e->message_type,

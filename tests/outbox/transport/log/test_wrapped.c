@@ -1,10 +1,17 @@
 /* Transports of a program's own that call trilha_send_to_bus(), for two outboxes that share an origin. */
+#include <ctype.h>
+#include <stdatomic.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include "relay/destination.h"
+#include "relay/relay.h"
 
 static trilha_status send_copy(void *user, const trilha_envelope *envelope, trilha_error *error) {
   char id[40];
   trilha_envelope copy = *envelope;
   snprintf(id, sizeof id, "%.*s", (int)envelope->message_id.size, envelope->message_id.data);
+  for (char *c = id; *c != '\0'; c++) *c = (char)toupper((unsigned char)*c);
   copy.message_id = trilha_text_of(id);
   return trilha_send_to_bus(user, &copy, error);
 }
@@ -49,6 +56,12 @@ static void install(const trilha_fixture *f, const char *schema) {
   trilha_outbox_close(outbox);
 }
 
+static void enqueue_one(const trilha_producer *p, const char *schema, const trilha_message *message) {
+  trilha_enqueued enqueued;
+  CHECKED(p->pg != NULL ? trilha_outbox_enqueue_postgres(p->pg, schema, message, &enqueued, error)
+                        : trilha_outbox_enqueue_sqlite(p->db, schema, message, &enqueued, error));
+}
+
 enum { KEYS = 3, EACH = 2, MESSAGES = KEYS * EACH };
 
 static void enqueue(const trilha_producer *p, const char *schema) {
@@ -56,9 +69,7 @@ static void enqueue(const trilha_producer *p, const char *schema) {
   for (int i = 0; i < MESSAGES; i++) {
     const char key[] = {(char)('a' + i % KEYS), '\0'};
     const trilha_message message = trilha_producer_message("acme", key);
-    trilha_enqueued enqueued;
-    CHECKED(p->pg != NULL ? trilha_outbox_enqueue_postgres(p->pg, schema, &message, &enqueued, error)
-                          : trilha_outbox_enqueue_sqlite(p->db, schema, &message, &enqueued, error));
+    enqueue_one(p, schema, &message);
   }
   trilha_producer_run(p, "COMMIT");
 }
@@ -118,6 +129,87 @@ static void a_sequence_that_the_same_outbox_reuses_is_refused(void **state) {
   trilha_producer_close(&p);
 }
 
+static trilha_status send_without_scope(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  trilha_envelope copy = *envelope;
+  if (envelope->aggregate_key.data[0] == 'a') copy.tenant_id = (trilha_text){0};
+  if (envelope->aggregate_key.data[0] == 'b') {
+    copy.aggregate_type = copy.aggregate_key = (trilha_text){0};
+    copy.aggregate_sequence = 0;
+  }
+  return trilha_send_to_bus(user, &copy, error);
+}
+
+static void a_transport_may_leave_out_the_tenant_or_the_aggregate(void **state) {
+  trilha_producer p = open_producer(*state);
+  enqueue(&p, "billing");
+  assert_int_equal(deliver(*state, "billing", (trilha_transport){.send = send_without_scope}).sent, MESSAGES);
+  trilha_producer_close(&p);
+}
+
+/* One id in flight from two outboxes: the second is delivered from within the first one's transport. */
+static struct {
+  const trilha_fixture *f;
+  trilha_text outer_id;
+  int64_t outer_alone, outer, inner, copied;
+} twins;
+
+static trilha_status look_up_twins(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  char id[40];
+  snprintf(id, sizeof id, "%.*s", (int)envelope->message_id.size, envelope->message_id.data);
+  twins.outer = trilha_relay_outbox_of(twins.outer_id);
+  twins.inner = trilha_relay_outbox_of(envelope->message_id);
+  twins.copied = trilha_relay_outbox_of(trilha_text_of(id));
+  return TRILHA_OK;
+}
+
+static trilha_status deliver_twin(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  twins.outer_id = envelope->message_id;
+  twins.outer_alone = trilha_relay_outbox_of(envelope->message_id);
+  deliver(twins.f, "stock", (trilha_transport){.send = look_up_twins, .at_once = 1});
+  return TRILHA_OK;
+}
+
+static void an_id_of_two_outboxes_is_never_taken_for_the_wrong_one(void **state) {
+  trilha_producer p = open_producer(*state);
+  trilha_message message = trilha_producer_message("acme", "a");
+  message.message_id = TRILHA_TEXT("0193a1b2-0000-7000-8000-00000000000a");
+  twins.f = *state;
+  install(*state, "stock");
+  trilha_producer_run(&p, "BEGIN");
+  enqueue_one(&p, "billing", &message);
+  enqueue_one(&p, "stock", &message);
+  trilha_producer_run(&p, "COMMIT");
+  deliver(*state, "billing", (trilha_transport){.send = deliver_twin, .at_once = 1});
+  assert_true(twins.outer != 0 && twins.inner != 0 && twins.outer != twins.inner);
+  assert_int_equal(twins.outer, twins.outer_alone);
+  assert_int_equal(twins.copied, 0);
+  trilha_producer_close(&p);
+}
+
+static void *keep_looking_up(void *user) {
+  while (!atomic_load((atomic_bool *)user)) trilha_relay_outbox_of(TRILHA_TEXT("none"));
+  return NULL;
+}
+
+static void a_forked_child_does_not_inherit_the_lock(void **state) {
+  atomic_bool stop = false;
+  pthread_t thread;
+  int status = 0;
+  trilha_relay_outbox_of(TRILHA_TEXT("none"));
+  assert_int_equal(pthread_create(&thread, NULL, keep_looking_up, &stop), 0);
+  for (int i = 0; status == 0 && i < 30; i++) {
+    const pid_t child = fork();
+    if (child == 0) {
+      alarm(PATIENCE_MS / 1000);
+      _exit(trilha_relay_outbox_of(TRILHA_TEXT("none")) != 0);
+    }
+    if (child < 0 || waitpid(child, &status, 0) != child) status = -1;
+  }
+  atomic_store(&stop, true);
+  pthread_join(thread, NULL);
+  assert_int_equal(status, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -127,6 +219,9 @@ int main(void) {
       TEST(both_outboxes_arrive_from_another_thread),
       TEST(both_outboxes_arrive_in_batches),
       TEST(a_sequence_that_the_same_outbox_reuses_is_refused),
+      TEST(a_transport_may_leave_out_the_tenant_or_the_aggregate),
+      TEST(an_id_of_two_outboxes_is_never_taken_for_the_wrong_one),
+      cmocka_unit_test(a_forked_child_does_not_inherit_the_lock),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
