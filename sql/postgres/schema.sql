@@ -2376,9 +2376,9 @@ BEGIN
             CASE WHEN p_operation = 'convert' THEN 'would stay with the first partition'
                 WHEN c.confrelid <> ALL (left_behind) THEN 'would not cover archived events'
                 WHEN c.confdeltype = 'c' THEN 'would delete the rows that refer to moved events'
-                WHEN c.confdeltype IN ('n', 'd') THEN 'would change the rows that refer to moved events' ELSE 'forbids moving the events that it refers to' END,
-            again || CASE WHEN c.confrelid = ANY (tree) AND (p_operation = 'convert' OR tree <> ARRAY[log])
-                THEN ' (a foreign key to event_id can refer to core.event_key)' ELSE '' END)
+                WHEN c.confdeltype IN ('n', 'd') THEN 'would change the rows that refer to moved events' ELSE 'forbids moving the events that it refers to' END
+            || CASE WHEN c.confrelid = ANY (tree) AND (p_operation = 'convert' OR tree <> ARRAY[log])
+                THEN ' (a foreign key to event_id can refer to core.event_key)' ELSE '' END, again)
         FROM pg_constraint c WHERE c.contype = 'f' AND c.conparentid = 0
             AND (c.confrelid = ANY (left_behind) OR (c.conrelid = ANY (left_behind) AND p_operation <> 'restore'))
             AND NOT ((c.conrelid, c.conname) = (letters, 'dead_letter_queue_event_id_fkey')
@@ -2476,20 +2476,22 @@ BEGIN
             format('the log receives the subscription %I: run the command on the publisher, or after DROP SUBSCRIPTION %1$I', s.subname)
         FROM pg_subscription_rel r JOIN pg_subscription s ON s.oid = r.srsubid
         WHERE CASE WHEN p_operation = 'convert' THEN r.srrelid = log WHEN p_operation IN ('remove', 'restore') THEN r.srrelid IN (archived, parts) END;
-    -- What DROP TABLE would refuse, or would drop with a partition.
+    -- What DROP TABLE would refuse, or would drop with a partition. An inherited foreign key cannot be dropped alone: its parent is named instead.
     IF p_operation IN ('drop', 'remove') AND tree <> ARRAY[log] THEN
         RETURN QUERY SELECT DISTINCT 'kept', c.oid::regclass, format('%s is attached to the partition %s, which therefore stays when archiving has emptied it: '
                 'drop it, and maintenance drops the partition',
-                CASE r.rulename WHEN '_RETURN' THEN pg_describe_object('pg_class'::regclass, r.ev_class, 0) ELSE pg_describe_object(d.classid, d.objid, 0) END,
+                CASE r.rulename WHEN '_RETURN' THEN pg_describe_object('pg_class'::regclass, r.ev_class, 0)
+                    ELSE pg_describe_object(d.classid, coalesce(nullif(k.conparentid, 0), d.objid), 0) END,
                 c.oid::regclass)
             FROM pg_class c JOIN pg_type y ON y.oid = c.reltype
             CROSS JOIN LATERAL (VALUES ('pg_class'::regclass, c.oid), ('pg_type', y.oid), ('pg_type', y.typarray)) o (class, oid)
             JOIN pg_depend d ON d.refclassid = o.class AND d.refobjid = o.oid
             LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
+            LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
             WHERE c.oid = ANY (tree) AND c.oid <> log AND CASE d.classid
                 WHEN 'pg_trigger'::regclass THEN EXISTS (SELECT FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid WHERE t.oid = d.objid AND t.tgparentid = 0
                     AND NOT t.tgisinternal AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers)))
-                WHEN 'pg_constraint'::regclass THEN EXISTS (SELECT FROM pg_constraint k WHERE k.oid = d.objid AND k.confrelid = c.oid)
+                WHEN 'pg_constraint'::regclass THEN k.confrelid = c.oid AND (k.conparentid = 0 OR p_operation = 'drop')
                 WHEN 'pg_attrdef'::regclass THEN false
                 ELSE d.deptype = 'n' OR d.classid IN ('pg_rewrite'::regclass, 'pg_policy'::regclass, 'pg_publication_rel'::regclass) END
         UNION ALL SELECT 'kept', c.oid::regclass, format('the partition %s has row level security, and therefore stays when archiving has emptied it: '

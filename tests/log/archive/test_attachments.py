@@ -70,7 +70,9 @@ def test_all_obstacles_are_named_at_once_and_their_fixes_work():
             add_invoices(log, name, action)
         add_trigger(log, "on_delete", "DELETE")
         add_trigger(log, "on_side_table", "INSERT", "archived_event")
-        log.sql("CREATE UNIQUE INDEX once ON {core}event_log (coalesce(causation_id, event_id))", "ALTER TABLE {core}event_log ADD COLUMN mine TEXT")
+        # On a partitioned log, PostgreSQL allows such an index only on a partition.
+        table = log.sql("SELECT tableoid::regclass FROM core.event_log LIMIT 1")[0][0] if KIND == "partitioned" else "{core}event_log"
+        log.sql(f"CREATE UNIQUE INDEX once ON {table} (coalesce(causation_id, event_id))", "ALTER TABLE {core}event_log ADD COLUMN mine TEXT")
         names = ("invoice", "receipt", "shipment", "on_delete", "on_side_table", "once", "mine")
         found = refused(log, RUN, *names)
         assert not s.files() and findings(log) == []

@@ -218,6 +218,21 @@ def test_an_emptied_partition_stays_while_something_is_attached_to_it():
         assert "warning" not in s.log.run("log", "maintain").out and partitions(s.log) == [3, 4]
 
 
+def test_the_advice_about_a_foreign_key_to_the_partitioned_log_can_be_followed():
+    with Scene((3,)) as s:
+        convert(s.log)
+        next_month(s.log)
+        s.log.publish(1)
+        s.log.sql("CREATE VIEW public.first_month AS SELECT * FROM core.event_log_0")
+        s.log.archive("--before", "2999-01-01")
+        s.log.sql("DROP VIEW public.first_month", "CREATE TABLE invoice (event bigint CONSTRAINT billed REFERENCES core.event_log)")
+        assert re.findall(r"constraint (\w+)", s.log.run("log", "maintain").out) == ["billed"] and 0 in partitions(s.log)
+        refusal = s.log.run("archive", "run", "--to", "cold", "--before", "2999-01-01", status=1)
+        assert "is attached" not in refusal.out + refusal.err
+        s.log.sql(re.search(r"^obstacle: .*: run (.*)$", refusal.out + refusal.err, re.MULTILINE)[1])
+        assert "dropped" in s.log.run("log", "maintain").out
+
+
 def test_maintenance_opens_no_range_without_its_table():
     with Scene((2,)) as s:
         convert(s.log)
