@@ -1,4 +1,7 @@
-/* archive: what its files share. Private. */
+/* archive: what its files share. Private.
+ *
+ * All threads of a store share its archive. The archive's mutex guards the settings, the idle HTTP handle and the
+ * cache, and is never held across I/O. The last user of a cached block frees it. A reader belongs to one thread. */
 #ifndef TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
 #define TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
 

@@ -1,4 +1,7 @@
-/* transport/kafka/token: reads a token from its file or program, and renews it before it expires. */
+/* transport/kafka/token: reads a token from its file or program, and renews it before it expires.
+ *
+ * Each Kafka client has a renewer with one thread, which owns the renewer's token and times; its mutex only serves the
+ * wait for the stop. Clients with the same settings share a cache, whose mutex is never held while a token is read. */
 #include "transport/kafka/token.h"
 
 #include <errno.h>

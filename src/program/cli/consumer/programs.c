@@ -1,4 +1,7 @@
-/* cli/consumer/programs: gives each call of a consumer an idle copy of its program. */
+/* cli/consumer/programs: gives each call of a consumer an idle copy of its program.
+ *
+ * The consumer's threads call in at once. The mutex guards the list of idle copies, and a copy belongs to the thread
+ * that took it until the call returns. The other functions run while no call does. */
 #include "cli/consumer/programs.h"
 
 #include <stdlib.h>

@@ -1,4 +1,6 @@
-/* cli/outbox/worker: `trilha worker run`: turns its flags into the service's transport and worker parts. */
+/* cli/outbox/worker: `trilha worker run`: turns its flags into the service's transport and worker parts.
+ *
+ * The worker's threads share the transport that prints; the mutex `lines` keeps their lines whole. */
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
