@@ -70,8 +70,10 @@ BEGIN
             AND (c.confrelid = ANY (left_behind) OR (c.conrelid = ANY (left_behind) AND p_operation <> 'restore'))
             AND NOT ((c.conrelid, c.conname) = (letters, 'dead_letter_queue_event_id_fkey')
                 AND NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = letters AND t.tgname = 'dead_letter_queue_event'))
-    UNION ALL SELECT 'obstacle', i.indrelid::regclass, format('%s %s: drop it%s', CASE WHEN i.indisunique THEN 'unique index ' ELSE 'exclusion constraint ' END
-            || i.indexrelid::regclass, CASE p_operation WHEN 'convert' THEN 'cannot span partitions' ELSE 'would accept a repetition of an archived event' END,
+    UNION ALL SELECT 'obstacle', i.indrelid::regclass, format('%s %s: drop it%s', coalesce((SELECT format('%s constraint %I of %s',
+                CASE k.contype WHEN 'u' THEN 'unique' ELSE 'exclusion' END, k.conname, k.conrelid::regclass)
+                FROM pg_constraint k WHERE k.conindid = i.indexrelid AND k.contype IN ('u', 'x')), 'unique index ' || i.indexrelid::regclass),
+            CASE p_operation WHEN 'convert' THEN 'cannot span partitions' ELSE 'would accept a repetition of an archived event' END,
             CASE p_operation WHEN 'remove' THEN ', and keep that key in a table of your own' ELSE '' END)
         FROM pg_index i WHERE i.indrelid = ANY (left_behind) AND (i.indisunique OR i.indisexclusion) AND NOT i.indisprimary AND CASE p_operation
             WHEN 'convert' THEN i.indexrelid IS DISTINCT FROM to_regclass('core.event_log_event_id_key')
@@ -126,13 +128,13 @@ BEGIN
         FROM pg_class c JOIN pg_depend d ON (d.refclassid, d.refobjid) IN (('pg_class'::regclass, c.oid), ('pg_type'::regclass, c.reltype))
         LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid LEFT JOIN pg_class v ON v.oid = r.ev_class
         LEFT JOIN pg_policy y ON d.classid = 'pg_policy'::regclass AND y.oid = d.objid
-        WHERE c.oid = log AND v.oid IS DISTINCT FROM log AND CASE p_operation
+        WHERE c.oid = ANY (tree) AND (c.oid = log OR (p_operation = 'remove' AND y.oid IS NOT NULL)) AND v.oid IS DISTINCT FROM log AND CASE p_operation
             WHEN 'convert' THEN CASE WHEN d.classid = 'pg_rewrite'::regclass THEN (v.relkind, r.rulename, d.refobjid) <> ('v', '_RETURN', log)
                 WHEN d.classid IN ('pg_class'::regclass, 'pg_type'::regclass)
                     THEN d.deptype = 'n' AND NOT EXISTS (SELECT FROM pg_inherits i WHERE i.inhrelid = d.objid AND i.inhparent = log)
                 ELSE d.classid IN ('pg_proc'::regclass, 'pg_policy'::regclass) END
-            WHEN 'remove' THEN d.refobjid = log AND d.classid IN ('pg_rewrite'::regclass, 'pg_proc'::regclass, 'pg_policy'::regclass)
-                AND v.oid IS DISTINCT FROM 'core.event_position'::regclass AND y.polrelid IS DISTINCT FROM log END
+            WHEN 'remove' THEN d.refobjid = c.oid AND d.classid IN ('pg_rewrite'::regclass, 'pg_proc'::regclass, 'pg_policy'::regclass)
+                AND v.oid IS DISTINCT FROM 'core.event_position'::regclass AND y.polrelid IS DISTINCT FROM c.oid END
     UNION ALL SELECT 'obstacle', i.inhrelid::regclass, format('%s inherits from %s, which would not last: run ALTER TABLE %1$s NO INHERIT %2$s',
             i.inhrelid::regclass, i.inhparent::regclass)
         FROM pg_inherits i WHERE (i.inhparent = ANY (left_behind) AND i.inhrelid <> ALL (tree)) OR (p_operation = 'convert' AND i.inhrelid = log);
@@ -153,7 +155,8 @@ BEGIN
             WHEN m.mirrors THEN 'publication %I will remove archived events from its subscribers too: give them access to the archive''s files'
             WHEN p_operation = 'remove' THEN 'publication %I would delete the archived events from its subscribers: publish the log WITH (publish = ''insert''), '
                 'or publish all rows and changes of core.event_log, core.archived_event and core.archive_part'
-            ELSE 'publication %I would send the restored events again: publish the log with the row filter WHERE (sequence_number > %s)' END, p.pubname, b.boundary)
+            ELSE 'publication %I would send the restored events again: let it publish the log only as FOR TABLE core.event_log, %swith the row filter WHERE (sequence_number > %s)' END,
+            p.pubname, CASE WHEN tree <> ARRAY[log] AND NOT p.pubviaroot THEN 'with publish_via_partition_root = true and ' END, b.boundary)
         FROM (SELECT coalesce(max(a.last_sequence), 0) FROM core.archive_part a WHERE a.state <> 'planned') b (boundary), pg_publication p,
         LATERAL (SELECT p.pubinsert AND p.pubupdate AND p.pubdelete AND count(*) = 3 FROM unnest(ARRAY[log, archived, parts]) t, core.log_publications(t) s
             WHERE s.publication = p.oid AND s.whole AND (SELECT c.relreplident FROM pg_class c WHERE c.oid = t) <> 'n') m (mirrors)
@@ -172,21 +175,24 @@ BEGIN
     -- What DROP TABLE would refuse, or would drop with a partition. An inherited foreign key cannot be dropped alone: its parent is named instead.
     IF p_operation IN ('drop', 'remove') AND tree <> ARRAY[log] THEN
         RETURN QUERY SELECT DISTINCT 'kept', c.oid::regclass, format('%s is attached to the partition %s, which therefore stays when archiving has emptied it: '
-                'drop it, and maintenance drops the partition',
+                '%s, and maintenance drops the partition',
                 CASE r.rulename WHEN '_RETURN' THEN pg_describe_object('pg_class'::regclass, r.ev_class, 0)
-                    ELSE pg_describe_object(d.classid, coalesce(nullif(k.conparentid, 0), d.objid), 0) END,
-                c.oid::regclass)
+                    ELSE pg_describe_object(d.classid, coalesce((WITH RECURSIVE up (oid, parent) AS (SELECT k.oid, k.conparentid
+                        UNION ALL SELECT p.oid, p.conparentid FROM pg_constraint p JOIN up ON p.oid = up.parent)
+                        SELECT up.oid FROM up WHERE up.parent = 0), d.objid), 0) END,
+                c.oid::regclass, CASE WHEN s.seqrelid IS NULL THEN 'drop it' ELSE 'make it OWNED BY NONE' END)
             FROM pg_class c JOIN pg_type y ON y.oid = c.reltype
             CROSS JOIN LATERAL (VALUES ('pg_class'::regclass, c.oid), ('pg_type', y.oid), ('pg_type', y.typarray)) o (class, oid)
             JOIN pg_depend d ON d.refclassid = o.class AND d.refobjid = o.oid
             LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
             LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
+            LEFT JOIN pg_sequence s ON d.classid = 'pg_class'::regclass AND s.seqrelid = d.objid
             WHERE c.oid = ANY (tree) AND c.oid <> log AND CASE d.classid
                 WHEN 'pg_trigger'::regclass THEN EXISTS (SELECT FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid WHERE t.oid = d.objid AND t.tgparentid = 0
                     AND NOT t.tgisinternal AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers)))
                 WHEN 'pg_constraint'::regclass THEN k.confrelid = c.oid AND (k.conparentid = 0 OR p_operation = 'drop')
                 WHEN 'pg_attrdef'::regclass THEN false
-                ELSE d.deptype = 'n' OR d.classid IN ('pg_rewrite'::regclass, 'pg_policy'::regclass, 'pg_publication_rel'::regclass) END
+                ELSE d.deptype = 'n' OR s.seqrelid IS NOT NULL OR d.classid IN ('pg_rewrite'::regclass, 'pg_policy'::regclass, 'pg_publication_rel'::regclass) END
         UNION ALL SELECT 'kept', c.oid::regclass, format('the partition %s has row level security, and therefore stays when archiving has emptied it: '
                 'disable it, and maintenance drops the partition', c.oid::regclass)
             FROM pg_class c WHERE c.oid = ANY (tree) AND c.oid <> log AND row_security_active(c.oid)

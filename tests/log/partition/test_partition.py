@@ -230,7 +230,47 @@ def test_the_advice_about_a_foreign_key_to_the_partitioned_log_can_be_followed()
         refusal = s.log.run("archive", "run", "--to", "cold", "--before", "2999-01-01", status=1)
         assert "is attached" not in refusal.out + refusal.err
         s.log.sql(re.search(r"^obstacle: .*: run (.*)$", refusal.out + refusal.err, re.MULTILINE)[1])
+        s.log.sql("CREATE TABLE item (event bigint CONSTRAINT sold REFERENCES core.event_log_0, shop int) PARTITION BY LIST (shop)",
+                  "CREATE TABLE item_1 PARTITION OF item DEFAULT PARTITION BY LIST (event)", "CREATE TABLE item_2 PARTITION OF item_1 DEFAULT")
+        assert re.findall(r"constraint \w+ on table (\S+)", s.log.run("log", "maintain").out) == ["public.item"]
+        s.log.sql("ALTER TABLE item DROP CONSTRAINT sold")
         assert "dropped" in s.log.run("log", "maintain").out
+
+
+def test_a_sequence_that_the_plain_log_owned_outlives_the_first_partition():
+    with Scene((3,)) as s:
+        s.log.sql("CREATE SEQUENCE core.own OWNED BY core.event_log.sequence_number", "SELECT setval('core.own', 41)")
+        convert(s.log)
+        next_month(s.log)
+        s.log.publish(1)
+        assert "sequence core.own" in s.log.archive("--before", "2999-01-01").err
+        assert "OWNED BY NONE" in s.log.run("log", "maintain").out
+        s.log.sql("ALTER SEQUENCE core.own OWNED BY NONE")
+        assert "dropped" in s.log.run("log", "maintain").out and s.log.number("SELECT nextval('core.own')") == 42
+
+
+def test_a_policy_that_reads_a_partition_and_its_constraints_stop_archiving():
+    with Scene((3,)) as s:
+        convert(s.log)
+        s.log.sql("CREATE TABLE doc (event bigint)", "ALTER TABLE core.event_log_0 ADD CONSTRAINT once UNIQUE (payload, timestamp)",
+                  "CREATE POLICY unseen ON doc USING (NOT EXISTS (SELECT FROM core.event_log_0 WHERE sequence_number = event))")
+        rows = s.log.rows()
+        refusal = s.log.run("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes", status=1).err
+        assert "policy unseen on table public.doc reads core.event_log_0" in refusal and "unique constraint once of core.event_log_0" in refusal
+        assert s.log.rows() == rows
+
+
+def test_the_advice_about_a_publication_lets_a_restore_go_on():
+    with Scene((3,)) as s:
+        convert(s.log)
+        rows = s.log.rows()
+        s.log.sql("CREATE PUBLICATION feed FOR TABLE core.event_log WITH (publish = 'insert')")
+        s.log.archive("--before", "2999-01-01")
+        refusal = s.log.run("archive", "restore", "--all", "--yes", status=1).err
+        table, option, row_filter = re.search(r"only as FOR (.*), with (.*) and with the row filter (WHERE \(.*?\))", refusal).groups()
+        s.log.sql(f"ALTER PUBLICATION feed SET ({option})", f"ALTER PUBLICATION feed SET {table} {row_filter}")
+        s.log.run("archive", "restore", "--all", "--yes")
+        assert s.log.rows() == rows
 
 
 def test_maintenance_opens_no_range_without_its_table():
