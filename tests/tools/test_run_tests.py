@@ -1,4 +1,5 @@
 # tools: run-tests counts subtests, and whatever did not say that it passed has failed.
+import os
 import pathlib
 import shutil
 import subprocess
@@ -11,7 +12,7 @@ sys.path.insert(0, str(HERE.parent / "support"))
 import tap  # pylint: disable=wrong-import-position
 
 
-def run(programs, *arguments):
+def run(programs, *arguments, root=ROOT, env=None):
     """The last line and exit status of run-tests over TAP programs given as {name: shell script}."""
     folder = pathlib.Path(tempfile.mkdtemp())
     try:
@@ -21,7 +22,7 @@ def run(programs, *arguments):
             kind = "exitcode" if name.startswith("code") else "tap"
             lines.append(f"test('{name}', sh, args : files('{name}.sh'), protocol : '{kind}', timeout : {3 if name == 'hangs' else 120})")
         (folder / "meson.build").write_text("\n".join(lines) + "\n", encoding="utf-8")
-        done = subprocess.run([sys.executable, str(ROOT / "tools/run-tests"), "b", *arguments], cwd=folder, stdout=subprocess.PIPE,
+        done = subprocess.run([sys.executable, str(root / "tools/run-tests"), "b", *arguments], cwd=folder, env=env, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, stdin=subprocess.DEVNULL, text=True, check=False)
         return done.stdout.rstrip("\n").split("\n"), done.returncode
     finally:
@@ -36,6 +37,23 @@ def test_passed_failed_and_skipped_subtests_are_counted_one_by_one():
     told = lines[lines.index("failed: bad: wrong") + 1 : -1]
     assert told == ["  not ok 2 - wrong", "  # 3 is not 4", "  here"], lines
     assert status == 1
+
+
+def test_tests_get_the_installed_node_only_if_the_systems_is_too_old():
+    for system, expected in (("v18.20.4", "v20.20.2"), ("v22.1.0", "v22.1.0")):
+        with tempfile.TemporaryDirectory() as scratch:
+            root = pathlib.Path(scratch)
+            for name, version in (("system/node", system), ("build-tools/node-20.20/bin/node", "v20.20.2")):
+                (root / name).parent.mkdir(parents=True)
+                (root / name).write_text(f"#!/bin/sh\necho {version}\n", encoding="utf-8")
+                (root / name).chmod(0o755)
+            (root / "build-tools/node-20.20/installed").touch()
+            (root / "tools").mkdir()
+            for name in ("run-tests", "install-node", "private-postgres"):
+                shutil.copy(ROOT / "tools" / name, root / "tools")
+            lines, status = run({"code": f'test "$(node --version)" = {expected}'}, root=root,
+                                env={**os.environ, "PATH": f"{root}/system:{os.environ['PATH']}"})
+            assert (lines[-1], status) == ("1 passed, 0 failed", 0), lines
 
 
 def test_everything_passed_ends_with_zero():
