@@ -11,7 +11,9 @@ static inline char *trilha_own_program(void) {
   static char path[PATH_MAX];
   ssize_t size = readlink("/proc/self/exe", path, sizeof path - 1);
   path[size > 0 ? size : 0] = '\0';
-  return path;
+  /* In a chroot, after a change of mount namespace, the link shows the path as it is outside. */
+  static char link[] = "/proc/self/exe";
+  return access(path, X_OK) == 0 ? path : link;
 }
 
 #endif
