@@ -5,7 +5,7 @@
 #include <limits.h>
 #include <unistd.h>
 
-/* Where this program lies, to be started again; "" when nobody knows. Not /proc/self/exe itself: under valgrind that is
+/* Where this program lies, to be started again. /proc/self/exe itself is the last resort: under valgrind that is
  * valgrind, who answers readlink() with the program. */
 static inline char *trilha_own_program(void) {
   static char path[PATH_MAX];

@@ -96,7 +96,7 @@ static nfds_t list_descriptors(struct MHD_Daemon *daemon, struct pollfd out[FD_S
   int highest = -1;
   nfds_t count = 0;
   (void)MHD_get_fdset2(daemon, &reads, &writes, &failures, &highest, FD_SETSIZE);
-  /* musl's FD_ISSET draws a warning for an int, and that of macOS for an unsigned. */
+  /* With an int, musl's FD_ISSET draws a warning about the sign. */
   for (unsigned short fd = 0; fd <= highest; fd++) {
     const int events = (FD_ISSET(fd, &reads) ? POLLIN : 0) | (FD_ISSET(fd, &writes) ? POLLOUT : 0);
     if (events != 0) out[count++] = (struct pollfd){.fd = fd, .events = (short)events};
