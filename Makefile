@@ -43,7 +43,7 @@ test: ## install what is missing; test the library, the program and the npm pack
 
 test-all: ## install what is missing, and run all tests (PART=rest: those that make test leaves out)
 	@tools/install-deps build test check valgrind
-	@tools/install-tools test || echo "going on: the tests that need those are skipped"
+	@tools/install-tools test check || echo "going on: the tests that need those are skipped"
 	@tools/install-minio >/dev/null || echo "going on: the archive's test on a bucket is skipped"
 	@tools/install-postgres 18 >/dev/null || echo "going on: the tests on PostgreSQL 18 are skipped"
 	@$(RUN_TESTS) $(T) $(if $(PART),--part=$(PART))
