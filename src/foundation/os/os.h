@@ -115,7 +115,7 @@ bool trilha_os_random(void *out, size_t size);
 void trilha_os_program_path(char *out, size_t size);
 /* In process 1 of a container, returns in a child, while process 1 forwards signals and reaps. Call it first. */
 void trilha_os_leave_process_one(void);
-/* Lets the process open as many files as Linux usually does. */
+/* Raises the soft limit on open files, within the hard limit. Child processes inherit it. */
 void trilha_os_raise_file_limit(void);
 
 /* fsync(), through the drive's own cache. */

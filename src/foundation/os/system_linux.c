@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -45,7 +46,15 @@ void trilha_os_program_path(char *out, size_t size) {
   out[got < 0 ? 0 : got] = '\0';
 }
 
-void trilha_os_raise_file_limit(void) {}
+/* The usual soft limit of 1,024 is too low for forty SQLite sources. The hard limit can be a billion, which would stall
+ * a child program that closes every possible descriptor. */
+void trilha_os_raise_file_limit(void) {
+  enum { OPEN_FILES = 65536 };
+  struct rlimit limit;
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= OPEN_FILES) return;
+  limit.rlim_cur = limit.rlim_max < OPEN_FILES ? limit.rlim_max : OPEN_FILES;
+  setrlimit(RLIMIT_NOFILE, &limit);
+}
 
 int trilha_os_sync(int fd) {
   return fsync(fd);

@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "http/http_internal.h"
 #include "http/late_microhttpd.h"
@@ -133,13 +134,33 @@ static void take(trilha_http_server *server, farewells *f, int fd, const struct 
   trilha_http_hand_over(engine, fd, address, size);
 }
 
+/* Clients wait unanswered in the backlog, health checks too, so only the log can show the cause. */
+static void log_accept_failure(trilha_http_server *server, int cause) {
+  enum { AGAIN_MS = 60000 };
+  if (!trilha_deadline_passed(server->accept_log_due)) return;
+  server->accept_log_due = trilha_deadline_in_ms(AGAIN_MS);
+  trilha_error error = {0};
+  trilha_fields fields = {0};
+  trilha_error_set_errno(&error, TRILHA_IO, "DESCRIPTOR_FAILED", cause, "the %s listener cannot accept connections",
+                         server->options.name);
+  trilha_fields_error(&fields, &error);
+  trilha_emit(server->options.diagnostics, TRILHA_ERROR, "serve.accept_failed",
+              cause == EMFILE ? "clients are waiting: raise the limit on open files (ulimit -n, LimitNOFILE)"
+                              : "clients are waiting",
+              &fields);
+}
+
 /* False when descriptors ran out: the caller waits a moment instead of spinning. */
 static bool accept_some(trilha_http_server *server, farewells *f) {
   for (int i = 0; i < ACCEPTS_A_ROUND; i++) {
     struct sockaddr_storage address;
     socklen_t size = sizeof address;
     int fd = trilha_os_accept(server->listener, (struct sockaddr *)&address, &size);
-    if (fd < 0) return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
+    if (fd < 0 && (errno == EAGAIN || errno == EINTR || errno == ECONNABORTED)) return true;
+    if (fd < 0) {
+      log_accept_failure(server, errno);
+      return false;
+    }
     take(server, f, fd, (struct sockaddr *)&address, size);
   }
   return true;

@@ -60,6 +60,7 @@ struct trilha_http_server {
   trilha_os_waker waker;
   unsigned port;
   pthread_t acceptor;
+  trilha_deadline accept_log_due; /* the acceptor's own */
   pthread_t *workers;
   unsigned worker_count;
   bool acceptor_runs;

@@ -1,4 +1,5 @@
 # serve: far more connections at once than the server holds: each is told so, and those inside are served as before.
+import contextlib
 import errno
 import os
 import resource
@@ -87,6 +88,31 @@ def test_requests_that_arrive_all_at_once_are_all_answered():
                 server.process.send_signal(signal.SIGCONT)
                 for connection in inside:
                     connection.close()
+
+
+def test_a_low_soft_limit_on_open_files_keeps_no_client_waiting():
+    low, before = 128, resource.getrlimit(resource.RLIMIT_NOFILE)
+    with contextlib.ExitStack() as stack:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (low, before[1]))
+        try:
+            server = stack.enter_context(Server(limits=f", connections: {INSIDE}, request_ms: 600000"))
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, before)
+        for _ in range(low):
+            stack.enter_context(socket.create_connection(("127.0.0.1", server.api_port)))
+        assert server.get("/api/v1/overview").status == 200
+
+
+def test_a_listener_without_open_files_logs_the_cause_and_recovers():
+    with Server() as server, contextlib.closing(server.connect(server.status_port)) as client:
+        before = resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (3, before[1]))  # the standard streams
+        client.request("GET", "/metrics")
+        server.until(lambda: server.log("serve.accept_failed"))
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, before)
+        assert client.getresponse().status == 200
+        (entry,) = server.log("serve.accept_failed")
+        assert "ulimit -n" in entry["message"] and "status listener" in entry["error"], entry
 
 
 def test_ten_thousand_connections_are_refused_politely_and_those_inside_are_served():
