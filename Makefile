@@ -74,7 +74,9 @@ reference: ## bring the reference pages of settings, error codes, C API and SQL 
 # Both with clang, and unoptimised except for the hot modules (meson.build). Without the tests in which they meet no code that others do not show them.
 # Line tables are all the debug information that reports need, and lld links the many test programs much faster.
 LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
-SANITIZED = CC=clang CXX=clang++ $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
+# Meson finds ccache by itself only when it also chooses the compiler.
+CCACHE = $(if $(shell command -v ccache),ccache )
+SANITIZED = CC='$(CCACHE)clang' CXX='$(CCACHE)clang++' $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
   --setup=-Ddebug=false '--setup=-Dc_args=-gline-tables-only$(3)' --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 ADDRESS = address,undefined
 # Suites of rooms in which more than one thread runs.
