@@ -43,13 +43,13 @@ def lose_keyring(world):
     world.state["items before the keyring was lost"] = len(world.model.items)
     (world.folder / "keys").unlink()
     world.run("keyring", "add", "keys", "--kid", f"new{len(world.performed)}")
-    is_needed = any(not item.erased and not item.abandoned for item in sealed)
     for item in sealed:
         item.abandoned = True
 
     def abandon():
         world.run("subject", "rotate", "--abandon-lost", "--yes", "--reason", "incident 31")
-    world.causes[LOST_KEYRING] = Cause(abandon, shows="subject keys" if is_needed else None, may_show=("subject keys", "service"),
+    # Even if everybody is erased: the key for subject ids is under the lost root.
+    world.causes[LOST_KEYRING] = Cause(abandon, shows="subject keys" if sealed else None, may_show=("subject keys", "service"),
                                        refusals=("ROOT_KEY_MISSING",))
 
 

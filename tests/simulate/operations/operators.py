@@ -182,6 +182,8 @@ def erase(world, person, tenant):
         return  # it refuses a person whom the log does not know
     with world.model.erasure(tenant, person):
         world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
+    # At once, because the next failure of a handler overwrites the error text.
+    properties.require_nothing_erased(world, "dlq list", world.run("dlq", "list", "--limit", "500", "--json", quiet=True))
 
 
 @operation(when=works, since="0.3.0", weight=0.5, tenant=TENANTS)
