@@ -120,13 +120,15 @@ fault-kafka: ## 100,000 messages through three brokers, while brokers, workers a
 	  python3 tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
 
 simulate: ## random histories of the whole system against a model (SEED=N, HISTORIES=N, PROGRAM=PATH, FLAGS=…; tests/simulate/README.md)
-	@tools/install-deps build core
-	@tools/install-tools core
+	@tools/install-deps build test
+	@tools/install-tools core kafka
+	@tools/install-minio >/dev/null || echo "going on: no history uses a bucket"
 	@test -f $(TEST_BUILD)/build.ninja || meson setup $(TEST_BUILD) -Dfault_points=true -Ddebug=false -Doptimization=2 $(MESON_FLAGS) >/dev/null
 	@$(if $(PROGRAM),,ninja -C $(TEST_BUILD) --quiet trilha bindings/node/trilha.node)
+	@echo "building the earlier releases" && python3 tests/release/previous.py $(TEST_BUILD)/tests/release/previous >$(TEST_BUILD)/releases
 	@$(if $(TRILHA_TEST_POSTGRES_URL),,tools/private-postgres run "$$(mktemp -u)" --no-fsync --) \
 	  env PATH="$$(tools/install-node --find):$$PATH" python3 tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha --addon $(TEST_BUILD)/bindings/node/trilha.node) \
-	  $(if $(SEED),--seed $(SEED)) $(if $(HISTORIES),--histories $(HISTORIES)) $(FLAGS)
+	  $$(sed s/^/--release=/ $(TEST_BUILD)/releases) $(if $(SEED),--seed $(SEED)) $(if $(HISTORIES),--histories $(HISTORIES)) $(FLAGS)
 
 handover: ## a durable consumer from 260,000 events behind to live, killed at random, on both stores (minutes)
 	@TRILHA_HANDOVER_EVENTS=260000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 consumer-handover-sqlite consumer-handover-postgresql

@@ -11,6 +11,7 @@ from program import Program
 from stores import Server, Sqlite
 
 PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "bindings/node"
+INSTALL_MINIO = PACKAGE.parents[1] / "tools/install-minio"
 
 
 def type_file(name, version="1.0.0"):
@@ -55,7 +56,8 @@ class Installation(contextlib.ExitStack):
         self.program, self.addon, self.package = Program(program), addon and pathlib.Path(addon).resolve(), pathlib.Path(package).resolve()
         if addon:
             subprocess.run([self.package / "scripts/compile"], check=True)
-        self.releases = {each.release: each for each in map(Program, releases)}
+        self.releases = {each.release: each for each in map(Program, releases) if not each.has(self.program.release)}
+        self.has_minio = not subprocess.run([INSTALL_MINIO, "--find"], capture_output=True, check=False).returncode
         memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="trilha-simulate-", dir=memory)))
         self.shared, self.patience_s = {}, 60
@@ -69,8 +71,14 @@ class Installation(contextlib.ExitStack):
     def new_folder(self):
         return pathlib.Path(tempfile.mkdtemp(dir=self.folder))
 
+    def connect(self, url):
+        server = self.enter_context(contextlib.closing(Server(url)))
+        if "0.1.0" in (self.program.release, *self.releases):
+            server.create_group_roles()
+        return server
+
     def server(self):
-        return self.once("server", lambda: self.enter_context(contextlib.closing(Server(os.environ["TRILHA_TEST_POSTGRES_URL"]))))
+        return self.once("server", lambda: self.connect(os.environ["TRILHA_TEST_POSTGRES_URL"]))
 
     def template(self, program, kind, server=None):
         """A folder with a keyring, and an installed database."""

@@ -5,7 +5,6 @@ import functools
 import itertools
 import os
 import pathlib
-import subprocess
 import sys
 
 import history
@@ -21,7 +20,6 @@ import tap
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
-INSTALL_MINIO = pathlib.Path(__file__).resolve().parents[2] / "tools/install-minio"
 on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
@@ -41,7 +39,7 @@ def passes(result):
 def kept_history_passes(kept):
     if "node" in kept.setup.options and not installation.addon:
         tap.skip("the addon was not built: run tools/install-tools node")
-    if "bucket" in kept.setup.options and subprocess.run([INSTALL_MINIO, "--find"], capture_output=True, check=False).returncode:
+    if "bucket" in kept.setup.options and not installation.has_minio:
         tap.skip("MinIO is not installed: run tools/install-minio")
     result = history.repeat(installation, kept)
     passes(result)

@@ -1,5 +1,4 @@
 """A real PostgreSQL standby falls behind and is promoted."""
-import contextlib
 import pathlib
 import secrets
 import subprocess
@@ -23,7 +22,7 @@ class Pair:
         self.folder = installation.folder.with_name(f"trilha-simulate-{secrets.token_hex(6)}")  # the server's user cannot enter the run's folder
         self.primary, self.standby, self.is_cut = "a", "b", False
         installation.callback(self.tool, "stop")
-        self.server = installation.enter_context(contextlib.closing(stores.Server(self.tool("start").strip() + "?target_session_attrs=read-write")))
+        self.server = installation.connect(self.tool("start").strip() + "?target_session_attrs=read-write")
 
     def tool(self, command, *node):
         return subprocess.run([TOOL, command, self.folder, *node], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -64,6 +63,13 @@ def use_the_pair(world):
         world.callback(pair(world).rejoin)
         return pair(world).server
     return None
+
+
+@hook("open")
+def log_the_sequences(world):
+    """The copy of a template hands out a sequence's prefetched values without WAL until a checkpoint, and the standby would lack them."""
+    if "standby" in world.setup.options and world.setup.store == "postgresql":
+        pair(world).server.admin("CHECKPOINT")
 
 
 @operation(when=lambda world: works(world) and "standby" not in world.state, needs=("fail_over",), **STANDBY)
