@@ -17,7 +17,8 @@ enum {
   ANSWERING_DOUBLINGS = 3, /* of the pause, while the destination answers: good messages may wait behind bad ones */
   CHOSEN_DOUBLINGS = 4,    /* of a pause that the transport chose */
   DOUBLINGS = 20,
-  HOLD_BACKOFFS = 4 /* a refused head waits up to this many backoffs for each held lane */
+  RETRIES_A_RUN = 25, /* probes of messages that failed before, in a relay that ends when nothing is due */
+  HOLD_BACKOFFS = 4   /* a refused head waits up to this many backoffs for each held lane */
 };
 
 static bool is_among(const char *code, const char *const *codes) {
@@ -49,6 +50,12 @@ trilha_failure_kind trilha_failure_classify(trilha_status status, const trilha_s
   return TRILHA_FAILURE_ERROR;
 }
 
+/* A program's "temporary failure" counts as an outage, but many programs mean only the one message. */
+bool trilha_failure_is_answer(trilha_failure_kind kind, const trilha_send_result *result) {
+  return kind == TRILHA_FAILURE_ERROR ||
+         (kind == TRILHA_FAILURE_OUTAGE && strcmp(result->error.code, "COMMAND_FAILED") == 0);
+}
+
 bool trilha_stored_breaker_pass(trilha_stored_breaker *b) {
   if (b->retry_us > b->now_us) return false;
   *b = (trilha_stored_breaker){.version = b->version, .now_us = b->now_us};
@@ -72,17 +79,17 @@ bool trilha_stored_breaker_explains(const trilha_stored_breaker *b, trilha_failu
 static int64_t pause_ms(const trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options) {
   if (f->pause_ms != 0) return (int64_t)f->pause_ms << (b->probes < CHOSEN_DOUBLINGS ? b->probes : CHOSEN_DOUBLINGS);
   int64_t doublings = DOUBLINGS;
-  if (f->kind == TRILHA_FAILURE_ERROR) doublings = f->failed_before_us == 0 ? 0 : ANSWERING_DOUBLINGS;
+  if (f->answered) doublings = f->failed_before_us == 0 ? 0 : ANSWERING_DOUBLINGS;
   int64_t pause = (int64_t)options->backoff_ms << (b->probes < doublings ? b->probes : doublings);
   if (pause > options->backoff_max_ms) pause = options->backoff_max_ms;
   return pause < TRILHA_BREAKER_PAUSE_MS_MAX ? pause : TRILHA_BREAKER_PAUSE_MS_MAX;
 }
 
 /* A relay that ends when nothing is due would leave one message to each later run. So while the destination answers, it
- * probes without a pause until only messages that failed before are left. */
+ * probes without a pause: every new message, and some of those that failed before. */
 static int64_t gate_ms(const trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options) {
-  const bool goes_on =
-      options->once && f->kind == TRILHA_FAILURE_ERROR && f->pause_ms == 0 && !(f->probe && f->failed_before_us != 0);
+  const bool retried_enough = f->probe && f->failed_before_us != 0 && b->probes % RETRIES_A_RUN == 0;
+  const bool goes_on = options->once && f->answered && f->pause_ms == 0 && !retried_enough;
   return goes_on || f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options);
 }
 

@@ -24,6 +24,7 @@ typedef struct trilha_failure {
   trilha_failure_kind kind;
   int64_t failed_before_us;        /* when the same message last failed, by the database's clock; 0: never */
   int64_t retry_after_ms;          /* 0: the destination named no time */
+  bool answered;                   /* by the destination, so the next message may get another answer */
   bool probe;                      /* the lane was claimed as a probe */
   bool fatal;                      /* counted as an attempt, it would make a dead letter */
   bool used_attempts;              /* in earlier failures */
@@ -31,6 +32,7 @@ typedef struct trilha_failure {
 } trilha_failure;
 
 trilha_failure_kind trilha_failure_classify(trilha_status status, const trilha_send_result *result);
+bool trilha_failure_is_answer(trilha_failure_kind kind, const trilha_send_result *result);
 
 /* The destination accepted a message. Returns false if a Retry-After keeps the breaker open. */
 bool trilha_stored_breaker_pass(trilha_stored_breaker *b);

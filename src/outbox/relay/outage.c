@@ -110,6 +110,7 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
                                    .used_attempts = lane->at == 0 && lane->lease->attempts > 0,
                                    .failures_max = lane->breaker_failures,
                                    .pause_ms = lane->breaker_ms};
+  lane->failure.answered = trilha_failure_is_answer(lane->failure.kind, &lane->result);
   lane->accepted_ns = round->accepted_ns;
   if (lane->failure.kind == TRILHA_FAILURE_HOLD || lane->failure.retry_after_ms > 0) round->gate.shut = true;
 }

@@ -93,6 +93,26 @@ def test_scheduled_runs_deliver_what_waits_behind_refused_messages():
         assert [lane["status"] for lane in lanes(producer)] == ["DeadLettered"] * 40
 
 
+def say_bad_then_good(producer):
+    for key in [*map(str, range(40)), *(f"good{number}" for number in range(10))]:
+        producer.say(key=key)
+
+
+def test_a_run_delivers_what_waits_behind_messages_that_a_program_postpones():
+    with Producer() as producer:
+        say_bad_then_good(producer)
+        assert "sent 10" in work(producer, "--exec", "sh", "-c", "grep -q good || exit 75").err
+
+
+def test_a_few_runs_after_an_outage_deliver_what_waits_behind_messages_that_cause_errors():
+    with Producer() as producer:
+        say_bad_then_good(producer)
+        assert "failed attempts 50" in work(producer, "--exec", "false").err
+        for _ in range(4):
+            work(producer, "--exec", "grep", "-q", "good")
+        assert sorted(lane["aggregate_key"] for lane in lanes(producer)) == sorted(map(str, range(40)))
+
+
 def test_retry_after_binds_a_second_worker():
     with Producer() as producer, Receiver(reply(429, "Retry-After: 600")) as receiver:
         producer.say()
