@@ -63,6 +63,12 @@ TRILHA_API trilha_status trilha_subscribe_with(trilha *handle, const trilha_subs
  * at once, which can be reprocessed like any other. The mark has no effect in a batch of several events. */
 TRILHA_API void trilha_delivery_mark_permanent(trilha_delivery *delivery);
 
+/** Ends a durable consumer's run without a dead letter. Return its result from a handler that cannot handle any event.
+ *
+ * The run returns CANCELLED (ASYNC_CLOSED), and the next run gets the event again. In a subscription, and when a dead
+ * letter is reprocessed, it is an ordinary failure. */
+TRILHA_API trilha_status trilha_delivery_cancel(trilha_delivery *delivery) TRILHA_MUST_USE;
+
 #ifdef __cplusplus
 }
 #endif

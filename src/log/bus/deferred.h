@@ -77,9 +77,8 @@ void trilha_bus_call_end(trilha_bus *bus, const trilha_attempt *attempt, const t
 trilha_delivery *trilha_delivery_defer(trilha_bus *bus, const trilha_attempt *attempt, trilha_outcome *outcome);
 void trilha_delivery_conclude(trilha_delivery *take_delivery, trilha_status status);
 
-/* For the two handlers above, to return. After the second a durable consumer ends without a dead letter. */
+/* For the two handlers above, to return, like trilha_delivery_cancel(). */
 trilha_status trilha_delivery_time_out(trilha_delivery *delivery, unsigned timeout_ms);
-trilha_status trilha_delivery_cancel(trilha_delivery *delivery);
 /* The socket of a connection that trilha_delivery_advance_in() accepted; -1: it has none. */
 int trilha_delivery_socket(const trilha_delivery *delivery, void *connection);
 

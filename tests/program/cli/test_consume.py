@@ -326,7 +326,21 @@ def test_program_that_vanishes_ends_the_consumer_instead_of_failing_the_whole_lo
         path = store.write("once", "#!/bin/sh\nrm once\n")
         os.chmod(path, 0o755)
         outcome = store.run(*CONSUME, "--from", "start", "--once", "--each", "--exec", "./once")
-        assert outcome.status == 1 and "cannot run ./once" in outcome.err and len(letters(store)) == 1
+        assert outcome.status == 1 and "cannot run ./once" in outcome.err and letters(store) == []
+
+
+def test_script_with_windows_line_ends_uses_no_attempt_however_often_it_is_started():
+    for more in ((), ("--concurrency", "3", "--order-by", "tenant_id"), ("--batch", "2")):
+        with Store() as store:
+            fill(store, *["P"] * 3)
+            words = (*CONSUME, "--from", "start", "--once", *more, "--each", "--exec", "./handle")
+            os.chmod(store.write("handle", "#!/bin/sh\r\ncat >>handled\r\n"), 0o755)
+            for _ in range(7):
+                outcome = store.run(*words)
+                assert outcome.status == 1 and "cannot run ./handle" in outcome.err, outcome
+            store.write("handle", "#!/bin/sh\ncat >>handled\n")
+            assert store.run(*words).status == 0 and letters(store) == []
+            assert len((store.path / "handled").read_text().splitlines()) == 3
 
 
 def test_type_that_is_not_registered_is_told_and_waited_for():

@@ -134,8 +134,11 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   atomic_store(&part->is_ready, true);
   warn_of_unknown_types(part, &c->job);
   status = trilha_cli_programs_start(&c->programs, error);
-  if (status == TRILHA_OK) status = trilha_consumer_run(running, error);
-  return status == TRILHA_OK ? trilha_cli_programs_check(&c->programs, error) : status;
+  if (status != TRILHA_OK) return status;
+  trilha_error ended = {0};
+  const trilha_status ran = trilha_consumer_run(running, &ended);
+  status = trilha_cli_programs_check(&c->programs, error); /* first: a program that cannot start cancels the run */
+  return status != TRILHA_OK || ran == TRILHA_OK ? status : trilha_error_copy(error, &ended);
 }
 
 static void stop_consumer(trilha_part *part) {
