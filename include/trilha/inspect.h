@@ -19,12 +19,13 @@ TRILHA_API trilha_status trilha_inspect_url(const char *url, trilha_error *error
  *
  * SQLite: "file" (detail: its path). PostgreSQL: "address" (detail: HOST:PORT/DATABASE as connected),
  * "server_version" (as server_version_num), "fsync" and "full_page_writes" (1 or 0), "connections_free", "xid_age",
- * "transaction_seconds" (the oldest that the role may see; detail: its process id), "prepared_seconds" (detail: its
- * name as an SQL literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last
- * three come only if there is one. So do "standby" (the server is one), "standbys_connected" (it requires a synchronous
- * standby) and, for a URL with several hosts or addresses, "primaries" and "hosts_unreachable" (detail: which).
- * "read_only" comes if new sessions of a primary refuse writes (detail: the object of the ALTER that set it; absent if
- * the client did). "connections_of_server" is max_connections less the reserved ones (detail: the server's start time).
+ * "transaction_seconds" (the oldest that the role may see; detail: its process id), "hidden_snapshot_age" (in
+ * transactions, of the oldest that it may not see; the same detail), "prepared_seconds" (detail: its name as an SQL
+ * literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last four come only if
+ * there is one. So do "standby" (the server is one), "standbys_connected" (it requires a synchronous standby) and, for
+ * a URL with several hosts or addresses, "primaries" and "hosts_unreachable" (detail: which). "read_only" comes if new
+ * sessions of a primary refuse writes (detail: the object of the ALTER that set it; absent if the client did).
+ * "connections_of_server" is max_connections less the reserved ones (detail: the server's start time).
  * "connections_of_role" and "connections_of_database" (detail: the quoted name) come if that limit applies to the
  * login, and "transaction_pooler" behind one. Errors are those of trilha_outbox_open(). Thread-safe. */
 TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,

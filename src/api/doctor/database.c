@@ -12,6 +12,7 @@
 enum {
   SERVER_VERSION_OLDEST = 150000,
   OLD_TRANSACTION_S = 300,
+  TRANSACTIONS_A_SECOND = 300, /* assumed where only a snapshot's age in transactions is visible */
   FEW_CONNECTIONS = 5,
   OLD_XID_AGE = 1000000000, /* about half of the way to wraparound */
   LARGE_WAL_MIB = 1024,
@@ -35,6 +36,7 @@ enum {
   CONNECTIONS,
   XID_AGE,
   TRANSACTION,
+  HIDDEN_SNAPSHOT,
   PREPARED,
   SLOT,
   READ_ONLY,
@@ -172,6 +174,15 @@ static void check_transactions(trilha_doctor *d, const fact *facts) {
                          "entrega fica lenta. Encerre-a se não for intencional",
                          facts[TRANSACTION].detail, (long long)facts[TRANSACTION].value);
   }
+  if (facts[HIDDEN_SNAPSHOT].known && facts[HIDDEN_SNAPSHOT].value / TRANSACTIONS_A_SECOND >= old_s) {
+    trilha_doctor_fix_sql(d, trilha_sql_fix_terminate, facts[HIDDEN_SNAPSHOT].detail);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "process %s of another role holds a snapshot that is %lld transactions old. It keeps VACUUM "
+                         "from cleaning up. End it as an administrator, unless it is meant to run",
+                         "o processo %s, de outro papel, mantém um snapshot de %lld transações atrás. Ele impede a "
+                         "limpeza do VACUUM. Encerre-o como administrador, se não for intencional",
+                         facts[HIDDEN_SNAPSHOT].detail, (long long)facts[HIDDEN_SNAPSHOT].value);
+  }
   if (facts[PREPARED].known && facts[PREPARED].value >= old_s) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_roll_back_prepared, facts[PREPARED].detail);
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
@@ -228,6 +239,7 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
                        [CONNECTIONS] = {.name = "connections_free"},
                        [XID_AGE] = {.name = "xid_age"},
                        [TRANSACTION] = {.name = "transaction_seconds"},
+                       [HIDDEN_SNAPSHOT] = {.name = "hidden_snapshot_age"},
                        [PREPARED] = {.name = "prepared_seconds"},
                        [SLOT] = {.name = "slot_bytes"},
                        [READ_ONLY] = {.name = "read_only"},
