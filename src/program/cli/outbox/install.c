@@ -107,10 +107,10 @@ const trilha_cli_verb trilha_cli_verb_outbox_grant =
   {.noun = "outbox",
    .name = "grant",
    .summary = {"grant a database role a duty in the outbox", "conceder a um papel do banco uma função no outbox"},
-   .explains = {"PostgreSQL: grants ROLE the privileges of one duty. A producer enqueues. A relay delivers, and cannot enqueue. A consumer accepts messages into the inbox. An operator inspects, retries and discards. No duty gives direct access to a table with data.",
+   .explains = {"PostgreSQL: grants ROLE the privileges of one duty. A producer enqueues. A relay delivers, and cannot enqueue. A consumer accepts messages into the inbox. An operator inspects, retries and discards. A reader only inspects. No duty gives direct access to a table with data.",
                 "PostgreSQL: concede a ROLE os privilégios de uma função. Um producer enfileira. Um relay "
                 "entrega e não pode enfileirar. Um consumer aceita mensagens no inbox. Um operator "
-                "inspeciona, repete e descarta. Nenhuma função dá acesso direto a uma tabela com dados."},
+                "inspeciona, repete e descarta. Um reader só inspeciona. Nenhuma função dá acesso direto a uma tabela com dados."},
    .operands = "ROLE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
