@@ -1,6 +1,6 @@
 """The erasure ledger and the keyring are lost."""
 import properties
-from model import SEALED, require
+from model import SEALED, Violation, require
 from operations.deploys import REFUSED_RELOAD
 from registry import operation
 from world import Cause
@@ -31,6 +31,17 @@ def run_with_ledger(world, *words):
         require("ledger" in result.stderr.lower(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
         world.causes.pop(LOST_LEDGER).remove()
     world.run(*words)
+
+
+def erase_with_ledger(world, erase):
+    """After a restore or a failover, `erase()` may ask for a missing ledger. The operator then finds it."""
+    try:
+        erase()
+    except Violation as refusal:
+        if not ("ERASURE_LEDGER_MISSING" in str(refusal) and LOST_LEDGER in world.causes and any(each.shows == "restore" for each in world.causes.values())):
+            raise
+        world.causes.pop(LOST_LEDGER).remove()
+        erase()
 
 
 @operation(when=lambda world: not world.commands_may_fail() and "standby" not in world.state, since="0.3.0", weight=0.4)

@@ -7,6 +7,7 @@ import subprocess
 
 import clock
 from model import COLONIES, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, Violation, require
+from operations.keys import erase_with_ledger
 from program import TIMEOUT_S, Result, environment
 from registry import hook, operation
 
@@ -105,7 +106,7 @@ def node_relay(world, outbox):
 def node_erase(world, person, tenant):
     """Erases a person."""
     with world.model.erasure(tenant, person):
-        run(world, "erase", person=person, tenant=tenant)
+        erase_with_ledger(world, lambda: run(world, "erase", person=person, tenant=tenant))
 
 
 @node_operation(when=works)

@@ -4,6 +4,7 @@ import json
 import properties
 from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK
 from operations.deploys import restart_services
+from operations.keys import erase_with_ledger
 from registry import hook, impossible, operation
 from world import Cause
 
@@ -181,7 +182,7 @@ def erase(world, person, tenant):
     if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
         return  # it refuses a person whom the log does not know
     with world.model.erasure(tenant, person):
-        world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0"))
+        erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0")))
     # At once, because the next failure of a handler overwrites the error text.
     properties.require_nothing_erased(world, "dlq list", world.run("dlq", "list", "--limit", "500", "--json", quiet=True))
 
@@ -190,7 +191,7 @@ def erase(world, person, tenant):
 def erase_tenant(world, tenant):
     """Erases all people of a tenant."""
     with world.model.erasure(tenant, *PEOPLE):
-        world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON)
+        erase_with_ledger(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
 
 
 @operation(when=works, since="0.2.0", maintenance=True)

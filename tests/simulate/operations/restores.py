@@ -217,14 +217,15 @@ def reconcile(world, outbox, destination, *since):
     """Returns the output, which must list each effect whose business transaction is gone. Returns None for an empty inbox, which is skipped."""
     sources = {LOG: ("--log", world.store.url), WEBHOOK: ("--inbox", world.outside.inbox.url, "--inbox-schema", "erp", "--consumer", outbox)}
     source = sources.get(destination, ("--received", f"{destination}.received"))
-    is_empty = destination == WEBHOOK and not any(item.outbox == outbox for item in world.outside.effects())
-    result = world.run("restore", "reconcile", "--source", outbox, "--destination", destination, *source, *since, may_fail=is_empty)
+    in_inbox = [item for item in world.outside.effects() if item.outbox == outbox and item not in world.state.get("purged from the inbox", ())]
+    result = world.run("restore", "reconcile", "--source", outbox, "--destination", destination, *source, *since,
+                       may_fail=destination == WEBHOOK and not in_inbox)
     if result.returncode:
+        require(result.code == "RECONCILE_NO_MATCH", 0, f"`trilha restore reconcile` failed with {result.code}", result.text)
         return None
     listed = result.stdout
     if destination == WEBHOOK and world.model.held:
-        silent = [item for item in world.outside.effects() if item.outbox == outbox and item.state == LOST and f"{item.id} Missing" not in listed
-                  and item not in world.state.get("purged from the inbox", ())]
+        silent = [item for item in in_inbox if item.state == LOST and f"{item.id} Missing" not in listed]
         require(not silent, 1, "`trilha restore reconcile` does not list an effect whose transaction is gone", (silent, listed))
     return listed
 
