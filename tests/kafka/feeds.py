@@ -113,9 +113,25 @@ def a_rolling_deploy_adds_a_type_from_now_and_its_rollback_loses_none(feed):
         assert sorted(s.orders()) == ["created0", "created1", "created2", "paid1", "paid2"]
 
 
+def a_program_that_cannot_start_after_a_crash_uses_no_attempt(feed):
+    for more in ((), ("--concurrency", "2", "--order-by", "tenant_id")):
+        with two_types(feed, False) as (s, publish):
+            def run(script, *lease, more=more):
+                s.write("handle", script)
+                (s.path / "handle").chmod(0o755)
+                return s.run("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--once", *lease, *more, "--each", "--exec", "./handle")
+            publish(0)
+            for _ in range(2):
+                assert run("#!/bin/sh\nkill -9 $PPID\n", "--lease", "3").status == -9
+            for _ in range(5):
+                assert "cannot run ./handle" in (outcome := run("#!/bin/sh\r\n")).err, outcome
+            assert run("#!/bin/sh\ncat >got\n").status == 0 and "created0" in (s.path / "got").read_text() and not s.sql(OUTCOMES)
+
+
 def cases(*feeds):
     checks = (the_transaction_decides, a_running_call_is_shown, a_time_limit_makes_a_dead_letter)
-    of_positions = (a_type_is_added_from_the_start_and_waits_while_it_is_dropped, a_rolling_deploy_adds_a_type_from_now_and_its_rollback_loses_none)
+    of_positions = (a_type_is_added_from_the_start_and_waits_while_it_is_dropped, a_rolling_deploy_adds_a_type_from_now_and_its_rollback_loses_none,
+                    a_program_that_cannot_start_after_a_crash_uses_no_attempt)
     return {f"test_{check.__name__}_on_{feed}": lambda check=check, feed=feed: check(feed)
             for feed in feeds for check in checks + (() if feed == "reprocess" else of_positions)}
 

@@ -189,7 +189,9 @@ static trilha_status settle(const trilha_caller *caller, const trilha_call *call
 
 trilha_status trilha_call_settle(trilha_caller *caller, trilha_call *call, trilha_call_state *state,
                                  trilha_error *err) {
-  return state->outcome.cancelled ? cancelled(err) : settle(caller, call, state, err);
+  if (!state->outcome.cancelled) return settle(caller, call, state, err);
+  (void)!call->op->postpone(call, &(trilha_error){0}); /* or the next run takes a stored attempt for a crash */
+  return cancelled(err);
 }
 
 /* *ret_split: a batch failed, and nothing was settled. */
@@ -200,7 +202,10 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
   trilha_status status = trilha_call_prepare(caller, call, &state, why);
   if (status == TRILHA_OK && state.outcome.message.size == 0) status = run_handler(caller, &state, why);
   if (status != TRILHA_OK && why != err) fail(&state.outcome, why->text, why->code);
-  if (status == TRILHA_OK || why != err) status = settle(caller, call, &state, err);
+  if (status == TRILHA_OK || why != err)
+    status = settle(caller, call, &state, err);
+  else if (state.outcome.cancelled)
+    status = trilha_call_settle(caller, call, &state, err);
   if (status != TRILHA_OK && caller->consumer != NULL) trilha_consumer_end_retry(caller->consumer);
   *ret_split = !state.outcome.success && call->count > 1;
   trilha_call_state_done(&state);

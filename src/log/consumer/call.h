@@ -52,7 +52,7 @@ typedef struct trilha_feed_operations {
   /* Stores the dead letter of a call's only event. */
   trilha_status (*fail)(const trilha_call *call, trilha_failed_delivery failed, trilha_error *err);
   bool counts_attempt_first; /* so a handler that could not be called is a failure to settle, not an error */
-  /* The call's only event failed and stays due, to be retried. Its handler returned, so an attempt that was recorded
+  /* The call was cancelled, or its only event failed and stays due, to be retried. An attempt that was recorded
    * before the call must not count as a crash. NULL where the caller has no consumer. */
   trilha_status (*postpone)(const trilha_call *call, trilha_error *err);
 } trilha_feed_operations;
