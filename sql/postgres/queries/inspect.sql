@@ -17,8 +17,9 @@ UNION ALL SELECT 'xid_age', pg_catalog.age(d.datfrozenxid), NULL FROM pg_catalog
 UNION ALL (SELECT 'transaction_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - a.xact_start)::int8, a.pid::text FROM pg_catalog.pg_stat_activity a
     WHERE a.datname = pg_catalog.current_database() AND a.backend_type = 'client backend' AND a.xact_start IS NOT NULL AND a.pid <> pg_catalog.pg_backend_pid()
     ORDER BY a.xact_start LIMIT 1)
-UNION ALL (SELECT 'hidden_snapshot_age', pg_catalog.age(a.backend_xmin), a.pid::text FROM pg_catalog.pg_stat_activity a
-    WHERE a.datname = pg_catalog.current_database() AND a.backend_type IS NULL AND a.usesysid IS NOT NULL AND a.backend_xmin IS NOT NULL ORDER BY 2 DESC LIMIT 1)
+UNION ALL (SELECT 'hidden_snapshot_age', greatest(pg_catalog.age(a.backend_xmin), pg_catalog.age(a.backend_xid)), a.pid::text FROM pg_catalog.pg_stat_activity a
+    WHERE a.datname = pg_catalog.current_database() AND a.backend_type IS NULL AND a.usesysid IS NOT NULL
+        AND coalesce(a.backend_xmin, a.backend_xid) IS NOT NULL ORDER BY 2 DESC LIMIT 1)
 UNION ALL (SELECT 'prepared_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - x.prepared)::int8, pg_catalog.quote_literal(x.gid)
     FROM pg_catalog.pg_prepared_xacts x WHERE x.database = pg_catalog.current_database() ORDER BY x.prepared LIMIT 1)
 UNION ALL SELECT 'read_only', 1, CASE s.source WHEN 'database' THEN 'DATABASE ' || pg_catalog.quote_ident(pg_catalog.current_database())

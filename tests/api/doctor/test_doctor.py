@@ -172,12 +172,13 @@ def test_an_old_snapshot_of_another_role_is_found_without_the_right_to_see_its_t
         i.sql(f"CREATE ROLE {i.name} LOGIN PASSWORD 'secret'")
         i.ok("grant", i.name, "--duty", "reader")
         reader = ("--store", f"{i.url}{'&' if '?' in i.url else '?'}user={i.name}&password=secret")
-        (pid,), = i.sql("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_backend_pid()")
-        postgres.query(SERVER, "DO $$BEGIN FOR n IN 1..300 LOOP PERFORM txid_current(); COMMIT; END LOOP; END$$")
-        old = i.findings("transactions", *reader, "--old-transaction", "1", level="warning")
-        assert any(f"process {pid} of another role" in finding["text"] for finding in old), old
-        assert not i.findings("transactions", *reader, "--old-transaction", "86400", level="warning")
-        i.sql("ROLLBACK")
+        for begin in ("BEGIN ISOLATION LEVEL REPEATABLE READ", "BEGIN; SELECT txid_current()"):
+            (pid,), = i.sql(f"{begin}; SELECT pg_backend_pid()")
+            postgres.query(SERVER, "DO $$BEGIN FOR n IN 1..300 LOOP PERFORM txid_current(); COMMIT; END LOOP; END$$")
+            old = i.findings("transactions", *reader, "--old-transaction", "1", level="warning")
+            assert any(f"process {pid} of another role" in finding["text"] for finding in old), old
+            assert not i.findings("transactions", *reader, "--old-transaction", "86400", level="warning")
+            i.sql("ROLLBACK")
     postgres.query(SERVER, f"DROP ROLE {i.name}")
 
 
