@@ -86,10 +86,10 @@ static int64_t pause_ms(const trilha_stored_breaker *b, const trilha_failure *f,
 }
 
 /* A relay that ends when nothing is due would leave one message to each later run. So while the destination answers, it
- * probes without a pause: every new message, and some of those that failed before. */
+ * probes without a pause: every new message, and some of those that failed before. Overtime ends a busy run. */
 static int64_t gate_ms(const trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options) {
   const bool retried_enough = f->probe && f->failed_before_us != 0 && b->probes % RETRIES_A_RUN == 0;
-  const bool goes_on = options->once && f->answered && f->pause_ms == 0 && !retried_enough;
+  const bool goes_on = options->once && f->answered && f->pause_ms == 0 && !retried_enough && !f->overtime;
   return goes_on || f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options);
 }
 

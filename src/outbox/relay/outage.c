@@ -111,6 +111,9 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
                                    .failures_max = lane->breaker_failures,
                                    .pause_ms = lane->breaker_ms};
   lane->failure.answered = trilha_failure_is_answer(lane->failure.kind, &lane->result);
+  const trilha_relay *relay = round->worker->relay;
+  const int64_t lease_us = relay->options.lease_ms * INT64_C(1000);
+  lane->failure.overtime = lane->lease->until_us - lease_us > relay->first_lease_us + 2 * lease_us;
   lane->accepted_ns = round->accepted_ns;
   if (lane->failure.kind == TRILHA_FAILURE_HOLD || lane->failure.retry_after_ms > 0) round->gate.shut = true;
 }

@@ -286,6 +286,7 @@ static void a_run_tries_every_new_message_and_a_later_one_probes_a_few(void **st
 static void a_run_reaches_the_good_messages_behind_those_that_cause_errors(void **state) {
   enum { BAD = 300, GOOD = 10 };
   scene *s = open_scene(*state, "bad", TRILHA_INTERNAL);
+  s->options.lease_ms = 600000; /* a run probes for two leases, and the machine may be slow */
   never_retry(s);
   fill(s, "bad", BAD, 1);
   assert_int_equal(drain_with(s->options, 1).failed, BAD);

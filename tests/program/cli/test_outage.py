@@ -113,6 +113,19 @@ def test_a_few_runs_after_an_outage_deliver_what_waits_behind_messages_that_caus
         assert sorted(lane["aggregate_key"] for lane in lanes(producer)) == sorted(map(str, range(40)))
 
 
+def test_a_run_ends_during_an_outage_although_new_messages_keep_coming():
+    with Producer() as producer:
+        def fail_and_enqueue(peer, number):
+            producer.say(key=f"new{number}")
+            time.sleep(0.2)
+            return reply(500)(peer, number)
+        for key in range(6):
+            producer.say(key=str(key))
+        with Receiver(fail_and_enqueue) as receiver:
+            producer.work(receiver.url, "--timeout", "1", "--lease", "7")
+        assert {lane["held"] for lane in lanes(producer)} == {"BREAKER_OPEN"}
+
+
 def test_retry_after_binds_a_second_worker():
     with Producer() as producer, Receiver(reply(429, "Retry-After: 600")) as receiver:
         producer.say()
