@@ -1,6 +1,9 @@
 /* process.exit() skips Node's cleanup hooks and runs the C library's exit handlers, one of which frees OpenSSL's state.
  * A thread of an open bus that is then inside OpenSSL crashes the process. Exit handlers run newest first, so the one
- * here stops those threads before OpenSSL's runs. */
+ * here stops those threads before OpenSSL's runs.
+ *
+ * Locks and ownership: the handler stops them from a new thread, so that its wait can time out. The two threads share
+ * the hook, whose members are atomic. The hook borrows its session. The handler frees only a cancelled hook. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,7 +1,10 @@
 /* Blocking calls, each on a thread of its own, and the messages that bring their results back.
  *
  * They stay off libuv's pool: a reprocessing waits for JavaScript handlers, which may need that pool. JavaScript limits
- * how many run at once. */
+ * how many run at once.
+ *
+ * Locks and ownership: see node_session in addon.h. A job's thread is detached and frees its job. The session is not
+ * freed until `jobs` is zero. The JavaScript thread frees the messages. */
 #include <openssl/crypto.h>
 #include <stdlib.h>
 

@@ -1,4 +1,7 @@
-/* The lifetime of a bus, and its two descriptors in Node's event loop. */
+/* The lifetime of a bus, and its two descriptors in Node's event loop.
+ *
+ * Locks and ownership: addon.h says what the threads of jobs share, and what the lock guards. The JavaScript thread
+ * creates, releases and frees a session. Only node_session_stop_threads() also runs on another thread, at exit. */
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>

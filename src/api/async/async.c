@@ -1,4 +1,7 @@
-/* async: creation, threads and shutdown. */
+/* async: creation, threads and shutdown.
+ *
+ * Locks and ownership: see async_internal.h for the mutex, and async.h for the order of closing. This file starts and
+ * joins the supervisor, the recorder and the writers. The supervisor joins the threads of consumers and relays. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* base/timed: a pool of threads whose calls can be abandoned. */
+/* base/timed: a pool of threads whose calls can be abandoned.
+ *
+ * Locks and ownership: see timed.h for the jobs. One mutex guards the pool and its workers, and is never held while a
+ * job's function runs. A worker belongs to the idle list or to the caller that took it. An abandoned worker is detached
+ * and frees itself. If abandoned calls outlive trilha_timed_pool_free(), the last one frees the pool. */
 #include "base/timed.h"
 #include "base/wait.h"
 
@@ -21,10 +25,10 @@ typedef struct worker {
 } worker;
 
 struct trilha_timed_pool {
-  pthread_mutex_t mutex; /* guards the pool and its workers; never held while a job's function runs */
+  pthread_mutex_t mutex;
   worker *idle;
   int64_t timed_out, late_results;
-  bool freed; /* by its owner: the last abandoned call releases the memory */
+  bool freed; /* by its owner */
 };
 
 static int64_t abandoned(const trilha_timed_pool *pool) {

@@ -2,7 +2,10 @@
  *
  * Events up to the boundary come from files, later ones from the database. The archiver may move the boundary during a
  * read. Each snapshot reports the boundary that it sees, so such a read is noticed before a row could be skipped, and
- * continues behind the last row that it delivered. Without an archive this costs no round trip. */
+ * continues behind the last row that it delivered. Without an archive this costs no round trip.
+ *
+ * Locks and ownership: see archive_internal.h, and store/archive.h for the watch. The two mutexes are never held
+ * together. Closing the store frees the archive. */
 #include <stdlib.h>
 
 #include "archive/expiry.h"

@@ -1,7 +1,11 @@
 /* bus/timeout: each colony's time limit, and a call of a handler that can be abandoned.
  *
  * The handler gets copies of its events and of its context, so nothing that it reads belongs to the delivering thread
- * or to the bus. */
+ * or to the bus.
+ *
+ * Locks and ownership: the bus's mutex guards the limits, and is taken before a pool's. The handler runs on a thread of
+ * its colony's pool while the delivering thread waits. A call's mutex guards `entries` and `expired`, and is taken
+ * after the live mutex. The delivering thread frees the call, unless it was abandoned: then the pool's thread does. */
 #include "bus/timeout.h"
 
 #include <fcntl.h>
@@ -117,7 +121,7 @@ struct trilha_timed_call {
   trilha_outcome outcome;
   trilha_status status;
 
-  pthread_mutex_t mutex; /* guards `entries` and `expired`; taken after the live mutex */
+  pthread_mutex_t mutex;
   pthread_cond_t left;
   unsigned entries;
   bool expired;

@@ -1,4 +1,4 @@
-/* consumer/pager: waits for events and copies them into entries. */
+/* consumer/pager: waits for events and copies them into entries. Locks and ownership: see pager.h. */
 #include "consumer/pager.h"
 
 #include <stdlib.h>

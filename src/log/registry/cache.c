@@ -1,4 +1,7 @@
-/* registry: the cached entries and their counts. */
+/* registry: the cached entries and their counts.
+ *
+ * Locks and ownership: see registry_internal.h for the locks; this file takes none. The cache holds a reference to each
+ * entry, and an entry to its program. The thread that drops the last reference frees the object. */
 #include <stdlib.h>
 
 #include "registry/registry_internal.h"

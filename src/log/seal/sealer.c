@@ -1,4 +1,7 @@
-/* seal/sealer: a sealer's life and configuration, and which key store it uses. */
+/* seal/sealer: a sealer's life and configuration, and which key store it uses.
+ *
+ * Locks and ownership: the threads of a handle share its sealer; seal_internal.h says what the mutex guards. The sealer
+ * borrows the log. It opens a separate key or ledger database without the mutex, and closes it when it is freed. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,8 @@
-/* console/console: makes a console from the configuration, or for loopback. */
+/* console/console: makes a console from the configuration, or for loopback.
+ *
+ * Locks and ownership: the server's threads share a console; console_internal.h says what each lock guards.
+ * `provider_turn` is taken before `mutex`, and `store_turn` is held with neither. The gate's rules own the console.
+ * trilha_console_adopt() takes no mutex, because its caller holds the gate's write lock. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,8 @@
-/* serve/monitor: see monitor.h. */
+/* serve/monitor: see monitor.h.
+ *
+ * Locks and ownership: one thread checks the log without the mutex, then swaps its results in. Other threads get
+ * copies. The mutex guards the results and the schedule. It is released before the store is used, and before a lock of
+ * the gate, the sample or the outboxes is taken. trilha_monitor_free() joins the thread. */
 #include <stdlib.h>
 
 #include "base/error.h"

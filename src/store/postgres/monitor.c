@@ -3,7 +3,11 @@
  * A frozen server, or a proxy that forwards nothing, still acknowledges TCP keepalives, and a statement on it looks
  * like one that waits for a lock. The monitor tells them apart with a new connection to the same address. If that gets
  * no answer, it shuts the store's sockets down, which also ends a blocking libpq call inside a handler. It connects
- * only when an exchange stalls or the store is idle: a working store costs the server nothing. */
+ * only when an exchange stalls or the store is idle: a working store costs the server nothing.
+ *
+ * Locks and ownership: the first connection starts the thread, and trilha_pg_monitor_free() joins it. Connections are
+ * borrowed. The thread reaches them only under `lock`, so their owners may remove them at any time. It shuts down a
+ * duplicate of the socket, because libpq may have closed the original. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

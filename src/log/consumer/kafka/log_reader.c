@@ -1,7 +1,7 @@
 /* consumer/kafka/log_reader: the store works on the next page while the forwarder sends the current one.
  *
  * While most events of the log are forwarded, it reads all of them by a range scan, as a replay does. Otherwise, and at
- * the end of the log, it asks for its types. */
+ * the end of the log, it asks for its types. Threads and ownership: see log_reader.h. */
 #include "consumer/kafka/log_reader.h"
 
 #include "base/error.h"

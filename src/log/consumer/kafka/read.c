@@ -1,5 +1,5 @@
 /* consumer/kafka/read: turns the held records of one partition into event rows, and marks those that must not reach
- * the handler: other types, repeats and invalid records. */
+ * the handler: other types, repeats and invalid records. Threads and ownership: see kafka_internal.h. */
 #include <stdlib.h>
 
 #include "base/error.h"

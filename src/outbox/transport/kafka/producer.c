@@ -4,7 +4,11 @@
  * owns the link: it sends, delivers the reports and reconnects. The destination is held while there is no connection.
  *
  * librdkafka makes one request for each partition, and a request costs the broker far more than a record. Sendings are
- * therefore gathered while the relay begins more, or while others are unacknowledged. */
+ * therefore gathered while the relay begins more, or while others are unacknowledged.
+ *
+ * Locks and ownership: the relay's threads add sendings to `gathered`. The producer's thread takes them, reports their
+ * results and frees their `pending`. The mutex guards that list, the time to send it and the outage. It is never held
+ * across a call of the link or the relay. trilha_kafka_producer_free() joins the thread. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>

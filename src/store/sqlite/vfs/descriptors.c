@@ -3,7 +3,11 @@
  * close() drops every POSIX lock that the process holds on a file, including those of the application's own SQLite
  * connections. So the descriptors of a closed connection stay open, unlocked, while anyone holds a lock on the
  * database. The next connection to that file reuses them, and every later close tries again. POSIX locks belong to the
- * process, so this list does too. */
+ * process, so this list does too.
+ *
+ * Locks and ownership: one mutex guards the list, each entry's `in_use` and changes to its regions. It is held while
+ * entries are opened and destroyed, and across fork(). An entry belongs to its connection while `in_use` is set. After
+ * that, a close on any thread may free it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
