@@ -42,8 +42,8 @@ trilha_status trilha_bus_timed_out(unsigned timeout_ms, trilha_error *err) {
 
 trilha_status trilha_delivery_cancel(trilha_delivery *delivery) {
   delivery->outcome->cancelled = true;
-  trilha_buffer_add_string(&delivery->outcome->message,
-                           "the process shut down before the handler finished [ASYNC_CLOSED]");
+  delivery->outcome->own_text |= delivery->outcome->message.size == 0;
+  (void)!trilha_delivery_fail(delivery, "the delivery was cancelled by its handler or a shutdown [ASYNC_CLOSED]");
   return TRILHA_CANCELLED;
 }
 

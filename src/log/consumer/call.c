@@ -97,26 +97,24 @@ trilha_status trilha_call_prepare(trilha_caller *caller, trilha_call *call, tril
   return TRILHA_OK;
 }
 
-static trilha_status cancelled(trilha_error *err) {
-  return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
+/* Without one, events go to the colony's subscriptions. */
+static bool has_handler(const trilha_consumer_options *o) {
+  return o->handler != NULL || o->batch_handler != NULL;
 }
 
 static trilha_status run_handler(const trilha_caller *caller, trilha_call_state *state, trilha_error *err) {
   const trilha_consumer_options *o = caller->options;
-  if (o->handler == NULL && o->batch_handler == NULL)
+  if (!has_handler(o))
     return trilha_bus_deliver_now(caller->bus, o->colonia, state->opened, state->attempt.attempt, &state->outcome,
                                   &state->name, err);
-  if (caller->run != NULL) {
-    const trilha_status status = caller->run(caller->run_user, state, err);
-    return state->outcome.cancelled ? cancelled(err) : status;
-  }
+  if (caller->run != NULL) return caller->run(caller->run_user, state, err);
   if (caller->current != NULL) {
     atomic_store(&caller->current->since_ns, trilha_clock_monotonic_ns());
     atomic_store(&caller->current->sequence_number, state->opened->sequence_number);
   }
   trilha_protected_call(caller->bus, &state->attempt, &state->outcome);
   if (caller->current != NULL) atomic_store(&caller->current->sequence_number, 0);
-  return state->outcome.cancelled ? cancelled(err) : TRILHA_OK;
+  return TRILHA_OK;
 }
 
 static trilha_status check_commit(const trilha_caller *caller, const trilha_call *call, trilha_outcome *outcome,
@@ -189,9 +187,10 @@ static trilha_status settle(const trilha_caller *caller, const trilha_call *call
 
 trilha_status trilha_call_settle(trilha_caller *caller, trilha_call *call, trilha_call_state *state,
                                  trilha_error *err) {
-  if (!state->outcome.cancelled) return settle(caller, call, state, err);
+  const bool can_cancel = !call->op->counts_attempt_first && has_handler(caller->options);
+  if (!state->outcome.cancelled || !can_cancel) return settle(caller, call, state, err);
   (void)!call->op->postpone(call, &(trilha_error){0}); /* or the next run takes a stored attempt for a crash */
-  return cancelled(err);
+  return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "its handler or a shutdown cancelled the delivery");
 }
 
 /* *ret_split: a batch failed, and nothing was settled. */
@@ -202,10 +201,7 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
   trilha_status status = trilha_call_prepare(caller, call, &state, why);
   if (status == TRILHA_OK && state.outcome.message.size == 0) status = run_handler(caller, &state, why);
   if (status != TRILHA_OK && why != err) fail(&state.outcome, why->text, why->code);
-  if (status == TRILHA_OK || why != err)
-    status = settle(caller, call, &state, err);
-  else if (state.outcome.cancelled)
-    status = trilha_call_settle(caller, call, &state, err);
+  if (status == TRILHA_OK || why != err) status = trilha_call_settle(caller, call, &state, err);
   if (status != TRILHA_OK && caller->consumer != NULL) trilha_consumer_end_retry(caller->consumer);
   *ret_split = !state.outcome.success && call->count > 1;
   trilha_call_state_done(&state);

@@ -134,6 +134,44 @@ static void a_prepared_consumer_gets_what_is_published_before_it_runs_and_notice
   trilha_consumer_free(lost);
 }
 
+static trilha_status cancel(void *reason, const trilha_event *event, trilha_delivery *delivery) {
+  if (reason != NULL) (void)!trilha_delivery_fail(delivery, "%s", (const char *)reason);
+  return trilha_delivery_cancel(delivery);
+}
+
+static void a_cancelled_event_goes_to_the_next_run_with_or_without_a_time_limit(void **state) {
+  trilha *bus = begin(state);
+  handler h = {.succeeds_at = 1};
+  const trilha_consumer_options options = {
+      .colonia = colony, .types = &type_a, .type_count = 1, .handler = cancel, .once = true};
+  trilha_consumer *works = new_consumer(bus, colony, &h), *cancels = NULL;
+  CHECKED(trilha_consumer_new(bus, &options, &cancels, error));
+  CHECKED(trilha_consumer_run(works, error));
+  for (int round = 1; round <= 2; round++) {
+    publish_number(bus, "teste.a", round);
+    for (int run = 0; run < 7; run++) REFUSED(trilha_consumer_run(cancels, error), "ASYNC_CLOSED");
+    CHECKED(trilha_consumer_run(works, error));
+    assert_true(h.calls == round && count_letters_with(bus, NULL) == 0);
+    CHECKED(trilha_set_handler_timeout(bus, colony, AN_HOUR_MS, error));
+  }
+  trilha_consumer_free(works);
+  trilha_consumer_free(cancels);
+}
+
+static void a_subscription_that_cancels_gets_a_dead_letter_with_its_reason(void **state) {
+  trilha *bus = begin(state);
+  char reason[] = "no licence";
+  const trilha_subscription subscription = {.tipo = type_a, .colonia = colony, .handler = cancel, .user = reason};
+  trilha_dead_letters *letters = NULL;
+  int64_t id = 0;
+  CHECKED(trilha_subscribe(bus, &subscription, &id, error));
+  publish_number(bus, "teste.a", 1);
+  CHECKED(trilha_dead_letters_query(bus, NULL, &letters, error));
+  assert_int_equal(letters->count, 1);
+  assert_string_equal(letters->items->mensagem_erro, reason);
+  trilha_dead_letters_free(letters);
+}
+
 static void *run_often(void *consumer) {
   for (int i = 0; i < 5; i++)
     if (trilha_consumer_run(consumer, NULL) != TRILHA_OK) return consumer;
@@ -170,6 +208,8 @@ int main(void) {
       ON_A_FRESH_STORE(a_subscription_gets_its_dead_letter_at_the_limit_or_when_it_asks),
       ON_A_FRESH_STORE(a_subscription_that_waits_is_listed_and_unsubscribing_ends_the_wait),
       ON_A_FRESH_STORE(a_prepared_consumer_gets_what_is_published_before_it_runs_and_notices_a_lost_cursor),
+      ON_A_FRESH_STORE(a_cancelled_event_goes_to_the_next_run_with_or_without_a_time_limit),
+      ON_A_FRESH_STORE(a_subscription_that_cancels_gets_a_dead_letter_with_its_reason),
       ON_A_FRESH_STORE(ten_new_consumers_start_at_once_without_a_deadlock),
   };
   return cmocka_run_group_tests_name("consumer-retry", tests, NULL, NULL);

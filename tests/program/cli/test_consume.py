@@ -343,6 +343,20 @@ def test_script_with_windows_line_ends_uses_no_attempt_however_often_it_is_start
             assert len((store.path / "handled").read_text().splitlines()) == 3
 
 
+def test_dead_letter_reprocessed_by_a_consumer_names_the_program_that_cannot_start():
+    for more in ((), ("--concurrency", "3", "--order-by", "tenant_id")):
+        with Store() as store:
+            fill(store, "P")
+            os.chmod(store.write("handle", "#!/bin/sh\nexit 1\n"), 0o755)
+            process = store.start(*CONSUME, "--from", "start", *more, "--each", "--exec", "./handle")
+            wait_until(lambda: letters(store), "the event has failed")
+            store.write("handle", "#!/bin/sh\r\n")
+            assert store.run("dlq", "reprocess", "--colony", "D-4", "--wait", "1").status == 1
+            outcome = finish(process)
+            row, = letters(store)
+            assert outcome.status == 1 and row["mensagem_erro"].startswith("cannot run ./handle"), (outcome, row)
+
+
 def test_type_that_is_not_registered_is_told_and_waited_for():
     with Store() as store:
         outcome = store.run("consume", "--colony", "D-4", "--type", "pedido.criad", "--type", TYPE, "--once", "--exec", "true")

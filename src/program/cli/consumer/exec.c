@@ -167,8 +167,8 @@ static trilha_status start(trilha_cli_exec *exec, bool answers, trilha_delivery 
   if (trilha_cli_child_start(&exec->child, exec->argv, answers, &error) == TRILHA_OK) return TRILHA_OK;
   exec->broken = true;
   exec->error = error;
-  if (exec->give_up == NULL)
-    return trilha_delivery_fail_with_stack(delivery, trilha_text_of(error.text), (trilha_text){0});
+  const trilha_status failed = trilha_delivery_fail(delivery, "%s", error.text);
+  if (exec->give_up == NULL) return failed;
   exec->give_up(exec->give_up_user);
   return trilha_delivery_cancel(delivery);
 }
