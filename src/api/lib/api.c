@@ -91,11 +91,9 @@ trilha_status trilha_event_to_json(const trilha_event *event, char **ret_json, s
   trilha_event_write_json(&json, event);
   trilha_status status = trilha_buffer_check(&json, error);
   if (status != TRILHA_OK) return status;
-  size_t size;
-  char *text = trilha_buffer_take(&json, &size);
+  char *text = trilha_buffer_take(&json, ret_size);
   if (text == NULL) return trilha_error_no_memory(error);
   *ret_json = text;
-  if (ret_size != NULL) *ret_size = size;
   return TRILHA_OK;
 }
 

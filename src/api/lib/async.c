@@ -42,7 +42,6 @@ void trilha_async_close(trilha_async *take_async) {
 trilha_status trilha_events_to_json(const trilha_event *events, size_t count, char **ret_json, size_t *ret_size,
                                     trilha_error *error) {
   TRILHA_BUFFER_SCOPED json = {0};
-  size_t size = 0;
   if ((events == NULL && count != 0) || ret_json == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the events and ret_json must not be NULL");
   trilha_buffer_add_char(&json, '[');
@@ -53,9 +52,8 @@ trilha_status trilha_events_to_json(const trilha_event *events, size_t count, ch
   trilha_buffer_add_char(&json, ']');
   const trilha_status status = trilha_buffer_check(&json, error);
   if (status != TRILHA_OK) return status;
-  char *text = trilha_buffer_take(&json, &size);
+  char *text = trilha_buffer_take(&json, ret_size);
   if (text == NULL) return trilha_error_no_memory(error);
   *ret_json = text;
-  if (ret_size != NULL) *ret_size = size;
   return TRILHA_OK;
 }

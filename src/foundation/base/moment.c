@@ -2,6 +2,7 @@
 #include "base/moment.h"
 
 #include "base/clock.h"
+#include "base/error.h"
 
 static const int64_t day_ms = 86400000;
 static const int64_t longest_ms = 36500 * INT64_C(86400000);
@@ -51,4 +52,15 @@ bool trilha_timestamp_lacks_offset(trilha_text text) {
 
 const char *trilha_moment_expected(trilha_text refused) {
   return trilha_timestamp_lacks_offset(refused) ? TRILHA_MOMENT_WITH_OFFSET : TRILHA_MOMENT_FORMS;
+}
+
+trilha_status trilha_moment_bound(trilha_text text, bool is_start, int64_t step_us, int64_t *ret_us,
+                                  trilha_error *err) {
+  if (text.data == NULL) return TRILHA_OK;
+  if (!trilha_moment_parse(text, trilha_clock_wall_us(), ret_us))
+    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
+                            is_start ? "start" : "end", trilha_moment_expected(text));
+  if (is_start) *ret_us = trilha_timestamp_clamp(*ret_us + step_us - 1);
+  *ret_us -= (*ret_us % step_us + step_us) % step_us;
+  return TRILHA_OK;
 }

@@ -24,4 +24,9 @@ bool trilha_timestamp_lacks_offset(trilha_text text);
 /* What a refused point in time must be: one of the two texts above. */
 const char *trilha_moment_expected(trilha_text refused);
 
+/* Reads the start or the end of a filter's time range, moved inwards to a multiple of `step_us`. It then selects the
+ * same rows, if their times are such multiples. An absent text leaves *ret_us as it is. */
+trilha_status trilha_moment_bound(trilha_text text, bool is_start, int64_t step_us, int64_t *ret_us, trilha_error *err);
+enum { TRILHA_LOG_TIME_STEP_US = 10000 };
+
 #endif

@@ -53,7 +53,6 @@ typedef struct trilha_set {
 } trilha_set;
 
 void trilha_set_add(trilha_set *set, uint32_t low, uint32_t high, trilha_arena *arena);
-void trilha_set_add_set(trilha_set *set, const trilha_set *other, trilha_arena *arena);
 void trilha_set_finish(trilha_set *set);
 void trilha_set_invert(trilha_set *set, trilha_arena *arena); /* of a finished set; finished again */
 bool trilha_set_has(const trilha_set *set, uint32_t code_point);

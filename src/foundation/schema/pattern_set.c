@@ -18,10 +18,6 @@ void trilha_set_add(trilha_set *set, uint32_t low, uint32_t high, trilha_arena *
   set->ranges[set->count++] = (trilha_range){low, high};
 }
 
-void trilha_set_add_set(trilha_set *set, const trilha_set *other, trilha_arena *arena) {
-  for (size_t i = 0; i < other->count; i++) trilha_set_add(set, other->ranges[i].low, other->ranges[i].high, arena);
-}
-
 static int compare_ranges(const void *a, const void *b) {
   const trilha_range *x = a, *y = b;
   return x->low < y->low ? -1 : x->low > y->low;

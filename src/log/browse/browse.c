@@ -57,17 +57,9 @@ static trilha_status run(trilha_store *store, search *s, trilha_error *err) {
   return trilha_statement_on_log(store, &page, err);
 }
 
-/* Stored times are multiples of 1/100 s, so a bound selects the same rows after moving inwards to one. */
 static trilha_status time_bound(trilha_text text, bool is_start, trilha_value *ret_value, trilha_error *err) {
-  enum { CENTI_US = 10000 };
-  int64_t us = 0;
-  if (text.data == NULL) return TRILHA_OK;
-  if (!trilha_moment_parse(text, trilha_clock_wall_us(), &us))
-    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
-                            is_start ? "start" : "end", trilha_moment_expected(text));
-  if (is_start) us = trilha_timestamp_clamp(us + CENTI_US - 1);
-  *ret_value = (trilha_value){.kind = TRILHA_VALUE_TIME, .number = us - (us % CENTI_US + CENTI_US) % CENTI_US};
-  return TRILHA_OK;
+  if (text.data != NULL) *ret_value = (trilha_value){.kind = TRILHA_VALUE_TIME};
+  return trilha_moment_bound(text, is_start, TRILHA_LOG_TIME_STEP_US, &ret_value->number, err);
 }
 
 static bool any_given(const trilha_value *values, size_t count) {

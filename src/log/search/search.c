@@ -12,19 +12,6 @@
 
 enum { WINDOW_PER_ROW = 8, WINDOW_GROWTH = 4, WINDOW_MAX = 1 << 18, QUICK_STEP_MS = 100, TIMEOUT_MS_MAX = 86400000 };
 
-/* Stored times are multiples of 1/100 s, so a bound selects the same rows after moving inwards to one. */
-static trilha_status read_time(trilha_text text, bool is_start, int64_t *ret_us, trilha_error *err) {
-  enum { CENTI_US = 10000 };
-  int64_t us = 0;
-  if (text.data == NULL) return TRILHA_OK;
-  if (!trilha_moment_parse(text, trilha_clock_wall_us(), &us))
-    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
-                            is_start ? "start" : "end", trilha_moment_expected(text));
-  if (is_start) us = trilha_timestamp_clamp(us + CENTI_US - 1);
-  *ret_us = us - (us % CENTI_US + CENTI_US) % CENTI_US;
-  return TRILHA_OK;
-}
-
 /* Leaves out `sequence` and all that come before it in the scan's direction. */
 static void skip_through(trilha_scan *scan, int64_t sequence) {
   trilha_event_filter *f = &scan->filter;
@@ -61,8 +48,10 @@ static trilha_status read_filters(const trilha_search *s, trilha_scan *scan, tri
   if (s->after != 0) skip_through(scan, s->after);
   if (f->has_correlacao_id && !trilha_uuid_parse(s->correlacao_id, f->correlacao_id))
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "correlacao_id must be a UUID");
-  const trilha_status status = read_time(s->from, true, &f->timestamp_inicio_us, err);
-  return status == TRILHA_OK ? read_time(s->to, false, &f->timestamp_fim_us, err) : status;
+  const trilha_status status =
+      trilha_moment_bound(s->from, true, TRILHA_LOG_TIME_STEP_US, &f->timestamp_inicio_us, err);
+  return status == TRILHA_OK ? trilha_moment_bound(s->to, false, TRILHA_LOG_TIME_STEP_US, &f->timestamp_fim_us, err)
+                             : status;
 }
 
 static bool has_range(const trilha_scan *scan) {

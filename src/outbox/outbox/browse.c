@@ -335,13 +335,8 @@ static trilha_status search_aggregate(trilha_outbox *outbox, const trilha_outbox
 }
 
 static trilha_status time_value(trilha_text text, bool is_start, trilha_value *ret_value, trilha_error *err) {
-  int64_t us = 0;
-  if (text.data == NULL) return TRILHA_OK;
-  if (!trilha_moment_parse(text, trilha_clock_wall_us(), &us))
-    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
-                            is_start ? "start" : "end", trilha_moment_expected(text));
-  *ret_value = trilha_value_number(us);
-  return TRILHA_OK;
+  if (text.data != NULL) *ret_value = trilha_value_number(0);
+  return trilha_moment_bound(text, is_start, 1, &ret_value->number, err);
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *err) {

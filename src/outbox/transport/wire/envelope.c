@@ -74,10 +74,8 @@ trilha_status trilha_envelope_to_json(const trilha_envelope *envelope, char **re
   trilha_envelope_write_json(&json, envelope);
   trilha_status status = trilha_buffer_check(&json, error);
   if (status != TRILHA_OK) return status;
-  size_t size;
-  char *text = trilha_buffer_take(&json, &size);
+  char *text = trilha_buffer_take(&json, ret_size);
   if (text == NULL) return trilha_error_no_memory(error);
   *ret_json = text;
-  if (ret_size != NULL) *ret_size = size;
   return TRILHA_OK;
 }
