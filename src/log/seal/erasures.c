@@ -23,8 +23,9 @@ void trilha_erasures_done(trilha_erasures *list) {
 
 trilha_status trilha_erasures_open(trilha_erasures *list, trilha_sealer *sealer, trilha_error *err) {
   list->sealer = sealer;
-  const trilha_status status = trilha_sealer_index_row(sealer, false, &list->index, err);
+  trilha_status status = trilha_sealer_index_row(sealer, false, &list->index, err);
   list->store = trilha_key_name_format(&list->index.name);
+  if (status == TRILHA_OK) status = trilha_sealer_copy_depth(sealer, &list->copy_depth, err);
   return status == TRILHA_OK ? trilha_sealer_key_store(sealer, &list->keys, err) : status;
 }
 
@@ -55,6 +56,7 @@ trilha_status trilha_erasures_add(trilha_erasures *list, const trilha_ledger_ent
   trilha_erasure_item item = {
       .entry = {.name = entry->name, .erased_ms = entry->erased_ms, .tenant_id = entry->tenant_id}};
   memcpy(item.entry.key_store, list->store.id, sizeof item.entry.key_store);
+  item.entry.copy_depth = list->copy_depth;
   if (entry->tenant_id.data != NULL &&
       (item.entry.tenant_id.data = trilha_arena_copy(&list->arena, entry->tenant_id)) == NULL)
     return trilha_error_no_memory(err);

@@ -1,6 +1,7 @@
 /* seal/ledger: the ledger's lines, and reading and appending them wherever it is kept.
  *
- * A header has the members of an erasure too, for a key store that does not exist, so that release 0.2.0 skips it. */
+ * A header has the members of an erasure too, for a key store that does not exist, so that release 0.2.0 skips it.
+ * So does an erasure of a detached copy, whose real names are in members of their own. */
 #include "seal/ledger.h"
 
 #include <inttypes.h>
@@ -29,6 +30,14 @@ static bool copy_id(trilha_text id, char out[17]) {
   return true;
 }
 
+/* An original's lines have no depth. */
+static bool parse_depth(trilha_text text, int64_t *ret_depth) {
+  char digits[17], *end = NULL;
+  if (!copy_id(text, digits)) return text.data == NULL;
+  *ret_depth = strtoll(digits, &end, 10);
+  return *end == '\0' && *ret_depth > 0;
+}
+
 trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *ret_entry) {
   static const char bom[] = "\xEF\xBB\xBF";
   const trilha_json_document *document = NULL;
@@ -43,16 +52,18 @@ trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, 
                                      .is_header = format.data != NULL,
                                      .kid = trilha_json_member_string(object, "kid"),
                                      .wrapped = trilha_json_member_string(object, "wrapped"),
-                                     .log_since = trilha_json_member_string(object, "log_since"),
-                                     .of_copy = trilha_json_member_string(object, "copy").data != NULL};
+                                     .log_since = trilha_json_member_string(object, "log_since")};
+  if (!parse_depth(trilha_json_member_string(object, "copy_depth"), &ret_entry->copy_depth)) return TRILHA_INVALID;
   if (ret_entry->is_header)
     return trilha_text_is(format, FORMAT) && copy_id(trilha_json_member_string(object, "of"), ret_entry->key_store)
                ? TRILHA_OK
                : TRILHA_INVALID;
-  const bool ok = trilha_key_name_parse(trilha_json_member_string(object, "titular_id"),
-                                        trilha_json_member_string(object, "key_id"), &ret_entry->name) &&
-                  copy_id(trilha_json_member_string(object, "key_store"), ret_entry->key_store) &&
-                  ret_entry->erased_ms != 0;
+  const bool of_copy = ret_entry->copy_depth != 0;
+  const bool ok =
+      trilha_key_name_parse(trilha_json_member_string(object, of_copy ? "copy_titular_id" : "titular_id"),
+                            trilha_json_member_string(object, of_copy ? "copy_key_id" : "key_id"), &ret_entry->name) &&
+      copy_id(trilha_json_member_string(object, of_copy ? "of" : "key_store"), ret_entry->key_store) &&
+      ret_entry->erased_ms != 0;
   return ok ? TRILHA_OK : TRILHA_INVALID;
 }
 
@@ -63,16 +74,22 @@ static void add_member(trilha_buffer *out, const char *name, trilha_text value) 
 }
 
 void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry) {
-  const trilha_key_name_text name = trilha_key_name_format(&entry->name);
+  trilha_key_name_text name = trilha_key_name_format(&entry->name);
+  const bool of_copy = entry->copy_depth != 0;
   char erased_at[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(entry->erased_ms * 1000, erased_at);
   trilha_buffer_add_char(lines, '{');
   if (entry->is_header) trilha_buffer_add_format(lines, "\"format\":\"" FORMAT "\",\"of\":\"%s\",", entry->key_store);
+  if (of_copy) trilha_buffer_add_format(lines, "\"copy_depth\":\"%" PRId64 "\",", entry->copy_depth);
+  if (of_copy && !entry->is_header) {
+    trilha_buffer_add_format(lines, "\"of\":\"%s\",\"copy_titular_id\":\"%s\",\"copy_key_id\":\"%s\",",
+                             entry->key_store, name.subject, name.id);
+    name = trilha_key_name_format(&(trilha_key_name){0});
+  }
   trilha_buffer_add_format(lines, "\"erased_at\":\"%s\",\"titular_id\":\"%s\",\"key_id\":\"%s\",\"key_store\":\"%s\"",
-                           erased_at, name.subject, name.id, entry->is_header ? "none" : entry->key_store);
+                           erased_at, name.subject, name.id, entry->is_header || of_copy ? "none" : entry->key_store);
   add_member(lines, "tenant_id", entry->tenant_id);
   add_member(lines, "log_since", entry->log_since);
-  add_member(lines, "copy", trilha_text_of(entry->of_copy ? "detached" : NULL));
   add_member(lines, "kid", entry->kid);
   add_member(lines, "wrapped", entry->wrapped);
   trilha_buffer_add_string(lines, "}\n");
@@ -204,7 +221,8 @@ typedef struct scan {
   trilha_sealer *sealer;
   trilha_ledger_reading *reading;
   trilha_json_reader *reader;
-  bool seeks_mark; /* the next line must be reading->after */
+  bool seeks_mark;    /* the next line must be reading->after */
+  int64_t copy_depth; /* of this key store; -1 until a line needs it */
 } scan;
 
 static bool is_blank(trilha_text line) {
@@ -243,7 +261,11 @@ static trilha_status visit_line(void *user, int64_t position, trilha_text line, 
                             "repair it from a copy, or upgrade. A ledger is UTF-8, with one entry on each line",
                             is_database(s->sealer) ? "number" : "byte", position, trilha_ledger_name(s->sealer));
   r->last = mark_of(position, line);
-  return r->visit(r->user, &entry, err);
+  if (entry.copy_depth != 0 && s->copy_depth < 0) status = trilha_sealer_copy_depth(s->sealer, &s->copy_depth, err);
+  if (status != TRILHA_OK) return status;
+  if (entry.copy_depth == 0 || entry.copy_depth <= s->copy_depth) return r->visit(r->user, &entry, err);
+  r->skipped_copy = true;
+  return TRILHA_OK;
 }
 
 static trilha_status read_from(scan *s, int64_t position, trilha_error *err) {
@@ -254,8 +276,8 @@ static trilha_status read_from(scan *s, int64_t position, trilha_error *err) {
 }
 
 trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading, trilha_error *err) {
-  scan s = {.sealer = sealer, .reading = reading, .seeks_mark = reading->after.digest != 0};
-  reading->continued = reading->cut = false;
+  scan s = {.sealer = sealer, .reading = reading, .seeks_mark = reading->after.digest != 0, .copy_depth = -1};
+  reading->continued = reading->cut = reading->skipped_copy = false;
   reading->last = (trilha_ledger_mark){0};
   trilha_status status = read_from(&s, reading->after.position, err);
   if (s.seeks_mark && reading->exists && (status == TRILHA_OK || status == TRILHA_CANCELLED)) {

@@ -20,7 +20,7 @@ typedef struct trilha_ledger_entry {
   /* Of a header: the wrapped key of subject ids, which a backup from before the first sealed event lacks, and when the
    * log's first type was registered, which identifies that backup. */
   trilha_text kid, wrapped, log_since;
-  bool of_copy; /* of a header: a detached copy of the database wrote it */
+  int64_t copy_depth; /* how often the key store that wrote it had been detached */
 } trilha_ledger_entry;
 
 /* The entry is borrowed for the call. */
@@ -33,6 +33,7 @@ typedef struct trilha_ledger_reading {
   bool exists, continued;  /* out: there is a file or a database; it has the line `after` */
   trilha_ledger_mark last; /* out */
   bool cut;                /* out: it ends in part of a line, which was skipped */
+  bool skipped_copy;       /* out: it has lines of a detached copy */
 } trilha_ledger_reading;
 
 /* --- ledger.c ---------------------------------------------------------------------------------------------- */
@@ -40,6 +41,8 @@ typedef struct trilha_ledger_reading {
 trilha_status trilha_ledger_need(const trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* The path, or the URL without its secrets. */
 const char *trilha_ledger_name(trilha_sealer *sealer);
+/* Skips the lines of key stores that were detached more often than this one: a copy has the keys of its original, and
+ * must not erase them there. */
 trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading,
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry);
@@ -82,6 +85,7 @@ typedef struct trilha_erasures {
   trilha_store *keys;
   trilha_key_row index;
   trilha_key_name_text store;
+  int64_t copy_depth;
   trilha_arena arena;
   trilha_buffer items;
   /* What loading found. */

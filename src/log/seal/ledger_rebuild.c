@@ -48,7 +48,7 @@ static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *ind
                                 .kid = trilha_text_of(index->kid),
                                 .wrapped = trilha_text_of(index->wrapped),
                                 .log_since = trilha_text_of(since)};
-  if (status == TRILHA_OK) status = trilha_log_is_detached(sealer->parts.log, &header.of_copy, err);
+  if (status == TRILHA_OK) status = trilha_sealer_copy_depth(sealer, &header.copy_depth, err);
   memcpy(header.key_store, trilha_key_name_format(&index->name).id, sizeof header.key_store);
   trilha_ledger_format(lines, &header);
   return status;
@@ -227,19 +227,17 @@ static trilha_status require_no_restore(trilha_sealer *sealer, trilha_error *err
 static trilha_status refuse_original(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
   const trilha_erasures *ledger = user;
   if (strcmp(entry->key_store, ledger->store.id) != 0) return TRILHA_OK;
-  if (entry->of_copy) return TRILHA_CANCELLED;
+  if (entry->copy_depth != 0) return TRILHA_CANCELLED;
   return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
-                          "this database is a detached copy, and the erasure ledger %s is that of its original, where "
-                          "the same people would be erased: set erasure_ledger (TRILHA_ERASURE_LEDGER) to a new file",
+                          "this database is a detached copy, and the erasure ledger %s is that of its original: "
+                          "set erasure_ledger (TRILHA_ERASURE_LEDGER) to a new file",
                           trilha_ledger_name(ledger->sealer));
 }
 
-/* A copy has its original's keys, so the original would apply what the copy writes into their common ledger. */
+/* The original would skip a copy's lines, but a copy that uses its ledger is misconfigured. */
 static trilha_status require_own_ledger(trilha_erasures *ledger, trilha_error *err) {
   trilha_ledger_reading reading = {.visit = refuse_original, .user = ledger};
-  bool detached = false;
-  trilha_status status = trilha_log_is_detached(ledger->sealer->parts.log, &detached, err);
-  if (status == TRILHA_OK && detached) status = trilha_ledger_read(ledger->sealer, &reading, err);
+  const trilha_status status = ledger->copy_depth == 0 ? TRILHA_OK : trilha_ledger_read(ledger->sealer, &reading, err);
   return status == TRILHA_CANCELLED ? TRILHA_OK : status;
 }
 
@@ -247,7 +245,7 @@ static trilha_status require_own_ledger(trilha_erasures *ledger, trilha_error *e
 static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, trilha_text reason, int64_t *ret_count,
                              trilha_error *err) {
   trilha_sealer *sealer = ledger->sealer;
-  TRILHA_ERASURES_SCOPED lacking = {.store = ledger->store};
+  TRILHA_ERASURES_SCOPED lacking = {.store = ledger->store, .copy_depth = ledger->copy_depth};
   TRILHA_BUFFER_SCOPED lines = {0};
   trilha_status status = find_lacking(ledger, &lacking, err);
   *ret_count = (int64_t)trilha_erasures_size(&lacking);

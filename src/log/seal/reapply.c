@@ -120,7 +120,8 @@ static trilha_status require_complete(trilha_erasures *list, trilha_error *err) 
 
 /* --- applying all of it ------------------------------------------------------------------------------------ */
 
-static trilha_status skip_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+static trilha_status note_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+  *(bool *)user = true;
   return TRILHA_OK;
 }
 
@@ -128,10 +129,11 @@ static trilha_status skip_entry(void *user, const trilha_ledger_entry *entry, tr
  * payloads of people who were erased later. An installation that has never sealed has no ledger, so this only warns. */
 static trilha_status warn_without_ledger(trilha_sealer *sealer, trilha_error *err) {
   TRILHA_BUFFER_SCOPED kinds = {0};
-  trilha_ledger_reading reading = {.visit = skip_entry};
+  bool has_entry = false;
+  trilha_ledger_reading reading = {.visit = note_entry, .user = &has_entry};
   trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
   if (status == TRILHA_OK && sealer->ledger != NULL) status = trilha_ledger_read(sealer, &reading, err);
-  if (status == TRILHA_OK && kinds.size != 0 && !reading.exists)
+  if (status == TRILHA_OK && kinds.size != 0 && (!reading.exists || (reading.skipped_copy && !has_entry)))
     trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_absent",
                 "a type has sealed fields, and no erasure ledger was found: if anybody was erased after the backup, "
                 "supply the ledger and run `trilha subject reapply` before the workers start",

@@ -201,7 +201,8 @@ struct trilha_sealer {
 /* Opens the database at `url` once, and keeps it in *slot. */
 trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, trilha_store *_Atomic *slot,
                                        trilha_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) TRILHA_MUST_USE;
+/* How often the key store was detached: 0 in an original, 2 in a copy of a copy. */
+trilha_status trilha_sealer_copy_depth(trilha_sealer *sealer, int64_t *ret_depth, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store,
                                       trilha_error *err) TRILHA_MUST_USE;
 /* Reads the row of the key that computes subject ids, whose id also identifies the key store. With `create` it is made

@@ -126,11 +126,10 @@ static trilha_status count_detachments(trilha_store *store, int64_t *ret_times, 
   return status;
 }
 
-trilha_status trilha_log_is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
-  int64_t times = 0;
-  const trilha_status status = count_detachments(log, &times, err);
-  *ret_detached = times != 0;
-  return status;
+trilha_status trilha_sealer_copy_depth(trilha_sealer *sealer, int64_t *ret_depth, trilha_error *err) {
+  trilha_store *keys = NULL;
+  const trilha_status status = trilha_sealer_key_store(sealer, &keys, err);
+  return status == TRILHA_OK ? count_detachments(keys, ret_depth, err) : status;
 }
 
 /* Reads which key store the log uses; with an id, a log that has none gets that one. */

@@ -248,33 +248,83 @@ def test_a_detached_copy_does_not_erase_in_the_ledger_of_its_original():
         assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
 
 
-def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
-    def detach_copy_of(database, name):
-        scene.app = database
-        copy = scene.backup(name)
-        address = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
-        copy.run("restore", "detach", "--confirm", address, *WHY)
-        return copy
+def detach_copy_of(scene, database, name):
+    scene.app = database
+    copy = scene.backup(name)
+    address = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+    copy.run("restore", "detach", "--confirm", address, *WHY)
+    return copy
 
+
+def test_an_original_skips_the_erasures_in_a_ledger_that_its_detached_copy_began():
+    for in_database in (False, True):
+        with Scene() as scene:
+            site, original = Site(scene), scene.app
+            unsealed = scene.backup("unsealed")
+            site.send(person("ana", "stays"), person("bia", "goes"))
+            backup = scene.backup()
+            site.ledger.unlink()
+            if in_database:
+                home = scene.database("ledger")
+                home.run("init")
+                site.env["TRILHA_ERASURE_LEDGER"] = home.url
+            site.db = detach_copy_of(scene, original, "staging")
+            site.forget("ana")
+            site.db = original
+            assert site.opened() == [whole("ana", "stays"), whole("bia", "goes")]
+            site.db = unsealed
+            assert "no erasure ledger was found" in site.restore("begin").err
+            site.db = backup
+            assert "ERASURE_LEDGER_MISSING" in site.restore("begin", status=2).err
+            site.db = original
+            site.forget("bia")
+            site.run("subject", "reapply")
+            site.db = backup
+            site.restore("begin")
+            for site.db in (original, backup):
+                assert site.opened() == [whole("ana", "stays"), ERASED] and len(site.wrapped_keys()) == 1
+
+
+def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_originals():
+    with Scene() as scene:
+        site, people, backups = Site(scene), ("ana", "bia", "cid"), []
+        site.send(*(person(who, "stays") for who in people))
+        original = site.db
+        staging = detach_copy_of(scene, original, "staging")
+        for who, site.db in zip(people, (original, staging, detach_copy_of(scene, staging, "laptop"))):
+            scene.app = site.db
+            backups.append(scene.backup(f"with_{who}"))
+            site.forget(who, TRILHA_ERASURE_LEDGER=who)
+        ledgers = [(site.folder.path / who).read_text() for who in people]
+        for joined in (reversed(ledgers), ledgers):
+            site.ledger.write_text("".join(joined))
+            for erased, site.db in enumerate(backups, 1):
+                site.run("subject", "reapply")
+                assert site.opened() == [ERASED] * erased + [whole(who, "stays") for who in people[erased:]]
+        # Release 0.2.0 goes by these members.
+        assert {(line["titular_id"], line["key_store"]) for line in parsed(ledgers[1])} == {("0" * 32, "none")}
+
+
+def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
     with Scene() as scene:
         keys, log = scene.app, scene.database("log")
         keys.run("init")
         scene.app = log
         site = Site(scene, TRILHA_KEY_DATABASE=keys.url)
         site.send(person("ana", "stays"), person("bia", "stays"))
-        site.db = detach_copy_of(log, "staging_log")
+        site.db = detach_copy_of(scene, log, "staging_log")
         staging = {"TRILHA_ERASURE_LEDGER": "staging"}
         assert "KEY_DATABASE_MISMATCH" in site.forget("ana", status=2, **staging).err
         assert "KEY_DATABASE_MISMATCH" in site.run("subject", "rotate", *WHY, status=2, **staging).err
         assert "KEY_DATABASE_MISMATCH" in site.run("doctor", status=1, **staging).out
 
-        staging_keys = detach_copy_of(keys, "staging_keys")
+        staging_keys = detach_copy_of(scene, keys, "staging_keys")
         site.forget("ana", TRILHA_KEY_DATABASE=staging_keys.url, **staging)
 
-        site.db = detach_copy_of(site.db, "laptop_log")
+        site.db = detach_copy_of(scene, site.db, "laptop_log")
         laptop = {"TRILHA_ERASURE_LEDGER": "laptop"}
         assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_KEY_DATABASE=staging_keys.url, **laptop).err
-        site.forget("bia", TRILHA_KEY_DATABASE=detach_copy_of(staging_keys, "laptop_keys").url, **laptop)
+        site.forget("bia", TRILHA_KEY_DATABASE=detach_copy_of(scene, staging_keys, "laptop_keys").url, **laptop)
 
         site.db = log
         assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_KEY_DATABASE=staging_keys.url).err
@@ -287,7 +337,7 @@ def test_a_detached_copy_does_not_change_the_key_database_of_its_original():
         site.grant("open")
         site.send(person("bia", "new"))
         assert site.opened() == [whole("bia", "new")]
-        site.db = detach_copy_of(site.db, "copy_of_new")
+        site.db = detach_copy_of(scene, site.db, "copy_of_new")
         assert "KEY_DATABASE_MISMATCH" in site.forget("bia", status=2, TRILHA_ERASURE_LEDGER="copy").err
 
 
