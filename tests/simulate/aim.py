@@ -40,8 +40,8 @@ class Aim:
         traffic = {name: weight for name, weight in usable.items() if OPERATIONS[name].always and not OPERATIONS[name].once}
         if index < FIRST_AIMED_STEP or chance(self.seed, index, "aimed") > AIMED_SHARE:
             return traffic
-        done = set(world.performed)
-        wanted = self.wanted.intersection(itertools.product(swarm, repeat=2)).difference(itertools.combinations(world.performed, 2))
+        done = set(world.effective)
+        wanted = self.wanted.intersection(itertools.product(swarm, repeat=2)).difference(itertools.combinations(world.effective, 2))
         gains = dict.fromkeys(swarm, 0)
         for first, second in wanted:
             gains[second if first in done else first] += 1 + 3 * ((first, second) == self.pair)

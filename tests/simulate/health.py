@@ -19,7 +19,17 @@ def findings(world):
     found = [row for row in result.rows if row["level"] != "ok"]
     require(result.rows and result.returncode == any(row["level"] == "problem" for row in found), 6,
             "the exit status of `trilha doctor` does not match its findings", result.text[-1500:])
+    for row in found:
+        require_known_options(world, row["fix"] or "")
     return found
+
+
+def require_known_options(world, command):
+    """The simulator starts workers, consumers and services in its own way, so their printed commands are only parsed."""
+    if re.match(r"trilha (worker run|consume|serve)\b", command):
+        words, options = shlex.split(command.partition(" --exec ")[0])[1:], re.findall(r"^trilha \w+|--[a-z-]+", command)
+        result = world.installation.once((world.program, *options), lambda: world.run(*words, "--help", may_fail=True, quiet=True))
+        require(not result.returncode, 7, "`trilha doctor` prints a command that is not understood", f"{command}\n{result.text}")
 
 
 def describe(found):
@@ -27,17 +37,17 @@ def describe(found):
 
 
 def expectations(world):
-    """Yields (what is wrong, subject or None, checks that may report it, levels that are enough)."""
+    """Yields (what is wrong, fields that a finding must not contradict, checks that may report it, levels that are enough)."""
     model = world.model
     for colony in (each for each in model.colonies if model.owed(each)):
-        yield "a consumer is behind", "log", CONSUMER_CHECKS, ("problem", "warning") if colony in model.paused else ("problem",)
+        yield "a consumer is behind", {"subject": "log", "colonia": colony}, CONSUMER_CHECKS, ("problem", "warning") if colony in model.paused else ("problem",)
     for destination in model.destinations():
         for outbox in (each for each in OUTBOXES if any(item.outbox == each for item in model.owed(destination))):
             levels = ("problem", "warning") if (outbox, destination) in model.paused else ("problem",)
-            yield f"messages for {destination} are stuck", f"outbox {outbox}", LANE_CHECKS, levels
+            yield f"messages for {destination} are stuck", {"subject": f"outbox {outbox}", "destination": destination}, LANE_CHECKS, levels
     for name, cause in world.causes.items():
         if cause.shows:
-            yield name, None, {cause.shows}, ("problem", cause.level)
+            yield name, {}, {cause.shows}, ("problem", cause.level)
 
 
 def check_honest(world):
@@ -47,9 +57,9 @@ def check_honest(world):
     world.model.doubts &= {row["check"] for row in problems}
     explained = world.model.doubts | {check for cause in world.causes.values() for check in cause.may_show}
     unexplained = [row for row in problems if row["check"] not in explained]
-    for what, subject, checks, levels in expectations(world):
-        matching = [row for row in found if row["check"] in checks and subject in (None, row["subject"])]
-        halted = subject and world.is_halted()
+    for what, about, checks, levels in expectations(world):
+        matching = [row for row in found if row["check"] in checks and all(row.get(name) in (None, value) for name, value in about.items())]
+        halted = about and world.is_halted()
         require(halted or any(row["level"] in levels for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
         unexplained = [row for row in unexplained if row not in matching]
     for outbox, routes in world.model.routes.items():

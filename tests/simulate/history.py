@@ -8,8 +8,8 @@ import health
 import properties
 from aim import Aim
 from chance import chance, pick, pick_weighted
-from model import Violation
-from registry import HOOKS, OPERATIONS
+from model import Violation, require
+from registry import HOOKS, IDLE, OPERATIONS, STORES
 from world import Refused, Setup, World
 
 STEPS = 30
@@ -22,6 +22,7 @@ class Step:
     name: str
     arguments: dict
     commands: list = dataclasses.field(default_factory=list)
+    idle: bool = False
 
     def __str__(self):
         return f"{self.name}({', '.join(f'{name}={value!r}' for name, value in self.arguments.items())})"
@@ -41,16 +42,28 @@ class History:
         for step in self.steps:
             lines += [str(step), *(f"    # {command}" for command in step.commands)]
         if self.final_commands:
-            lines += ["# Every history ends with check() and recover().", *(f"    # {command}" for command in self.final_commands)]
+            lines += ["# Every history ends with check(), and with recover() if anything is broken.", *(f"    # {command}" for command in self.final_commands)]
         return "\n".join(lines) + "\n"
 
 
+def parse_step(statement):
+    match statement:
+        case ast.Expr(ast.Call(ast.Name(name), [], keywords)):
+            return Step(name, {word.arg: ast.literal_eval(word.value) for word in keywords})
+    raise ValueError(f"line {statement.lineno}: write a step as name(argument='value')")
+
+
 def parse(script):
-    setup, *steps = (Step(line.value.func.id, {word.arg: ast.literal_eval(word.value) for word in line.value.keywords})
-                     for line in ast.parse(script).body)
+    """Raises ValueError or SyntaxError."""
+    setup, *steps = [*map(parse_step, ast.parse(script.removeprefix("\ufeff")).body)] or [None]
+    if not setup or setup.name != "setup" or setup.arguments.keys() - vars(Setup()) or Setup(**setup.arguments).store not in STORES:
+        raise ValueError(f"a script begins with setup(), which takes store ({' or '.join(STORES)}), release and options")
     for step in steps:
         if step.name not in OPERATIONS or set(step.arguments) != set(OPERATIONS[step.name].choices):
             raise ValueError(f"{step}: no operation has this name and these arguments; see simulate.py --list")
+        for name, choices in OPERATIONS[step.name].choices.items():
+            if step.arguments[name] not in choices:
+                raise ValueError(f"{step}: {name} must be one of {tuple(dict.fromkeys(choices))}")
     return History(Setup(**setup.arguments), steps)
 
 
@@ -87,8 +100,10 @@ def perform(world, step):
     world.commands = step.commands
     before = properties.reads(world) if operation.maintenance else None
     with contextlib.suppress(Refused):
-        operation.run(world, **step.arguments)
+        step.idle = operation.run(world, **step.arguments) is IDLE
     world.performed.append(step.name)
+    if not step.idle:
+        world.effective.append(step.name)
     for each in HOOKS["step"]:
         each(world)
     world.raise_outside_errors()
@@ -120,6 +135,15 @@ def run(installation, setup, steps_for):
 
 def repeat(installation, history):
     return run(installation, history.setup, lambda _: history.steps)
+
+
+def run_script(installation, history):
+    """Unlike `repeat`, it fails at a step that does not apply."""
+    def steps(world):
+        for number, step in enumerate(history.steps, 1):
+            require(OPERATIONS[step.name].applies(world), 0, f"the script's {step.name}() does not apply to its setup and earlier steps", f"step {number}")
+            yield step
+    return run(installation, history.setup, steps)
 
 
 def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset(), wanted=()):

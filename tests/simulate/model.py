@@ -107,6 +107,7 @@ class Model:
         self.versions = {name: "1.0.0" for name in TYPES}
         self.calls, self.being_erased = [], []
         self.failed = set()  # (colony, event id) of every dead letter that was ever listed
+        self.refused = set()  # (colony, event id) of every call that ever failed
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
         self.paused = set()  # colonies, and (outbox, destination)
         self.held = False  # by a restore that has begun
@@ -156,6 +157,7 @@ class Model:
         self.calls.append(call)
         (self.done[call.sink].add if call.succeeded else self.done[call.sink].discard)(call.item)
         if call.types and not call.succeeded:
+            self.refused.add((call.sink, call.item.id))
             call.item.excused.discard(call.sink)  # it came again after a cursor move, and has a new dead letter
 
     def owed(self, sink):

@@ -1,8 +1,11 @@
-"""Counts the ordered pairs of operations that have occurred: the second anywhere after the first, in one history that passed."""
+"""Counts the ordered pairs of operations that have occurred: the second anywhere after the first, in one history that passed. Idle steps do not count."""
 import collections
 import itertools
 
 from registry import IMPOSSIBLE, OPERATIONS
+
+EARLIER_RELEASES = ("0.1.0", "0.2.0")
+NOT_SIMULATED = "not simulated under an earlier release, whose faults the model does not describe"
 
 
 def why_impossible(first, second):
@@ -11,8 +14,10 @@ def why_impossible(first, second):
         return "they need different stores"
     if first == second and one.once:
         return "it happens once in a history"
+    if second == "upgrade" and one.since not in EARLIER_RELEASES:
+        return "no earlier release has it"
     if second == "upgrade" and not one.before_upgrade:
-        return "before an upgrade, a history does only what the earlier releases did right"
+        return NOT_SIMULATED
     return IMPOSSIBLE.get((first, second))
 
 
@@ -28,7 +33,7 @@ class Pairs:
         self.covered.update(itertools.combinations(names, 2))
 
     def add(self, label, history):
-        line = " ".join([label, history.setup.store, *(step.name for step in history.steps)])
+        line = " ".join([label, history.setup.store, *(step.name for step in history.steps if not step.idle)])
         if not self.file:
             self.count(line)
             return
@@ -44,9 +49,9 @@ class Pairs:
         missing, by_reason = self.missing(), collections.defaultdict(list)
         for pair in itertools.product(OPERATIONS, repeat=2):
             by_reason[why_impossible(*pair)].append(pair)
-        possible = by_reason.pop(None)
+        possible, left_out = by_reason.pop(None), len(by_reason[NOT_SIMULATED])
         lines = [f"ordered pairs of {len(OPERATIONS)} operations: {len(possible) - len(missing)} of {len(possible)} covered, "
-                 f"{sum(map(len, by_reason.values()))} impossible; passed histories: "
+                 f"{sum(map(len, by_reason.values())) - left_out} impossible, {left_out} not simulated; passed histories: "
                  + (", ".join(f"{count} on {store}" for store, count in sorted(self.stores.items())) or "none")]
         lines += [f"declared impossible, but occurred: {first}, {second}" for pairs in by_reason.values() for first, second in pairs
                   if (first, second) in self.covered]

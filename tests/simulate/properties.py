@@ -8,6 +8,8 @@ from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEAL
 from registry import HOOKS
 from world import Refused
 
+FAIL_WITHOUT_A_CALL = {"handler_hangs", "kill_consumer", "consume_requiring_full"}
+
 
 def replay(world):
     """Compares the log with the model, and returns its items in order."""
@@ -21,6 +23,8 @@ def replay(world):
         require(item.sequence in (None, sequence), 2, "an event changed its sequence number", (item, item.sequence, sequence))
         require(not logged or logged[-1].sequence < sequence, 2, "a replay is out of order", item)
         require(item.is_in(row.get("tenant_id"), row["payload"]), 5, "an event has another tenant or payload", row)
+        require((row["origem"], row["tipo"], row["versao_schema"], row.get("aggregate_key")) == ("app", item.type, item.version, item.key), 5,
+                "an event has another origin, type, version or aggregate", (item, row))
         if item.type == SEALED:
             readable = canaries_in(json.dumps(row))
             require(not (item.erased and readable), 4, "a replay shows an erased value", item)
@@ -69,6 +73,8 @@ def check_named(world, dead_letters):
     """Whatever has not arrived after a drain is a dead letter, is in a listed lane, or waits for a reason that the model knows."""
     model = world.model
     named = {(row["colonia"], row["event_id"]) for row in dead_letters if row["status"] != "resolved"}
+    require(named <= model.refused or FAIL_WITHOUT_A_CALL & set(world.performed), 1, "an event is a dead letter, and its handler never failed",
+            [row for row in dead_letters if (row["colonia"], row["event_id"]) not in model.refused])
     for colony in model.colonies:
         silent = [item for item in model.owed(colony) if (colony, item.id) not in named]
         require(not silent or colony in model.paused or world.is_halted(), 1, "an event reached neither its consumer nor the dead letters", (colony, silent))
@@ -105,6 +111,7 @@ def check_erasure(world):
     for row in [each for each in listed.rows if world.model.by_id.get(each["event_id"]) in erased][:4]:
         commands += [("dlq", "show", row["id"]), ("dlq", "show", row["id"], *(reveal if world.has("0.3.0") else ()))]
     commands += [("subject", "export", person, "--tenant", tenant, "--reason", "audit") for person, tenant in sorted({(e.person, e.tenant) for e in erased})]
+    commands += [("events", "show", item.id) for item in erased if item in world.model.done[LOG]][:1]
     for item in [each for each in erased if each.outbox][:4]:
         show = ("outbox", "show", item.id, "--source", item.outbox)
         commands += [(*show, *reveal), ("outbox", "lanes", "--source", item.outbox)]
@@ -114,6 +121,9 @@ def check_erasure(world):
         is_gone = "NOT_FOUND" in result.code or ("--reveal" in words and result.code == "SUBJECT_ERASED")
         require(not result.returncode or is_gone or world.commands_may_fail(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
         require_nothing_erased(world, " ".join(words[:2]), result)
+        if words[1] == "export":
+            own = {item.number for item in world.model.sealed_for(words[4], words[2])}
+            require(canaries_in(result.text) <= own, 4, "an export has another person's value", result.text[-2000:])
 
 
 def check_application(world, logged):

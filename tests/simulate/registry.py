@@ -9,6 +9,8 @@ STORES = ("sqlite", "postgresql")
 OPERATIONS = {}
 HOOKS = collections.defaultdict(list)
 IMPOSSIBLE = {}
+IDLE = object()  # what an operation returns when it found nothing to act on
+WITHOUT_SERVICES = "without services"
 
 
 @dataclasses.dataclass
@@ -24,15 +26,16 @@ class Operation:
     always: bool
     once: bool
     maintenance: bool
-    before_upgrade: bool
+    before_upgrade: bool | str
 
     @property
     def name(self):
         return self.run.__name__
 
     def applies(self, world):
+        allowed = not world.services if self.before_upgrade == WITHOUT_SERVICES else self.before_upgrade
         return (world.setup.store in self.stores and world.has(self.since) and set(self.options) <= set(world.setup.options)
-                and (world.upgraded or self.before_upgrade) and not (self.once and self.name in world.performed) and bool(self.when(world)))
+                and (world.upgraded or allowed) and not (self.once and self.name in world.performed) and bool(self.when(world)))
 
 
 def operation(*, when=lambda world: True, needs=(), options=(), stores=STORES, since="0.1.0", weight=1.0, always=False, once=False,

@@ -23,11 +23,19 @@ def names(text):
     return frozenset(text.split(","))
 
 
+def script(name):
+    path = pathlib.Path(name)
+    try:
+        return path.stem, history.parse(path.read_text())
+    except (OSError, SyntaxError, ValueError) as error:
+        raise argparse.ArgumentTypeError(f"{name}: {error}") from None
+
+
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("program", help="the trilha to test")
-    add("scripts", nargs="*", type=pathlib.Path, help="run these instead of drawing histories")
+    add("scripts", nargs="*", type=script, help="run these instead of drawing histories")
     add("--seed", type=int, help="of the first history; the next ones count up; default: a fresh one")
     add("--histories", type=int, help="default: 1 with --seed, otherwise 20")
     add("--steps", type=int, default=history.STEPS)
@@ -47,15 +55,18 @@ def parse_arguments():
     add("--list", action="store_true", help="print the operations, and the pairs that are impossible or not covered")
     add("--verbose", action="store_true", help="also print the histories that pass")
     arguments = parser.parse_intermixed_args()
-    if arguments.store != "sqlite" and not (arguments.list or arguments.scripts or os.environ.get("TRILHA_TEST_POSTGRES_URL")):
+    stores = {parsed.setup.store for _, parsed in arguments.scripts} or {arguments.store}
+    if stores != {"sqlite"} and not (arguments.list or os.environ.get("TRILHA_TEST_POSTGRES_URL")):
         parser.error("set TRILHA_TEST_POSTGRES_URL, as `make simulate` does, or pass --store sqlite")
     return arguments
 
 
 def histories(installation, arguments, pairs):
     """Yields a label and a finished history."""
-    for path in arguments.scripts:
-        yield path.stem, history.repeat(installation, history.parse(path.read_text()))
+    for label, parsed in arguments.scripts:
+        if parsed.setup.release not in (None, *installation.releases):
+            sys.exit(f"{label} needs release {parsed.setup.release}: name its program with --release")
+        yield label, history.run_script(installation, parsed)
     first = random.randrange(10**9) if arguments.seed is None else arguments.seed
     stores = (arguments.store,) if arguments.store else registry.STORES
     for seed in range(first, first + (arguments.histories or (20 if arguments.seed is None else 1))) if not arguments.scripts else ():
@@ -88,7 +99,9 @@ def main():
             print(f"{name}({', '.join(each.choices)}): {(each.run.__doc__ or '').strip()}")
         print(pairs.report(detailed=True))
         return 0
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    for each in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        if signal.getsignal(each) != signal.SIG_IGN:
+            signal.signal(each, lambda number, _: sys.exit(128 + number))
     if arguments.known and arguments.known.exists():
         KNOWN.update(arguments.known.read_text().splitlines())
     seen, count, failed = set(), 0, 0

@@ -6,10 +6,12 @@ import itertools
 import os
 import pathlib
 import sys
+import unittest
 
 import history
 import registry
 from installation import Installation
+from pairs import Pairs
 from program import Program
 from shrink import shrink
 from world import Setup
@@ -41,9 +43,7 @@ def kept_history_passes(kept):
         tap.skip("the addon was not built: run tools/install-tools node")
     if "bucket" in kept.setup.options and not installation.has_minio:
         tap.skip("MinIO is not installed: run tools/install-minio")
-    result = history.repeat(installation, kept)
-    passes(result)
-    assert [*map(str, result.steps)] == [*map(str, kept.steps)], "a step no longer applies"
+    passes(history.run_script(installation, kept))
 
 
 def seed_passes(seed):
@@ -96,6 +96,40 @@ def test_each_property_catches_a_program_that_breaks_it():
 @on_sqlite
 def test_an_export_that_fails_is_not_taken_for_one_without_erased_values():
     assert "subject export` failed" in violation_with("subject export", "false", PUBLISH, "erase(person='ana', tenant='acme')")
+
+
+@on_sqlite
+def test_subtler_faults_are_caught():
+    erase = "erase(person='ana', tenant='acme')"
+    hide = '''found=$(real "$@" | grep -v "%s"); echo "$found"; [[ $found != *\\"problem\\"* ]]'''
+    assert "another person" in violation_with("subject export", 'real "${@/ana/bia}"', PUBLISH, PUBLISH.replace("ana", "bia"), erase)
+    assert "logs an erased value" in violation_with("consume", 'echo zq-0001.x9-kw >&2; real "$@"', PUBLISH, erase)
+    assert "ledger is missing" in violation_with("doctor", hide % "subject keys", PUBLISH, erase, "lose_ledger()")
+    assert "a consumer is behind" in violation_with("doctor", hide % "ledger", FAIL, FAIL.replace("ledger", "triage"), PUBLISH)
+    assert "not understood" in violation_with("doctor", 'real "$@" | sed "s/worker run/& --nonsense/"')
+    assert "never failed" in violation_with("consume", 'real "${@/#bash/false}"', PUBLISH)
+    assert "another origin" in violation_with("publish", 'sed s/app/other/ | real "$@"', PUBLISH)
+    assert "pause` failed" in violation_with("consumers pause", "false", "pause_consumer(colony='ledger')")
+    lane = "(outbox='billing', destination='erp')"
+    assert "paused destination" in violation_with("outbox pause", "true", f"pause_destination{lane}", ENQUEUE, f"deliver{lane}")
+
+
+@on_sqlite
+def test_a_script_with_a_mistake_does_not_pass():
+    assert len(history.parse("\ufeffsetup()\r\ncheck()\r\n").steps) == 1
+    for script in ("", "check()", "setup(store='sqllite')", "setup()\ncheck", "setup()\nrestore(procedure='compelte')"):
+        with unittest.TestCase().assertRaises(ValueError):
+            history.parse(script)
+    assert "does not apply" in str(history.run_script(installation, history.parse("setup()\npartition()")).violation)
+
+
+@on_sqlite
+def test_a_step_that_finds_nothing_to_do_covers_no_pair():
+    script = "setup()\npublish_again(which=0)\nretry_messages(outbox='billing')\nreprocess(colony='ledger', times=1)"
+    passes(result := history.repeat(installation, history.parse(script)))
+    pairs = Pairs()
+    pairs.add("script", result)
+    assert pairs.covered == {("retry_messages", "reprocess")}
 
 
 @on_sqlite

@@ -10,8 +10,9 @@ import time
 from collections.abc import Callable
 
 import clock
-from model import ABSENT, COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, require
+from model import ABSENT, COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, SEALED, WEBHOOK, Model, Violation, canaries_in, require
 from outside import Outside
+from program import subcommand
 from registry import HOOKS
 
 ATTEMPTS = 3
@@ -50,7 +51,7 @@ class World(contextlib.ExitStack):
         super().__init__()
         self.installation, self.setup, self.model = installation, setup, Model()
         self.program = installation.releases[setup.release] if setup.release else installation.program
-        self.performed, self.commands, self.causes, self.state = [], [], {}, {}
+        self.performed, self.effective, self.commands, self.causes, self.state = [], [], [], {}, {}
         self.variables, self.settings, self.consumer_flags = {}, {}, {colony: {} for colony in COLONIES}
         self.services, self.process = [], None
         self.folder = self.store = self.outside = None
@@ -132,14 +133,23 @@ class World(contextlib.ExitStack):
         if not quiet:
             self.commands.append("trilha " + shlex.join("HANDLER" if "/dev/tcp" in word else word for word in words))
         try:
-            return self.program.run(self.folder, words, self.environment() | (variables or {}), input, may_fail,
-                                    started=lambda process: setattr(self, "process", process))
+            result = self.program.run(self.folder, words, self.environment() | (variables or {}), input, may_fail,
+                                      started=lambda process: setattr(self, "process", process))
         except Violation as failure:
             if self.explains(failure.detail):
                 raise Refused from failure
             raise
         finally:
             self.raise_outside_errors()
+        leaked = [item for item in self.model.items if item.erased and item.number in canaries_in(result.stderr)]
+        require(not leaked, 4, f"`trilha {subcommand(words)}` logs an erased value", leaked)
+        return result
+
+    def attempt(self, *words, unless):
+        """Returns whether the command succeeded. It may fail only with one of the codes in `unless`."""
+        result = self.run(*words, may_fail=True)
+        require(not result.returncode or result.code in unless, 0, f"`trilha {subcommand(words)}` failed with {result.code}", result.text[-2000:])
+        return not result.returncode
 
     def explains(self, text):
         return any(code in text for cause in self.causes.values() for code in cause.refusals)
@@ -196,7 +206,11 @@ class World(contextlib.ExitStack):
         """One run of a worker, after every backoff has passed."""
         clock.end_backoffs(self)
         more.setdefault("may_fail", self.commands_may_fail())
-        return self.run("worker", "run", "--source", outbox, "--destination", destination, "--once", *self.transport(destination), **more)
+        first = len(self.model.calls)
+        result = self.run("worker", "run", "--source", outbox, "--destination", destination, "--once", *self.transport(destination), **more)
+        sent = [call for call in self.model.calls[first:] if (call.item.outbox, call.sink) in self.model.paused]
+        require(not sent or self.services, 0, "a worker sends to a paused destination", sent)
+        return result
 
     def handler(self, colony, timeout_s=100):
         return ["--each", "--timeout", timeout_s, "--exec", *self.outside.command(colony)]

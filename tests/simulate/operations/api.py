@@ -35,6 +35,7 @@ def read_api(world, tenant):
         status, text = get(port, token, path)
         route = re.sub("/[0-9a-f-]{36}", "/ID", path)
         require(status < 500 and status != 401, 0, f"GET {route} gives {status}", text)
+        require(status == 200 or not (path.endswith("/lanes") or (tenant == "*" and path.endswith("/events"))), 0, f"GET {route} gives {status}", text)
         require(not canaries_in(text), 4, f"GET {route} shows a sealed value", text)
         shown = [item for item in others if status == 200 and (item.id in text or f'"{item.tenant}"' in text)]
         require(not shown, 5, f"GET {route} shows another tenant", f"{shown[:1]}\n{text}")

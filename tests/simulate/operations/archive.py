@@ -6,7 +6,7 @@ import tempfile
 import clock
 from model import require
 from operations.deploys import deploy
-from registry import HOOKS, hook, operation
+from registry import HOOKS, IDLE, WITHOUT_SERVICES, hook, operation
 from world import Cause
 
 UNREACHABLE = "the archive is unreachable"
@@ -81,18 +81,21 @@ def create(world, storage):
     use(world, storage)
 
 
-@operation(when=lambda world: location(world) or not world.commands_may_fail(), since="0.2.0", weight=1.5, maintenance=True)
+@operation(when=lambda world: location(world) or not world.commands_may_fail(), since="0.2.0", weight=1.5, maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def archive(world):
     """Archives every event but the newest."""
     if not location(world):
         create(world, Volume(world))
-    run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes")
+    if run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes") and not has_archived_events(world):
+        return IDLE
+    return None
 
 
-@operation(when=location, since="0.2.0", needs=("archive",), maintenance=True)
+@operation(when=location, since="0.2.0", needs=("archive",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def restore_archive(world):
     """Moves all archived events back into the database."""
     if run_or_meet_obstacle(world, "archive", "restore", "--all", "--yes"):
+        require(not has_archived_events(world), 0, "`trilha archive restore --all` leaves events in the archive")
         for each in HOOKS["unarchived"]:
             each(world)
 
@@ -151,13 +154,14 @@ def is_partitioned(world):
     return world.model.stored.get("partitioned")
 
 
-@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True)
+@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True,
+           before_upgrade=WITHOUT_SERVICES)
 def partition(world):
     """Converts the log to monthly partitions."""
     world.model.stored["partitioned"] = run_or_meet_obstacle(world, "log", "partition", "--yes", *wait(world))
 
 
-@operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True)
+@operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def next_month(world):
     """A month begins, and maintenance opens its partition."""
     clock.pass_month(world)

@@ -1,10 +1,11 @@
 """Releases of the application and of Trilha, and the life of `trilha serve`."""
 import clock
 import installation
+import properties
 import service
 from model import BILLED, COLONIES, OUTBOXES, PLACED, SEALED, TYPES, WEBHOOK
 from operations.handlers import repair
-from registry import hook, operation
+from registry import IDLE, WITHOUT_SERVICES, hook, operation
 from world import Cause
 
 REFUSED_RELOAD, KILLED = "a reload was refused", "a service was killed"
@@ -91,20 +92,22 @@ def set_types(world, colony, types):
     deploy(world)
 
 
-@operation(colony=COLONIES)
+@operation(colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
 def add_type(world, colony):
     """A release consumes one more type, from the start of the log."""
     repair(world, f"{colony} dropped {BILLED}")
     set_types(world, colony, {*world.model.colonies[colony], BILLED})
 
 
-@operation(colony=COLONIES, type=(PLACED, BILLED))
+@operation(colony=COLONIES, type=(PLACED, BILLED), before_upgrade=WITHOUT_SERVICES)
 def drop_type(world, colony, type):
     """A rollback no longer consumes a type. Its events must arrive when the type comes back."""
     if type in world.model.colonies[colony]:
         set_types(world, colony, set(world.model.colonies[colony]) - {type})
         world.causes[f"{colony} dropped {type}"] = Cause(lambda: set_types(world, colony, {*world.model.colonies[colony], type}),
                                                          may_show=("cursors", "dead letters"), commands_work=True)
+        return None
+    return IDLE
 
 
 @operation(since="0.3.0", colony=COLONIES, mode=tuple(CONSUMER_FLAGS))
@@ -117,7 +120,7 @@ def change_consumer(world, colony, mode):
         del world.outside.ordered_by[colony]
 
 
-@operation(when=lambda world: not world.is_halted(), type=TYPES)
+@operation(when=lambda world: not world.is_halted(), type=TYPES, before_upgrade=WITHOUT_SERVICES)
 def add_version(world, type):
     """Registers a new version of a type, which the application then uses."""
     version = f"1.{len(world.performed) + 1}.0"
@@ -125,7 +128,7 @@ def add_version(world, type):
     world.model.versions[type] = version
 
 
-@operation(when=lambda world: "receiver" not in world.causes, weight=0.5)
+@operation(when=lambda world: "receiver" not in world.causes, weight=0.5, before_upgrade=WITHOUT_SERVICES)
 def rotate_secret(world):
     """The workers sign with a new secret beside the old one, the receiver changes over, and the old one is removed."""
     old, new = world.outside.secret, bytes([len(world.performed)]) * 32
@@ -136,12 +139,14 @@ def rotate_secret(world):
     deploy(world)
 
 
-@operation(outbox=OUTBOXES, remove=(True, False))
+@operation(outbox=OUTBOXES, remove=(True, False), before_upgrade=WITHOUT_SERVICES)
 def change_route(world, outbox, remove):
     """Removes or adds the route to the webhook. Messages keep their destinations."""
     if remove == (WEBHOOK in world.model.routes[outbox]):
         world.run("outbox", "route", "*", WEBHOOK, "--source", outbox, *["--remove"] * remove)
         world.model.routes[outbox] ^= {WEBHOOK}
+        return None
+    return IDLE
 
 
 @operation(when=lambda world: world.program is not world.installation.program, always=True, once=True, before_upgrade=True)
@@ -156,8 +161,16 @@ def upgrade(world):
         world.run("outbox", "install", "--store", world.outside.inbox.url, "--schema", "erp")
     if not had_sealed_fields and world.has("0.2.0"):
         installation.register_sealed(world.run, world.folder)
-    if had_sealed_fields and any(item.type == SEALED for item in world.model.items):
-        world.run("subject", "ledger", "--rebuild", "--reason", "upgrade", may_fail=True)
+    world.state["old subject keys"] = had_sealed_fields
+
+
+@hook("step")
+def upgrade_the_subject_keys(world):
+    """The manual's last steps, once no process of 0.2.0 is left."""
+    if world.upgraded and world.state.pop("old subject keys", False) and any(item.type == SEALED for item in properties.replay(world)):
+        world.run("subject", "ledger", "--rebuild", "--reason", "upgrade")
+        world.run("subject", "reapply")
+        world.run("subject", "rotate", "--upgrade")
 
 
 @operation(when=lambda world: is_running(world) and not world.is_halted(), needs=("start_service",), before_upgrade=True)
@@ -172,3 +185,4 @@ def finish_the_upgrade(world):
         upgrade(world)
     if not world.upgraded:
         restart_services(world)
+    upgrade_the_subject_keys(world)

@@ -2,9 +2,10 @@
 import json
 
 import clock
-from model import COLONIES, OUTBOXES, WEBHOOK
-from operations.traffic import no_service
-from registry import operation
+import service
+from model import COLONIES, OUTBOXES, SEALED, TENANTS, WEBHOOK
+from operations.traffic import new, no_service
+from registry import IDLE, WITHOUT_SERVICES, operation
 from world import Cause
 
 WHICH = {"all": lambda item: True, "odd": lambda item: item.number % 2, "acme": lambda item: item.tenant == "acme"}
@@ -55,17 +56,50 @@ def repair_handlers(world):
         repair(world, f"handler of {colony}")
 
 
-def consume_with(world, colony, behaviour, **more):
-    earlier = dict(world.outside.handlers)
+def fail_an_event(world, colony):
+    """Publishes an event on which the colony's handler fails for now."""
+    bad, earlier = new(world, SEALED, tenant=TENANTS[0]), dict(world.outside.handlers)
+    usual, quote = earlier.get(colony, lambda *_: None), quotation if world.upgraded else lambda _: "failed"
+    world.outside.handlers[colony] = lambda item, event: (1, quote(event["payload"])) if item is bad else usual(item, event)
+    world.publish(bad)
+    if not world.services:
+        world.consume(colony)
+    service.wait_until_idle(world)
+    world.outside.handlers = earlier
+
+
+def new_message(world, outbox):
+    """Of a new aggregate, so that nothing waits before it."""
+    return new(world, SEALED, tenant=TENANTS[0], key=f"n{len(world.model.items)}", outbox=outbox)
+
+
+def refuse_a_message(world, outbox):
+    """Enqueues a message that the receiver refuses for now."""
+    bad, earlier = new_message(world, outbox), world.outside.receiver
+    usual = earlier or (lambda _, accept: (accept(), ""))
+    world.outside.receiver = lambda item, accept: (422, quotation(item.payload())) if item is bad else usual(item, accept)
+    world.enqueue(bad)
+    if not world.services:
+        world.deliver(outbox, WEBHOOK)
+    service.wait_until_idle(world)
+    world.outside.receiver = earlier
+
+
+def consume_with(world, colony, behaviour, events=1, **more):
+    """First publishes what the colony lacks of so many events. It is idle unless a call fails."""
+    if (lacking := events - len(world.model.owed(colony))) > 0 and not world.commands_may_fail():
+        world.publish(*(new(world, SEALED, tenant=TENANTS[0]) for _ in range(lacking)))
+    earlier, first = dict(world.outside.handlers), len(world.model.calls)
     world.outside.handlers[colony] = behaviour
     result = world.consume(colony, may_fail=True, **more)
     world.outside.ignore_running_processes()
     world.outside.handlers = earlier
     if result and result.returncode == -9:
         clock.end_leases(world)
+    return IDLE if all(call.succeeded for call in world.model.calls[first:]) else None
 
 
-@operation(when=no_service, weight=0.5, colony=COLONIES)
+@operation(when=no_service, weight=0.5, colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
 def handler_hangs(world, colony):
     """A handler passes its time limit while its consumer is being stopped."""
     stopping = []
@@ -76,9 +110,10 @@ def handler_hangs(world, colony):
         return "hang", ""
     flags = world.consumer_flags[colony]
     world.consumer_flags[colony] = {name: value for name, value in flags.items() if not name.startswith("retry")}
-    consume_with(world, colony, behaviour, timeout_s=1)
+    result = consume_with(world, colony, behaviour, timeout_s=1)
     world.consumer_flags[colony] = flags
     world.model.doubts.add("dead letters")  # on a slow machine the limit can pass before the handler has started
+    return result
 
 
 @operation(when=no_service, before_upgrade=True, colony=COLONIES, after=(0, 2))
@@ -88,7 +123,7 @@ def kill_consumer(world, colony, after):
 
     def behaviour(*_):
         return world.kill_process() or (1, "") if len(world.model.calls) - first >= after else None
-    consume_with(world, colony, behaviour)
+    return consume_with(world, colony, behaviour, events=after + 1)
 
 
 @operation(when=no_service, before_upgrade=True, outbox=OUTBOXES, moment=("before the effect", "after the effect"))
@@ -99,11 +134,12 @@ def kill_worker(world, outbox, moment):
             accept()
         world.kill_process()
         return 503, ""
+    if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
+        world.enqueue(new_message(world, outbox))
     earlier, world.outside.receiver = world.outside.receiver, behaviour
     result = world.deliver(outbox, WEBHOOK, may_fail=True)
     world.outside.receiver = earlier
-    if result.returncode == -9:
-        clock.end_leases(world)
+    return clock.end_leases(world) if result.returncode == -9 else IDLE
 
 
 @operation(before_upgrade=True, status=(503, 500, 404))
@@ -118,7 +154,7 @@ def receiver_loses_answers(world):
     break_receiver(world, lambda _, accept: accept() and (504, ""))
 
 
-@operation(which=tuple(WHICH))
+@operation(which=tuple(WHICH), before_upgrade=WITHOUT_SERVICES)
 def receiver_refuses(world, which):
     """The receiver refuses some messages for good, and quotes them."""
     def behaviour(item, accept):

@@ -37,7 +37,7 @@ class Subscriber:
         self.records, self.ends = [], [0] * broker.PARTITIONS
         self.types, self.start, self.backup = (PLACED, SEALED), "start", None
         self.stored = {"handled": [], "skipped": set(), "started": set(), "versions": set(), "read": set()}  # goes back with its store
-        self.must_report = self.may_report = False
+        self.lost_types, self.may_report = set(), False
         self.folder = world.folder / COLONY
         self.folder.mkdir()
         kind, own = world.store.kind, world.installation.template(world.program, world.store.kind)
@@ -111,6 +111,8 @@ class Subscriber:
     def handle(self, item, line):
         require(not canaries_in(line), 4, "a colony without a grant got a sealed value from Kafka", item)
         require(item not in self.stored["handled"], 2, "a consumer of Kafka got an event twice", item)
+        if self.stored.get("recreated"):  # a partition whose position no longer fits is read from its start, for every type
+            self.stored["skipped"] -= {next((each for each in self.records if each.item is item and not each.gone), None)}
         owed = self.owed()
         record = next((each for each in owed if each.item is item), None)
         require(record, 2, "a consumer of Kafka got an event from before its start", item)
@@ -119,8 +121,8 @@ class Subscriber:
         self.stored["handled"].append(item)
 
     def remove(self, records, detectable):
-        """Trilha must report deleted records that a started consumer has not handled. It may report any others."""
-        self.must_report |= detectable and any(each in records and each.item.type in self.stored["started"] for each in self.owed())
+        """Trilha must report deleted records that a started consumer has not handled, whenever it consumes their type. It may report any others."""
+        self.lost_types |= {each.item.type for each in self.owed() if detectable and each in records} & self.stored["started"]
         for each in records:
             each.gone = True
         self.note_losses()
@@ -145,7 +147,7 @@ class Subscriber:
             self.consume()
             if not (todo := self.problems()):
                 self.stored["read"] |= {each for each in self.records if each.gone and each.item.type in self.types}
-                self.must_report = False
+                self.lost_types.clear()
                 self.world.causes.pop(LOSS, None)
                 return
             for finding in todo:
@@ -160,7 +162,7 @@ class Subscriber:
         require(not unsent or self.world.is_halted(), 1, "the forwarder skipped an event", unsent)
         silent = [each.item for each in self.owed() if not self.waits(each)]
         require(not silent or (self.may_report and problems), 1, "a record did not reach the consumer of Kafka", silent)
-        require(problems or not self.must_report, 6, "`trilha doctor` does not report records that were deleted unread")
+        require(problems or self.lost_types.isdisjoint(self.types), 6, "`trilha doctor` does not report records that were deleted unread")
         require(problems or not any(each.item.version != "1.0.0" and not each.forwarded for each in self.owed()), 6,
                 "`trilha doctor` does not report records of an unregistered version")
         require(not problems or self.may_report or self.owed() or any(map(self.waits, self.records)), 6,
@@ -263,7 +265,7 @@ def recreate_topic(world):
     other = subscriber(world)
     other.topic.delete()
     other.create_topic()
-    other.ends, other.must_report, other.stored["recreated"] = [0] * broker.PARTITIONS, False, True
+    other.ends, other.lost_types, other.stored["recreated"] = [0] * broker.PARTITIONS, set(), True
     other.remove(other.records, detectable=False)
 
 
@@ -283,7 +285,7 @@ def restore_subscriber(world):
     saved, stored = other.backup
     put_in_place(saved, other.store)
     other.stored = {name: type(value)(value) for name, value in stored.items()} | {"recreated": other.stored.get("recreated", False)}
-    other.must_report = False
+    other.lost_types.clear()
     other.run("restore", "begin", "--reason", "disk failure", *["--accept-ledger-loss"] * world.has("0.3.0"))
     other.run("restore", "finish", "--reason", "disk failure")
     other.note_losses()

@@ -1,4 +1,5 @@
 """The erasure ledger and the keyring are lost."""
+import health
 import properties
 from model import SEALED, Violation, require
 from operations.deploys import REFUSED_RELOAD
@@ -20,6 +21,10 @@ def lose_ledger(world):
             ledger.touch(0o600)
             ledger.write_bytes(content + ledger.read_bytes())
     world.causes[LOST_LEDGER] = Cause(put_back, may_show=("subject keys",), commands_work=True)
+    if any(item.sequence and not item.abandoned for item in properties.erased_items(world)):
+        found = health.findings(world)
+        require(any((row["check"], row["level"]) == ("subject keys", "problem") for row in found), 6, f"`trilha doctor` does not report this: {LOST_LEDGER}",
+                health.describe(found))
 
 
 def run_with_ledger(world, *words):

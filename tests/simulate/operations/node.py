@@ -9,7 +9,7 @@ import clock
 from model import COLONIES, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, Violation, require
 from operations.keys import erase_with_ledger
 from program import TIMEOUT_S, Result, environment
-from registry import hook, operation
+from registry import IDLE, hook, operation
 
 APPLICATION = pathlib.Path(__file__).resolve().parent.parent / "application.cjs"
 DRIVER = APPLICATION.parents[2] / "tools/node/node_modules/pg"
@@ -71,7 +71,7 @@ def node_publish(world, tenant):
 @node_operation(when=alone, colony=COLONIES)
 def node_consume(world, colony):
     """Consumes to the end of the log."""
-    consume(world, colony)
+    return IDLE if colony in world.model.paused else consume(world, colony)
 
 
 @node_operation(when=alone, stores=("postgresql",), colony=COLONIES, fault=("none", "dies after a commit", "rolls back unnoticed"))
@@ -85,6 +85,7 @@ def node_consume_atomically(world, colony, fault):
         consume(world, colony, atomic=True, dies=True)
     consume(world, colony, atomic=True)
     world.outside.handlers = earlier
+    return IDLE if colony in world.model.paused else None
 
 
 @hook("check")
@@ -99,7 +100,8 @@ def check_atomic_effects(world):
 def node_relay(world, outbox):
     """Delivers an outbox's messages to the log."""
     if (outbox, LOG) not in world.model.paused:
-        run(world, "relay", outbox=outbox)
+        return run(world, "relay", outbox=outbox)
+    return IDLE
 
 
 @node_operation(when=works, since="0.3.0", person=PEOPLE, tenant=TENANTS)

@@ -2,10 +2,11 @@
 import json
 
 import properties
-from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK
+from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, WEBHOOK, require
 from operations.deploys import restart_services
+from operations.handlers import fail_an_event, refuse_a_message
 from operations.keys import erase_with_ledger
-from registry import hook, impossible, operation
+from registry import IDLE, WITHOUT_SERVICES, hook, impossible, operation
 from world import Cause
 
 REASON = ("--reason", "ticket 7")
@@ -24,6 +25,11 @@ def dead_heads(world, outbox):
     return sorted(heads, key=lambda head: (head[1].number, head[0]))
 
 
+def some_dead_heads(world, outbox):
+    """Tries to make one if there is none."""
+    return dead_heads(world, outbox) or refuse_a_message(world, outbox) or dead_heads(world, outbox)
+
+
 def discard(world, destination, item):
     with world.outside.lock:  # a running worker sends the next message at once
         if not world.run("outbox", "discard", item.id, "--source", item.outbox, "--destination", destination, "--override", *REASON,
@@ -34,25 +40,28 @@ def discard(world, destination, item):
 @operation(when=works, needs=("receiver_refuses",), before_upgrade=True, outbox=OUTBOXES)
 def retry_messages(world, outbox):
     """Retries every dead message."""
-    for destination, item in dead_heads(world, outbox):
+    for destination, item in (heads := some_dead_heads(world, outbox)):
         world.run("outbox", "retry", item.id, "--source", outbox, "--destination", destination, *REASON, may_fail=bool(world.services))
+    return None if heads else IDLE
 
 
-@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES, before_upgrade=WITHOUT_SERVICES)
 def discard_message(world, outbox):
     """Discards the oldest head of a lane to the webhook, dead or not."""
+    if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
+        refuse_a_message(world, outbox)
     heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")]
-    if heads:
-        discard(world, WEBHOOK, min(heads, key=lambda item: item.number))
+    return discard(world, WEBHOOK, min(heads, key=lambda item: item.number)) if heads else IDLE
 
 
-@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES, before_upgrade=WITHOUT_SERVICES)
 def correct_message(world, outbox):
     """Corrects the oldest dead message, unless its person was erased."""
-    for item in [item for _, item in dead_heads(world, outbox) if not item.erased][:1]:
+    for item in (items := [item for _, item in some_dead_heads(world, outbox) if not item.erased][:1]):
         payload = json.dumps(item.payload() | {"note": f"correction {len(world.performed)}"})
         item.corrected = True
         world.run("outbox", "correct", item.id, "-", "--source", outbox, *REASON, input=payload, may_fail=bool(world.services))
+    return None if items else IDLE
 
 
 @hook("advice")
@@ -68,7 +77,7 @@ def discard_what_arrived_before_its_correction(world, finding):
 @operation(when=works, since="0.3.0", outbox=OUTBOXES, destination=DESTINATIONS)
 def resend(world, outbox, destination):
     """Sends everything again that a destination has received."""
-    world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON, may_fail=True)
+    world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON)
     if (outbox, destination) in world.model.paused or any(item.corrected for item in world.model.items):
         world.model.doubts |= {"lanes", "workers"}
 
@@ -77,57 +86,82 @@ def open_dead_letters(world, colony):
     return sorted((row for row in world.dead_letters() if row["colonia"] == colony), key=lambda row: int(row["sequence_number"]))
 
 
+def some_dead_letters(world, colony):
+    """Tries to make one if there is none."""
+    return open_dead_letters(world, colony) or fail_an_event(world, colony) or open_dead_letters(world, colony)
+
+
 @operation(when=works, needs=("handler_fails",), before_upgrade=True, colony=COLONIES, times=(1, 5))
 def reprocess(world, colony, times):
     """Runs a colony's dead letters again, by its running consumer if there is one. Five times use up their attempts."""
+    some_dead_letters(world, colony)
+    calls = len(world.model.calls)
     for _ in range(0 if world.services and colony in world.model.paused else times):
         world.run("dlq", "reprocess", "--colony", colony, *(() if world.services else world.handler(colony)), may_fail=True)
+    return None if world.model.calls[calls:] else IDLE
 
 
 @operation(when=works, needs=("handler_fails",), since="0.3.0", colony=COLONIES)
 def dismiss(world, colony):
     """Gives up the oldest dead letter."""
-    for row in open_dead_letters(world, colony)[:1]:
+    for row in (rows := some_dead_letters(world, colony)[:1]):
         if not world.run("dlq", "dismiss", row["id"], *REASON, may_fail=bool(world.services)).returncode:
             world.model.by_id[row["event_id"]].excused.add(colony)
         if world.services:  # a consumer that has just started may be failing it again
             world.model.doubts.add("dead letters")
+    return None if rows else IDLE
 
 
-@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
+def create_cursors(world, colony):
+    if not world.services and not world.read("consumers", "list", "--colony", colony):
+        world.consume(colony)
+
+
+def change_cursors(world, colony, *words):
+    """Returns False if the colony never consumed that."""
+    return world.attempt("consumers", *words, "--colony", colony, *REASON, unless=("CURSOR_NOT_FOUND",))
+
+
+@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED),
+           before_upgrade=WITHOUT_SERVICES)
 def rewind_consumer(world, colony, type):
     """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
     world.state.setdefault("rewound", set()).add(colony)
+    create_cursors(world, colony)
     properties.note_dead_letters(world)
     with world.outside.lock:
-        if not world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "start", *REASON, may_fail=True).returncode:
+        if moved := change_cursors(world, colony, "move", "--type", type, "--after", "start"):
             world.model.done[colony] -= {item for item in world.model.items if item.type == type and (colony, item.id) not in world.model.failed}
+    return None if moved else IDLE
 
 
-@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
+@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED),
+           before_upgrade=WITHOUT_SERVICES)
 def skip_events(world, colony, type):
     """Moves a cursor to the end of the log. Dead letters stay open."""
+    create_cursors(world, colony)
     logged, failed = properties.replay(world), {row["event_id"] for row in open_dead_letters(world, colony)}
-    if not world.run("consumers", "move", "--colony", colony, "--type", type, "--after", "end", *REASON, may_fail=True).returncode:
+    if moved := change_cursors(world, colony, "move", "--type", type, "--after", "end"):
         for item in (each for each in logged if each.type == type and each.id not in failed and each not in world.model.done[colony]):
             item.excused.add(colony)
+    return None if moved else IDLE
 
 
-@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES)
+@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
 def pause_consumer(world, colony):
     """Pauses a colony."""
-    if not world.run("consumers", "pause", "--colony", colony, *REASON, may_fail=True).returncode:
-        world.model.paused.add(colony)
+    create_cursors(world, colony)
+    return world.model.paused.add(colony) if change_cursors(world, colony, "pause") else IDLE
 
 
-@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)
+@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS, before_upgrade=WITHOUT_SERVICES)
 def pause_destination(world, outbox, destination):
     """Pauses a destination."""
     world.run("outbox", "pause", "--source", outbox, "--destination", destination, *REASON)
     world.model.paused.add((outbox, destination))
 
 
-@operation(when=lambda world: works(world) and world.model.paused, needs=("pause_consumer", "pause_destination"))
+@operation(when=lambda world: works(world) and world.model.paused, needs=("pause_consumer", "pause_destination"), before_upgrade=WITHOUT_SERVICES)
 def resume(world):
     """Ends every pause."""
     for paused in sorted(world.model.paused, key=str):
@@ -148,14 +182,16 @@ def purge(world, outbox):
 def purge_aggregates(world, outbox):
     """Deletes every settled message, with its receipts and its aggregate's counter."""
     world.run("purge", "run", "--source", outbox, "--receipts", "0s", "--aggregates", "0s", *NO_RETENTION)
+    world.state.setdefault("aggregates purged after", set()).update(item for item in world.model.done[WEBHOOK] if item.outbox == outbox)
 
 
-@operation(when=works, maintenance=True)
+@operation(when=works, maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def purge_inbox(world):
     """Deletes the rows of the receiver's inbox, whose order must still stop repeats."""
     with world.outside.lock:
         world.state.setdefault("purged from the inbox", set()).update(world.outside.effects())
         world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", *NO_RETENTION)
+        world.state.setdefault("inbox purged after", set()).update(world.model.done[WEBHOOK])
 
 
 @operation(when=lambda world: works(world) and not set(BACKUPS.split()) & set(world.performed), since="0.3.0")
@@ -167,6 +203,8 @@ def purge_inbox_marks(world):
             purge_aggregates(world, outbox)
         world.state.setdefault("purged from the inbox", set()).update(world.outside.effects())
         world.run("purge", "run", "--store", world.outside.inbox.url, "--schema", "erp", "--inbox-marks", "0s", *NO_RETENTION)
+        return None
+    return IDLE
 
 
 impossible(f"{BACKUPS} restore restore_receiver", "purge_inbox_marks", "an inbox must keep its marks for as long as a backup may be restored")
@@ -176,15 +214,19 @@ def has_sealed(world):
     return works(world) and any(item.type == SEALED and item in world.model.done[LOG] for item in world.model.having(COMMITTED))
 
 
-@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
+@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS,
+           before_upgrade=WITHOUT_SERVICES)
 def erase(world, person, tenant):
     """Erases a person."""
     if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
-        return  # it refuses a person whom the log does not know
+        return IDLE  # it refuses a person whom the log does not know
+    if not world.upgraded and any(item.outbox for item in world.model.sealed_for(tenant, person)):
+        return IDLE  # the earlier release leaves messages as they are
     with world.model.erasure(tenant, person):
         erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0")))
     # At once, because the next failure of a handler overwrites the error text.
     properties.require_nothing_erased(world, "dlq list", world.run("dlq", "list", "--limit", "500", "--json", quiet=True))
+    return None
 
 
 @operation(when=works, since="0.3.0", weight=0.5, tenant=TENANTS)
@@ -194,7 +236,7 @@ def erase_tenant(world, tenant):
         erase_with_ledger(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
 
 
-@operation(when=works, since="0.2.0", maintenance=True)
+@operation(when=works, since="0.2.0", maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def add_root_key(world):
     """Adds a root key, which running services do not have until they restart."""
     world.run("keyring", "add", "keys", "--kid", f"k{len(world.performed) + 2}")
@@ -202,9 +244,11 @@ def add_root_key(world):
         world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True)
 
 
-@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True)
+@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
 def rotate_keys(world):
     """Restarts the services, and wraps all subject keys with the newest root key."""
     if STALE_KEYRING in world.causes:
         world.causes.pop(STALE_KEYRING).remove()
     world.run("subject", "rotate", *["--upgrade"] * world.has("0.3.0"))
+    [keys] = world.read("subject", "keys")
+    require(not keys["old_root"], 0, "`trilha subject rotate` leaves keys under an old root key", keys)

@@ -5,7 +5,6 @@ from registry import hook, operation
 from world import Cause
 
 LOST_EFFECTS = "the receiver has lost effects"
-FORGOTTEN = "deliveries that the outbox has no record of"
 
 
 @operation(since="0.2.0", method=("tool", "snapshot"))
@@ -33,32 +32,14 @@ def without_effect(world):
             and WEBHOOK not in item.excused]
 
 
-@hook("step")
-def note_forgotten_deliveries(world):
-    """Notes them right after the purge, because an aggregate that returns gets a new mark, which does not cover them."""
-    if world.performed[-1] != "purge_aggregates" or "receiver's backup" not in world.state:
-        return
-    for outbox in OUTBOXES:
-        kept = world.store.sql(f"SELECT message_id FROM {{{outbox}}}outbox_message")
-        marked = world.store.sql(f"SELECT a.tenant_id, a.aggregate_key FROM {{{outbox}}}outbox_purged JOIN {{{outbox}}}outbox_aggregate a USING (aggregate_id) "
-                                 f"JOIN {{{outbox}}}outbox_destination d USING (destination) WHERE d.name = '{WEBHOOK}'")
-        world.state.setdefault(FORGOTTEN, set()).update(item for item in world.model.having(COMMITTED) if item.outbox == outbox
-                                                        and (item.id,) not in kept and (item.tenant, item.key) not in marked)
-
-
-def warns_of_purged_aggregates(world, outbox):
-    result = world.run("restore", "reconcile", "--source", outbox, "--destination", WEBHOOK, "--inbox", world.outside.inbox.url, "--inbox-schema", "erp",
-                       "--consumer", outbox, "--since", "1d", quiet=True)
-    return "may be lost without being listed" in result.text
-
-
 def send_again(world):
-    """Each lost effect must be listed, by its message or by its purged aggregate. If `--aggregates` has deleted both, a warning must say so.
-    The operator repairs the purged ones by hand."""
+    """Each lost effect must be listed, by its message or by its purged aggregate. The operator repairs the purged ones by hand.
+
+    Once a purge has deleted the last record of a delivery, a warning must name the period instead."""
     for outbox in OUTBOXES:
         with world.outside.lock:
             lost, listed = [item for item in without_effect(world) if item.outbox == outbox], reconcile(world, outbox, WEBHOOK, "--since", "1d")
-            if listed is None:
+            if listed is None or (world.state.get("inbox purged after", set()) & set(lost) and "earlier deliveries are not compared" in listed):
                 send_all_again(world, outbox, lost)
                 continue
             for item in lost:
@@ -66,8 +47,8 @@ def send_again(world):
                     world.model.done[WEBHOOK].discard(item)
                     continue
                 named = any(line.startswith(f"{item.tenant}/order/{item.key}/") and line.endswith(" Purged") for line in listed.splitlines())
-                require(named or (item in world.state.get(FORGOTTEN, ()) and warns_of_purged_aggregates(world, outbox)), 1,
-                        "`trilha restore reconcile` does not list an effect that the receiver lost", (item, listed))
+                warned = item in world.state.get("aggregates purged after", ()) and "may be lost without being listed" in listed
+                require(named or warned, 1, "`trilha restore reconcile` does not list an effect that the receiver lost", (item, listed))
                 item.excused.add(WEBHOOK)
             if " Lost" in listed or " Purged" in listed:
                 world.run("outbox", "resend", "--source", outbox, "--destination", WEBHOOK, "--lost", *["--abandon-purged"] * (" Purged" in listed), "--yes",
@@ -75,7 +56,7 @@ def send_again(world):
 
 
 def send_all_again(world, outbox, lost):
-    """An empty inbox is not reconciled, and the error names this command. The operator repairs the effects of purged messages."""
+    """For an inbox that is empty or purged, and so cannot be compared. The operator repairs the effects of purged messages."""
     for item in lost:
         if world.run("outbox", "show", item.id, "--source", outbox, may_fail=True, quiet=True).returncode:
             item.excused.add(WEBHOOK)

@@ -223,7 +223,7 @@ def reconcile(world, outbox, destination, *since):
     if result.returncode:
         require(result.code == "RECONCILE_NO_MATCH", 0, f"`trilha restore reconcile` failed with {result.code}", result.text)
         return None
-    listed = result.stdout
+    listed = result.text
     if destination == WEBHOOK and world.model.held:
         silent = [item for item in in_inbox if item.state == LOST and f"{item.id} Missing" not in listed]
         require(not silent, 1, "`trilha restore reconcile` does not list an effect whose transaction is gone", (silent, listed))

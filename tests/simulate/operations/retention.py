@@ -19,7 +19,7 @@ def store_old_events(world):
         for tenant in TENANTS * 2:
             item = world.model.new(PLACED, tenant, id=new_id(milliseconds))
             row = {"event_id": item.id, "tipo": item.type, "origem": "app", "tenant_id": tenant, "payload": json.dumps(item.payload()),
-                   "criado_em": time, "timestamp": time}
+                   "aggregate_type": "cart", "aggregate_key": item.key, "criado_em": time, "timestamp": time}
             [(sequence,)] = world.store.sql(f"INSERT INTO {{core}}event_log ({', '.join(row)}) VALUES ({', '.join(map(literal, row.values()))}) "
                                             "RETURNING sequence_number")
             world.model.commit(item)

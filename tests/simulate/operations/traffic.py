@@ -6,7 +6,7 @@ import installation
 import properties
 from model import (ABSENT, COLONIES, COMMITTED, DELAYED, DESTINATIONS, GRANTED, KEYS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES,
                    UNREGISTERED, require)
-from registry import hook, operation
+from registry import IDLE, WITHOUT_SERVICES, hook, operation
 
 ITEM = {"type": (*TYPES, SEALED), "tenant": TENANTS, "key": KEYS, "person": PEOPLE}
 
@@ -63,13 +63,15 @@ def publish_many(world, tenant):
     world.publish(*(new(world, type, tenant=tenant, person=person) for type in TYPES for person in PEOPLE))
 
 
-@operation(when=lambda world: not world.commands_may_fail(), which=(0, -1))
+@operation(when=lambda world: not world.commands_may_fail(), which=(0, -1), before_upgrade=WITHOUT_SERVICES)
 def publish_again(world, which):
     """Repeats the first or the last publish, as after a lost answer."""
-    if published := [item for item in world.model.having(COMMITTED) if not item.outbox and item.sequence]:
-        item = published[which]
-        [answer] = world.run("publish", "--ndjson", "--json", input=json.dumps(world.request(item)) + "\n").rows
-        require(answer["duplicate"] and int(answer["sequence_number"]) == item.sequence, 2, "a repeated publish is not a duplicate", (item, answer))
+    if not (published := [item for item in world.model.having(COMMITTED) if not item.outbox and item.sequence]):
+        return IDLE
+    item = published[which]
+    [answer] = world.run("publish", "--ndjson", "--json", input=json.dumps(world.request(item)) + "\n").rows
+    require(answer["duplicate"] and int(answer["sequence_number"]) == item.sequence, 2, "a repeated publish is not a duplicate", (item, answer))
+    return None
 
 
 @operation(before_upgrade=True, weight=0.5, tenant=TENANTS)
@@ -153,3 +155,5 @@ def consume_requiring_full(world):
         failed &= {row["event_id"] for row in world.dead_letters() if row["colonia"] == GRANTED}  # these still wait for their retry
         for item in (each for each in world.model.owed(GRANTED) if each.erased and each.id not in failed):
             item.excused.add(GRANTED)
+        return None
+    return IDLE
