@@ -128,6 +128,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
       trilha_subject_keys_check(log, &s, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);
   } else if (!s.in_use) {
+    check_lost_keys(d, &s); /* events recovered into a backup from before the first key */
     d->reported++;
   } else {
     if (s.missing_root != 0)

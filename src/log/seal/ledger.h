@@ -157,8 +157,9 @@ trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) 
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* When the log's first type was registered. It identifies the log and all its backups. */
 trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) TRILHA_MUST_USE;
-/* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if there is one. */
-trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if it has erasures. A
+ * `restored` one gets it in any case, because events that the archive gives back name their subjects by it. */
+trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, trilha_error *err) TRILHA_MUST_USE;
 /* After a rotation: appends a header with the key of subject ids as it is now. A missing ledger stays missing. */
 void trilha_ledger_renew_header(trilha_sealer *sealer);
 /* Makes `index`, which could not be unwrapped, live if the keyring can unwrap its copy in a header. */

@@ -133,7 +133,7 @@ static trilha_status find_header(void *user, const trilha_ledger_entry *entry, t
   return TRILHA_OK;
 }
 
-trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *err) {
+trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, trilha_error *err) {
   TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
   TRILHA_AEAD_SCOPED aead = {0};
   recovery r = {0};
@@ -142,11 +142,13 @@ trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *e
   trilha_store *store = NULL;
   trilha_status status = trilha_log_since(sealer->parts.log, r.since, err);
   if (status == TRILHA_OK) status = trilha_ledger_read(sealer, &reading, err);
+  const bool needed = r.erasing.wrapped[0] != '\0';
+  if (!needed && restored) r.erasing = r.header;
   if (status != TRILHA_OK || r.erasing.wrapped[0] == '\0') return status;
   if (sealer->parts.keyring != NULL) status = trilha_key_unwrap(sealer->parts.keyring, &aead, &r.erasing, &key, err);
   const bool usable = key.state == TRILHA_KEY_LIVE;
   explicit_bzero(&key, sizeof key);
-  if (status != TRILHA_OK) return status;
+  if (status != TRILHA_OK || !(usable || needed)) return status;
   if (!usable)
     return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
                             "the backup is older than the first sealed event, so the ledger's erasures can be applied "

@@ -147,17 +147,19 @@ static trilha_status warn_without_ledger(trilha_sealer *sealer, trilha_error *er
   return status;
 }
 
-static trilha_status reapply(trilha_sealer *sealer, trilha_text user, bool warns, int64_t *ret_count,
+typedef enum occasion { ON_REQUEST, RESTORE_BEGINS, OTHER_STEP } occasion;
+
+static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion when, int64_t *ret_count,
                              trilha_error *err) {
   TRILHA_ERASURES_SCOPED list = {0};
   *ret_count = 0;
   trilha_status status = trilha_erasures_open(&list, sealer, err);
   if (status == TRILHA_OK && list.index.wrapped[0] == '\0' && sealer->ledger != NULL) {
-    status = trilha_ledger_recover_index(sealer, err);
+    status = trilha_ledger_recover_index(sealer, when == RESTORE_BEGINS, err);
     if (status == TRILHA_OK) status = trilha_erasures_open(&list, sealer, err);
   }
   if (status != TRILHA_OK) return status;
-  if (list.index.wrapped[0] == '\0') return warns ? warn_without_ledger(sealer, err) : TRILHA_OK;
+  if (list.index.wrapped[0] == '\0') return when != OTHER_STEP ? warn_without_ledger(sealer, err) : TRILHA_OK;
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   if (status == TRILHA_OK && list.reading.skipped_copy)
@@ -181,7 +183,7 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, bool warns
 }
 
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
-  return reapply(sealer, user, true, ret_count, err);
+  return reapply(sealer, user, ON_REQUEST, ret_count, err);
 }
 
 static bool is_ledger_loss(const trilha_error *error) {
@@ -210,7 +212,7 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
   int64_t applied = 0;
   bool checked = acknowledges; /* the operator states that nothing was lost */
   if (acknowledges && sealer->ledger == NULL) return TRILHA_OK;
-  trilha_status status = reapply(sealer, user, begins, &applied, &own);
+  trilha_status status = reapply(sealer, user, begins ? RESTORE_BEGINS : OTHER_STEP, &applied, &own);
   *count += applied;
   if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {

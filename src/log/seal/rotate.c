@@ -64,8 +64,7 @@ static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index
 trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_state *ret_state, trilha_error *err) {
   trilha_key_row index;
   trilha_status status = count_keys(sealer, &index, ret_state, err);
-  if (status == TRILHA_OK && ret_state->in_use)
-    status = trilha_lost_keys_count(sealer, &ret_state->events_without_key, err);
+  if (status == TRILHA_OK) status = trilha_lost_keys_count(sealer, &ret_state->events_without_key, err);
   return status == TRILHA_OK && sealer->ledger != NULL ? trilha_erasures_count(sealer, ret_state, err) : status;
 }
 

@@ -248,6 +248,21 @@ def test_a_detached_copy_does_not_erase_in_the_ledger_of_its_original():
         assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
 
 
+def test_doctor_reports_sealed_events_that_are_recovered_into_a_backup_without_any_key():
+    with Scene() as scene:
+        site = Site(scene)
+        backup, cold = scene.backup(), site.folder.path / "cold"
+        cold.mkdir()
+        site.send(person("ana", "archived"), person("bia", "newest"))
+        site.run("archive", "run", "--before", "2100-01-01", "--to", str(cold), "--yes")
+        site.db = backup
+        site.run("archive", "recover", "--from", str(cold), "--yes")
+        assert "subject keys are lost" in site.run("doctor", status=1).out
+        site.restore("begin")
+        site.forget("ana", "--force")
+        assert site.opened() == [ERASED] and site.keys()["events_without_key"] == 0
+
+
 def detach_copy_of(scene, database, name):
     scene.app = database
     copy = scene.backup(name)
