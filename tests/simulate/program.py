@@ -8,6 +8,7 @@ import subprocess
 
 from model import Violation
 
+INHERITED = ("PATH", "HOME", "LD_LIBRARY_PATH", "GLIBC_TUNABLES")
 TIMEOUT_S = 120  # reached only by a command that hangs
 
 
@@ -33,7 +34,7 @@ def subcommand(words):
 
 def environment(**more):
     """Without the caller's settings, which could name other databases or a proxy."""
-    kept = {name: value for name, value in os.environ.items() if name in ("PATH", "HOME", "LD_LIBRARY_PATH") or name.endswith("SAN_OPTIONS")}
+    kept = {name: value for name, value in os.environ.items() if name in INHERITED or name.endswith("SAN_OPTIONS")}
     return {**kept, "LC_ALL": "C.UTF-8", **more}
 
 

@@ -130,6 +130,8 @@ class World(contextlib.ExitStack):
     def run(self, *words, input="", may_fail=False, variables=None, quiet=False):
         """Runs `trilha WORDS`. A failure is a violation unless `may_fail`. A `quiet` command is left out of the printed script."""
         words = [str(word) for word in words]
+        if words[0] == "outbox" and not self.has("0.2.0"):
+            words = ["--schema" if word == "--source" else word for word in words]
         if not quiet:
             self.commands.append("trilha " + shlex.join("HANDLER" if "/dev/tcp" in word else word for word in words))
         try:

@@ -123,6 +123,7 @@ def change_consumer(world, colony, mode):
 @operation(when=lambda world: not world.is_halted(), type=TYPES, before_upgrade=WITHOUT_SERVICES)
 def add_version(world, type):
     """Registers a new version of a type, which the application then uses."""
+    type = type if type != SEALED or world.has("0.2.0") else PLACED
     version = f"1.{len(world.performed) + 1}.0"
     installation.register(world.run, world.folder, type, version)
     world.model.versions[type] = version

@@ -1,5 +1,6 @@
 """A real PostgreSQL standby falls behind and is promoted."""
 import pathlib
+import re
 import secrets
 import subprocess
 import time
@@ -23,6 +24,8 @@ class Pair:
         self.primary, self.standby, self.is_cut = "a", "b", False
         installation.callback(self.tool, "stop")
         self.server = installation.connect(self.tool("start").strip() + "?target_session_attrs=read-write")
+        self.server.admin("ALTER ROLE CURRENT_USER SET synchronous_commit = remote_apply")  # libpq gives up at a host that lacks a new database
+        stores.postgres.disconnect(self.server.admin_url)
 
     def tool(self, command, *node):
         return subprocess.run([TOOL, command, self.folder, *node], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -50,6 +53,7 @@ class Pair:
     def promote(self):
         self.tool("promote", self.standby)
         self.primary, self.standby, self.is_cut = self.standby, self.primary, True
+        self.server.admin_url = re.sub("@(.*),(.*?)/", r"@\2,\1/", self.server.admin_url)  # a standby that is cut never gets one
         self.rejoin()
 
 

@@ -110,7 +110,8 @@ def role(world, name):
     """Returns the name and URL of a login. The histories of a run share it, but each has its own database."""
     server = world.store.server
     login = f"{server.owner}_{name}"
-    world.installation.once(login, lambda: server.create_role(login))
+    if not server.admin(f"SELECT FROM pg_roles WHERE rolname = {stores.literal(login)}"):  # a failover can lose it
+        server.create_role(login)
     url = server.url(world.store.name, login)
     world.callback(stores.postgres.disconnect, url)
     return login, url

@@ -147,6 +147,8 @@ def go_on_unattended(world, moment, noticed):
         complete(world, "--since", "1d")
     if world.model.erasures != moment.erasures:
         keys.run_with_ledger(world, "subject", "reapply")
+    if not any(item.type == SEALED for item in moment.done.get(LOG, ())):
+        world.state["subject ids may be new"] = True
     if not noticed:
         world.state["numbers given out"].clear()
     world.causes[WENT_BACK] = Cause((lambda: follow_advice(world)) if noticed else repair_late, shows="restore" if noticed else None,
@@ -250,10 +252,17 @@ def take_the_archive_back(world):
         for item in recovered:
             model.recover(item)
             item.abandoned |= item.number <= world.state.get("items before the keyring was lost", 0)
-        if any("keys are lost" in row["text"] for row in health.findings(world)):
-            for person, tenant in sorted({(item.person, item.tenant) for item in recovered if item.type == SEALED}):
-                world.run("subject", "erase", person, "--tenant", tenant, "--force", "--yes", "--reason", "the key was lost")
-                model.erase(person, tenant)
+        give_up_lost_keys(world, {(item.person, item.tenant) for item in recovered if item.type == SEALED})
+
+
+def give_up_lost_keys(world, people):
+    """The manual says when subjects have new ids, so that only the erasure of their tenant reaches them."""
+    def are_lost():
+        return people and any("keys are lost" in row["text"] for row in health.findings(world))
+    for person, tenant in sorted(people) if are_lost() else ():
+        operators.erase(world, person, tenant)
+    for tenant in sorted({tenant for _, tenant in people}) if world.state.get("subject ids may be new") and are_lost() else ():
+        operators.erase_tenant(world, tenant)
 
 
 @hook("check")
