@@ -120,12 +120,6 @@ static trilha_status require_complete(trilha_erasures *list, trilha_error *err) 
 
 /* --- applying all of it ------------------------------------------------------------------------------------ */
 
-static void warn(trilha_sealer *sealer, const char *name, const char *text) {
-  trilha_fields fields = {0};
-  trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
-  trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, name, text, &fields);
-}
-
 static trilha_status note_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
   *(bool *)user = true;
   return TRILHA_OK;
@@ -162,15 +156,20 @@ static trilha_status reapply(trilha_sealer *sealer, trilha_text user, occasion w
   if (list.index.wrapped[0] == '\0') return when != OTHER_STEP ? warn_without_ledger(sealer, err) : TRILHA_OK;
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
-  if (status == TRILHA_OK && list.reading.skipped_copy)
-    warn(sealer, "seal.ledger_of_copy",
-         "the erasure ledger has lines that a detached copy wrote, which are skipped: if that copy served as "
-         "production, erase those people again");
-  if (status == TRILHA_OK) status = require_present(&list, err);
+  if (status != TRILHA_OK) return status;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
+  if (list.reading.skipped_copy)
+    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_of_copy",
+                "the erasure ledger has lines that a detached copy wrote, which are skipped: if that copy served as "
+                "production, erase those people again",
+                &fields);
+  status = require_present(&list, err);
   if (status == TRILHA_OK && list.reading.cut)
-    warn(sealer, "seal.ledger_cut",
-         "the erasure ledger ends in part of a line: if it is a copy, it is incomplete, so copy it again "
-         "and run `trilha subject reapply`");
+    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_cut",
+                "the erasure ledger ends in part of a line: if it is a copy, it is incomplete, so copy it again "
+                "and run `trilha subject reapply`",
+                &fields);
   if (status == TRILHA_OK) status = examine_with_other_keys(&list, err);
   if (status != TRILHA_OK) return status;
   trilha_erasures_keep_pending(&list);

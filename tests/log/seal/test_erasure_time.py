@@ -306,7 +306,7 @@ def test_in_joined_ledgers_an_erasure_reaches_detached_copies_and_never_their_or
         site.send(*(person(who, "stays") for who in people))
         original = site.db
         staging = detach_copy_of(scene, original, "staging")
-        for who, site.db in zip(people, (original, staging, detach_copy_of(scene, staging, "laptop"))):
+        for who, site.db in zip(people, (original, staging, detach_copy_of(scene, staging, "laptop")), strict=True):
             scene.app = site.db
             backups.append(scene.backup(f"with_{who}"))
             site.forget(who, TRILHA_ERASURE_LEDGER=who)
