@@ -122,6 +122,8 @@ def restore(world, procedure):
     clock.end_leases(world)
     owner.note_obstacles(world)
     if procedure == "none":
+        if isinstance(saved, stores.Postgresql) and world.state["the log was empty"]:  # the manual calls such a copy a new log
+            world.state["numbers given out"].clear()
         go_on_unattended(world, moment, noticed=method == "tool" or world.store.kind == "postgresql")
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
