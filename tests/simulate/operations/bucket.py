@@ -105,7 +105,7 @@ def move_archive_to_bucket(world, damaged):
 
 
 @operation(when=lambda world: archive.is_reachable(world) and isinstance(archive.location(world), Prefix), options=("bucket",), since="0.2.0",
-           needs=("archive",))
+           needs=("archive", "move_archive_to_bucket"))
 def deploy_wrong_bucket_key(world):
     """A deploy brings a secret that the bucket refuses."""
     prefix = archive.location(world)

@@ -111,7 +111,8 @@ class Subscriber:
     def handle(self, item, line):
         require(not canaries_in(line), 4, "a colony without a grant got a sealed value from Kafka", item)
         require(item not in self.stored["handled"], 2, "a consumer of Kafka got an event twice", item)
-        if self.stored.get("recreated"):  # a partition whose position no longer fits is read from its start, for every type
+        # A recreated topic is read from its start, and a store without a position continues at the group's offsets, whatever --from says.
+        if self.stored.get("recreated") or self.stored.get("lost its positions"):
             self.stored["skipped"] -= {next((each for each in self.records if each.item is item and not each.gone), None)}
         owed = self.owed()
         record = next((each for each in owed if each.item is item), None)
@@ -285,6 +286,7 @@ def restore_subscriber(world):
     saved, stored = other.backup
     put_in_place(saved, other.store)
     other.stored = {name: type(value)(value) for name, value in stored.items()} | {"recreated": other.stored.get("recreated", False)}
+    other.stored["lost its positions"] = not stored["started"]
     other.lost_types.clear()
     other.run("restore", "begin", "--reason", "disk failure", *["--accept-ledger-loss"] * world.has("0.3.0"))
     other.run("restore", "finish", "--reason", "disk failure")
