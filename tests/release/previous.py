@@ -29,6 +29,18 @@ def build(folder, release):
     return tree / "build"
 
 
+def build_package(built):
+    """Builds the release's npm package, if it has one, with this repository's Node modules."""
+    package, modules = built.parent / "bindings/node", ROOT / "bindings/node/node_modules"
+    if package.is_dir() and modules.is_dir():
+        if not (package / "node_modules").exists():
+            (package / "node_modules").symlink_to(modules)
+            checked("meson", "setup", "--reconfigure", built, built.parent)
+        checked("ninja", "-C", built, "bindings/node/trilha.node")
+        checked(package / "scripts/compile")
+    return built
+
+
 class Previous:
     """The release's program, shared library and examples, and application.c linked with that library."""
 
@@ -46,6 +58,6 @@ class Previous:
 if __name__ == "__main__":  # previous.py FOLDER prints the path of each release's program
     for name in RELEASES:
         try:
-            print(os.path.relpath(build(sys.argv[1], name) / "trilha"))
+            print(os.path.relpath(build_package(build(sys.argv[1], name)) / "trilha"))
         except tap.Skipped as reason:
             print(f"left out: {reason}", file=sys.stderr)

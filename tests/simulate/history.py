@@ -34,6 +34,7 @@ class History:
     steps: list = dataclasses.field(default_factory=list)
     violation: Violation | None = None
     final_commands: list = dataclasses.field(default_factory=list)
+    is_void: bool = False  # an earlier release broke a property, before the tested program ever ran
 
     def script(self):
         """The text that `parse` reads. Its comments have the violation and the commands that ran."""
@@ -127,7 +128,7 @@ def run(installation, setup, steps_for):
             if health.check(world):
                 health.recover(world)
         except Violation as violation:
-            history.violation = violation
+            history.violation, history.is_void = violation, world.is_earlier
         except Exception as error:
             history.violation = Violation(0, f"the simulator met {type(error).__name__}", traceback.format_exc())
     return history
@@ -157,6 +158,7 @@ def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), incl
     store = pick([each for each in stores if all(each in usable[name].stores for name in pair)], seed, "store")
     upgrades = "upgrade" in usable and ("upgrade" in pair if aim else chance(seed, "upgrade") < 0.25)
     swarm = draw_swarm(seed, {name: each for name, each in usable.items() if store in each.stores and (upgrades or name != "upgrade")}, included, aim)
-    setup = Setup(store, pick(sorted(installation.releases), seed, "release") if upgrades else None,
+    releases = [name for name, each in installation.releases.items() if pair[1:] != ("upgrade",) or each.has(usable[pair[0]].since)]
+    setup = Setup(store, pick(sorted(releases or installation.releases), seed, "release") if upgrades else None,
                   tuple(sorted({option for name in swarm for option in usable[name].options})))
     return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count, aim))

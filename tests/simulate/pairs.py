@@ -5,7 +5,6 @@ import itertools
 from registry import IMPOSSIBLE, OPERATIONS
 
 EARLIER_RELEASES = ("0.1.0", "0.2.0")
-NOT_SIMULATED = "not simulated under an earlier release, whose faults the model does not describe"
 
 
 def why_impossible(first, second):
@@ -16,8 +15,6 @@ def why_impossible(first, second):
         return "it happens once in a history"
     if second == "upgrade" and one.since not in EARLIER_RELEASES:
         return "no earlier release has it"
-    if second == "upgrade" and not one.before_upgrade:
-        return NOT_SIMULATED
     return IMPOSSIBLE.get((first, second))
 
 
@@ -49,9 +46,9 @@ class Pairs:
         missing, by_reason = self.missing(), collections.defaultdict(list)
         for pair in itertools.product(OPERATIONS, repeat=2):
             by_reason[why_impossible(*pair)].append(pair)
-        possible, left_out = by_reason.pop(None), len(by_reason[NOT_SIMULATED])
+        possible = by_reason.pop(None)
         lines = [f"ordered pairs of {len(OPERATIONS)} operations: {len(possible) - len(missing)} of {len(possible)} covered, "
-                 f"{sum(map(len, by_reason.values())) - left_out} impossible, {left_out} not simulated; passed histories: "
+                 f"{sum(map(len, by_reason.values()))} impossible; passed histories: "
                  + (", ".join(f"{count} on {store}" for store, count in sorted(self.stores.items())) or "none")]
         lines += [f"declared impossible, but occurred: {first}, {second}" for pairs in by_reason.values() for first, second in pairs
                   if (first, second) in self.covered]

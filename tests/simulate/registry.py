@@ -10,7 +10,6 @@ OPERATIONS = {}
 HOOKS = collections.defaultdict(list)
 IMPOSSIBLE = {}
 IDLE = object()  # what an operation returns when it found nothing to act on
-WITHOUT_SERVICES = "without services"
 
 
 @dataclasses.dataclass
@@ -26,25 +25,24 @@ class Operation:
     always: bool
     once: bool
     maintenance: bool
-    before_upgrade: bool | str
+    during_upgrade: bool
 
     @property
     def name(self):
         return self.run.__name__
 
     def applies(self, world):
-        allowed = not world.services if self.before_upgrade == WITHOUT_SERVICES else self.before_upgrade
         return (world.setup.store in self.stores and world.has(self.since) and set(self.options) <= set(world.setup.options)
-                and (world.upgraded or allowed) and not (self.once and self.name in world.performed) and bool(self.when(world)))
+                and (self.during_upgrade or not world.is_mixed) and not (self.once and self.name in world.performed) and bool(self.when(world)))
 
 
 def operation(*, when=lambda world: True, needs=(), options=(), stores=STORES, since="0.1.0", weight=1.0, always=False, once=False,
-              maintenance=False, before_upgrade=False, **choices):
+              maintenance=False, during_upgrade=False, **choices):
     """Registers a function as an operation. README.md describes the arguments."""
     def register(function):
         assert function.__name__ not in OPERATIONS, f"two operations are named {function.__name__}"
         OPERATIONS[function.__name__] = Operation(function, choices, when, needs, options, stores, since, weight, always, once, maintenance,
-                                                  before_upgrade)
+                                                  during_upgrade)
         return function
     return register
 

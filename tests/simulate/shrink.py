@@ -48,7 +48,7 @@ def shrink(history, repeat, budget=150):
                     continue
                 budget -= 1
                 result = repeat(candidate)
-                if str(result.violation) == str(history.violation) and describe(result) != describe(history):
+                if str(result.violation) == str(history.violation) and result.is_void == history.is_void and describe(result) != describe(history):
                     history, shrunk = result, True
                     break
                 tried.add(key)

@@ -107,6 +107,9 @@ def main():
     seen, count, failed = set(), 0, 0
     with Installation(arguments.program, arguments.release, arguments.addon, arguments.package) as installation:
         for label, result in histories(installation, arguments, pairs):
+            if result.is_void and not arguments.scripts:
+                print(f"{label}: not counted, because release {result.setup.release} broke {result.violation}", flush=True)
+                continue
             violation = result.violation and str(result.violation)
             count, failed = count + 1, failed + bool(violation)
             print(f"{label}: {result.setup.store}, {len(result.steps)} steps: {violation or 'ok'}", flush=True)

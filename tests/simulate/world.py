@@ -79,6 +79,15 @@ class World(contextlib.ExitStack):
         """Whether no earlier release is installed or running."""
         return all(each.program is self.installation.program for each in (self, *self.services))
 
+    @property
+    def is_earlier(self):
+        return self.program is not self.installation.program
+
+    @property
+    def is_mixed(self):
+        """Whether services of an earlier release run on upgraded databases."""
+        return not self.is_earlier and not self.upgraded
+
     def has(self, release):
         return self.program.has(release)
 

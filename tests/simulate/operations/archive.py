@@ -6,7 +6,7 @@ import tempfile
 import clock
 from model import require
 from operations.deploys import deploy
-from registry import HOOKS, IDLE, WITHOUT_SERVICES, hook, operation
+from registry import HOOKS, IDLE, hook, operation
 from world import Cause
 
 UNREACHABLE = "the archive is unreachable"
@@ -81,7 +81,7 @@ def create(world, storage):
     use(world, storage)
 
 
-@operation(when=lambda world: location(world) or not world.commands_may_fail(), since="0.2.0", weight=1.5, maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: location(world) or not world.commands_may_fail(), since="0.2.0", weight=1.5, maintenance=True)
 def archive(world):
     """Archives every event but the newest."""
     if not location(world):
@@ -91,7 +91,7 @@ def archive(world):
     return None
 
 
-@operation(when=location, since="0.2.0", needs=("archive",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=location, since="0.2.0", needs=("archive",), maintenance=True)
 def restore_archive(world):
     """Moves all archived events back into the database."""
     if run_or_meet_obstacle(world, "archive", "restore", "--all", "--yes"):
@@ -154,14 +154,13 @@ def is_partitioned(world):
     return world.model.stored.get("partitioned")
 
 
-@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True,
-           before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: not is_partitioned(world) and not world.commands_may_fail(), stores=("postgresql",), since="0.2.0", maintenance=True)
 def partition(world):
     """Converts the log to monthly partitions."""
     world.model.stored["partitioned"] = run_or_meet_obstacle(world, "log", "partition", "--yes", *wait(world))
 
 
-@operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=is_partitioned, stores=("postgresql",), since="0.2.0", needs=("partition",), maintenance=True)
 def next_month(world):
     """A month begins, and maintenance opens its partition."""
     clock.pass_month(world)

@@ -1,12 +1,14 @@
 """Releases of the application and of Trilha, and the life of `trilha serve`."""
+import contextlib
+
 import clock
 import installation
 import properties
 import service
 from model import BILLED, COLONIES, OUTBOXES, PLACED, SEALED, TYPES, WEBHOOK
 from operations.handlers import repair
-from registry import IDLE, WITHOUT_SERVICES, hook, operation
-from world import Cause
+from registry import HOOKS, IDLE, hook, operation
+from world import Cause, Refused
 
 REFUSED_RELOAD, KILLED = "a reload was refused", "a service was killed"
 CONSUMER_FLAGS = {"plain": {}, "batch": {"batch": 3}, "retries": {"retry_attempts": 2, "retry_delay_ms": 1},
@@ -37,14 +39,14 @@ def restart_services(world):
     world.causes.pop(REFUSED_RELOAD, None)
 
 
-@operation(when=lambda world: len(world.services) < 2 and not world.is_halted(), since="0.2.0", before_upgrade=True, weight=0.7)
+@operation(when=lambda world: len(world.services) < 2 and not world.is_halted(), since="0.2.0", during_upgrade=True, weight=0.7)
 def start_service(world):
     """Starts `trilha serve` with all workers and consumers, possibly beside another instance."""
     service.Service(world)
     world.causes.pop(KILLED, None)
 
 
-@operation(when=is_running, needs=("start_service",), before_upgrade=True)
+@operation(when=is_running, needs=("start_service",), during_upgrade=True)
 def stop_service(world):
     """Stops the oldest instance."""
     world.services.pop(0).stop()
@@ -92,14 +94,14 @@ def set_types(world, colony, types):
     deploy(world)
 
 
-@operation(colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
+@operation(colony=COLONIES)
 def add_type(world, colony):
     """A release consumes one more type, from the start of the log."""
     repair(world, f"{colony} dropped {BILLED}")
     set_types(world, colony, {*world.model.colonies[colony], BILLED})
 
 
-@operation(colony=COLONIES, type=(PLACED, BILLED), before_upgrade=WITHOUT_SERVICES)
+@operation(colony=COLONIES, type=(PLACED, BILLED))
 def drop_type(world, colony, type):
     """A rollback no longer consumes a type. Its events must arrive when the type comes back."""
     if type in world.model.colonies[colony]:
@@ -120,7 +122,7 @@ def change_consumer(world, colony, mode):
         del world.outside.ordered_by[colony]
 
 
-@operation(when=lambda world: not world.is_halted(), type=TYPES, before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: not world.is_halted(), type=TYPES)
 def add_version(world, type):
     """Registers a new version of a type, which the application then uses."""
     type = type if type != SEALED or world.has("0.2.0") else PLACED
@@ -129,7 +131,7 @@ def add_version(world, type):
     world.model.versions[type] = version
 
 
-@operation(when=lambda world: "receiver" not in world.causes, weight=0.5, before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: "receiver" not in world.causes, weight=0.5)
 def rotate_secret(world):
     """The workers sign with a new secret beside the old one, the receiver changes over, and the old one is removed."""
     old, new = world.outside.secret, bytes([len(world.performed)]) * 32
@@ -140,7 +142,7 @@ def rotate_secret(world):
     deploy(world)
 
 
-@operation(outbox=OUTBOXES, remove=(True, False), before_upgrade=WITHOUT_SERVICES)
+@operation(outbox=OUTBOXES, remove=(True, False))
 def change_route(world, outbox, remove):
     """Removes or adds the route to the webhook. Messages keep their destinations."""
     if remove == (WEBHOOK in world.model.routes[outbox]):
@@ -150,31 +152,48 @@ def change_route(world, outbox, remove):
     return IDLE
 
 
-@operation(when=lambda world: world.program is not world.installation.program, always=True, once=True, before_upgrade=True)
+@operation(when=lambda world: world.is_earlier, always=True, once=True)
 def upgrade(world):
     """Upgrades the databases from an earlier release. Its services keep running."""
+    for each in (properties.replay, *HOOKS["upgrade"]):  # damage that is already there is not the upgrade's
+        with contextlib.suppress(Refused):
+            each(world)
     had_sealed_fields, world.program = world.has("0.2.0"), world.installation.program
     world.write_configuration()
+    migrate(world)
+    migrate_inbox(world)
+    for each in HOOKS["upgraded"]:
+        each(world)
+    if not had_sealed_fields and world.has("0.2.0"):
+        installation.register_sealed(world.run, world.folder)
+    for name in world.causes.keys() & {KILLED, REFUSED_RELOAD}:  # earlier releases do not record their instances
+        del world.causes[name]
+
+
+def migrate(world):
     world.run("init")
     for outbox in OUTBOXES:
         world.run("outbox", "install", "--source", outbox)
+    world.state["old subject keys"] = True
+
+
+def migrate_inbox(world):
     with world.outside.lock:
         world.run("outbox", "install", "--store", world.outside.inbox.url, "--schema", "erp")
-    if not had_sealed_fields and world.has("0.2.0"):
-        installation.register_sealed(world.run, world.folder)
-    world.state["old subject keys"] = had_sealed_fields
 
 
 @hook("step")
 def upgrade_the_subject_keys(world):
-    """The manual's last steps, once no process of 0.2.0 is left."""
-    if world.upgraded and world.state.pop("old subject keys", False) and any(item.type == SEALED for item in properties.replay(world)):
+    """The manual's last steps, once no process of 0.2.0 is left, the ledger is there and no restore is open."""
+    if not world.upgraded or any(not cause.commands_work or {"restore", "subject keys"} & set(cause.may_show) for cause in world.causes.values()):
+        return
+    if world.state.pop("old subject keys", False) and any(item.type == SEALED for item in properties.replay(world)):
         world.run("subject", "ledger", "--rebuild", "--reason", "upgrade")
         world.run("subject", "reapply")
         world.run("subject", "rotate", "--upgrade")
 
 
-@operation(when=lambda world: is_running(world) and not world.is_halted(), needs=("start_service",), before_upgrade=True)
+@operation(when=lambda world: is_running(world) and not world.is_halted(), needs=("start_service",), during_upgrade=True)
 def roll_services(world):
     """Replaces each instance by one of the installed release."""
     restart_services(world)
@@ -182,7 +201,7 @@ def roll_services(world):
 
 @hook("end")
 def finish_the_upgrade(world):
-    if world.program is not world.installation.program:
+    if world.is_earlier:
         upgrade(world)
     if not world.upgraded:
         restart_services(world)

@@ -8,6 +8,7 @@ import time
 import clock
 import stores
 from operations import owner
+from operations.deploys import migrate
 from operations.restores import Moment, go_on_unattended, stop_everything, works
 from program import TIMEOUT_S
 from registry import hook, operation
@@ -91,12 +92,14 @@ def fail_over(world):
     if moment is not now:
         world.state.pop("backup", None)  # it may be a database that only the primary has
     owner.end_snapshot(world)
-    if world.model.erasures != moment.erasures:
+    if world.model.erasures != moment.erasures or moment.program is not world.program:
         stop_everything(world)
     pair(world).tool("kill", pair(world).primary)
     with world.outside.lock:
         moment.go_back(world)
     pair(world).promote()
+    if moment.program is not world.program:
+        migrate(world)
     if moment is not now:
         clock.end_leases(world)
     owner.note_obstacles(world)

@@ -5,7 +5,7 @@ import clock
 import service
 from model import COLONIES, OUTBOXES, SEALED, TENANTS, WEBHOOK
 from operations.traffic import new, no_service
-from registry import IDLE, WITHOUT_SERVICES, operation
+from registry import IDLE, operation
 from world import Cause
 
 WHICH = {"all": lambda item: True, "odd": lambda item: item.number % 2, "acme": lambda item: item.tenant == "acme"}
@@ -32,14 +32,14 @@ def repair(world, cause):
         world.causes.pop(cause).remove()
 
 
-@operation(before_upgrade=True, colony=COLONIES, which=tuple(WHICH), status=(1, 65))
+@operation(during_upgrade=True, colony=COLONIES, which=tuple(WHICH), status=(1, 65))
 def handler_fails(world, colony, which, status):
     """A handler fails until it is repaired, and quotes the payload."""
     quote = quotation if world.upgraded else lambda _: "failed"
     break_handler(world, colony, lambda item, event: (status, quote(event["payload"])) if WHICH[which](item) else None)
 
 
-@operation(before_upgrade=True, colony=COLONIES)
+@operation(during_upgrade=True, colony=COLONIES)
 def handler_fails_once(world, colony):
     """A handler fails at its first call for each event."""
     failed = set()
@@ -49,7 +49,7 @@ def handler_fails_once(world, colony):
     break_handler(world, colony, behaviour)
 
 
-@operation(when=lambda world: any(name.startswith("handler") for name in world.causes), needs=("handler_fails",), before_upgrade=True)
+@operation(when=lambda world: any(name.startswith("handler") for name in world.causes), needs=("handler_fails",), during_upgrade=True)
 def repair_handlers(world):
     """The handlers work again."""
     for colony in COLONIES:
@@ -99,7 +99,7 @@ def consume_with(world, colony, behaviour, events=1, **more):
     return IDLE if all(call.succeeded for call in world.model.calls[first:]) else None
 
 
-@operation(when=no_service, weight=0.5, colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
+@operation(when=no_service, weight=0.5, colony=COLONIES)
 def handler_hangs(world, colony):
     """A handler passes its time limit while its consumer is being stopped."""
     stopping = []
@@ -116,7 +116,7 @@ def handler_hangs(world, colony):
     return result
 
 
-@operation(when=no_service, before_upgrade=True, colony=COLONIES, after=(0, 2))
+@operation(when=no_service, during_upgrade=True, colony=COLONIES, after=(0, 2))
 def kill_consumer(world, colony, after):
     """A consumer is killed during a handler's call, after some that succeeded."""
     first = len(world.model.calls)
@@ -126,7 +126,7 @@ def kill_consumer(world, colony, after):
     return consume_with(world, colony, behaviour, events=after + 1)
 
 
-@operation(when=no_service, before_upgrade=True, outbox=OUTBOXES, moment=("before the effect", "after the effect"))
+@operation(when=no_service, during_upgrade=True, outbox=OUTBOXES, moment=("before the effect", "after the effect"))
 def kill_worker(world, outbox, moment):
     """A worker is killed while the receiver has its request."""
     def behaviour(_, accept):
@@ -142,19 +142,19 @@ def kill_worker(world, outbox, moment):
     return clock.end_leases(world) if result.returncode == -9 else IDLE
 
 
-@operation(before_upgrade=True, status=(503, 500, 404))
+@operation(during_upgrade=True, status=(503, 500, 404))
 def receiver_is_down(world, status):
     """The receiver fails every request."""
     break_receiver(world, lambda *_: (status, "down"))
 
 
-@operation(before_upgrade=True)
+@operation(during_upgrade=True)
 def receiver_loses_answers(world):
     """The receiver commits each effect, and a gateway answers 504."""
     break_receiver(world, lambda _, accept: accept() and (504, ""))
 
 
-@operation(which=tuple(WHICH), before_upgrade=WITHOUT_SERVICES)
+@operation(which=tuple(WHICH))
 def receiver_refuses(world, which):
     """The receiver refuses some messages for good, and quotes them."""
     def behaviour(item, accept):
@@ -162,7 +162,7 @@ def receiver_refuses(world, which):
     break_receiver(world, behaviour, WHICH[which])
 
 
-@operation(before_upgrade=True)
+@operation(during_upgrade=True)
 def receiver_has_wrong_secret(world):
     """The receiver expects another signing secret."""
     break_receiver(world, None)
@@ -170,7 +170,7 @@ def receiver_has_wrong_secret(world):
     world.causes["receiver"].remove = lambda: setattr(world.outside, "secret", secret)
 
 
-@operation(when=lambda world: "receiver" in world.causes, needs=("receiver_is_down",), before_upgrade=True)
+@operation(when=lambda world: "receiver" in world.causes, needs=("receiver_is_down",), during_upgrade=True)
 def repair_receiver(world):
     """The receiver works again."""
     repair(world, "receiver")

@@ -186,6 +186,14 @@ def start_with_kafka(world):
         subscriber(world)
 
 
+@hook("upgraded")
+def migrate(world):
+    if KAFKA in world.state and world.setup.release:
+        subscriber(world).run("init")
+        for outbox in OUTBOXES:
+            subscriber(world).run("outbox", "install", "--schema", outbox)
+
+
 @hook("transport")
 def transport(_, destination):
     return ["--kafka"] if destination == KAFKA else None
@@ -285,6 +293,7 @@ def restore_subscriber(world):
     other = subscriber(world)
     saved, stored = other.backup
     put_in_place(saved, other.store)
+    migrate(world)
     other.stored = {name: type(value)(value) for name, value in stored.items()} | {"recreated": other.stored.get("recreated", False)}
     other.stored["lost its positions"] = not stored["started"]
     other.lost_types.clear()

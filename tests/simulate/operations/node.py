@@ -28,12 +28,15 @@ node_operation = functools.partial(operation, options=("node",), since="0.2.0")
 
 def run(world, name, **task):
     world.commands.append(f"node application.cjs {name}")
-    task |= {"name": name, "package": str(world.installation.package), "store": world.store.url, "timeoutMs": TIMEOUT_S * 1000}
+    addon, package = world.installation.addon, world.installation.package
+    if world.is_earlier:  # as tests/release/previous.py builds it
+        addon, package = world.program.path.parent / "bindings/node/trilha.node", world.program.path.parents[1] / "bindings/node"
+    task |= {"name": name, "package": str(package), "store": world.store.url, "timeoutMs": TIMEOUT_S * 1000}
     if settings := world.settings.get("archive"):
         task["archive"] = {"location": settings["to"]}
         if s3 := settings.get("s3"):
             task["archive"] |= {"endpoint": s3["endpoint"], "accessKeyId": s3["access_key_id"], "secretAccessKey": (world.folder / "s3.secret").read_text()}
-    variables = environment(TRILHA_NODE_ADDON=str(world.installation.addon), **world.variables)
+    variables = environment(TRILHA_NODE_ADDON=str(addon), **world.variables)
     try:
         done = subprocess.run(["node", APPLICATION, json.dumps(task)], cwd=world.folder, env=variables, capture_output=True, text=True,
                               timeout=TIMEOUT_S, check=False)

@@ -6,7 +6,7 @@ from model import COLONIES, COMMITTED, DESTINATIONS, LOG, OUTBOXES, PEOPLE, PLAC
 from operations.deploys import restart_services
 from operations.handlers import fail_an_event, refuse_a_message
 from operations.keys import erase_with_ledger
-from registry import IDLE, WITHOUT_SERVICES, hook, impossible, operation
+from registry import IDLE, hook, impossible, operation
 from world import Cause
 
 REASON = ("--reason", "ticket 7")
@@ -37,7 +37,7 @@ def discard(world, destination, item):
             item.excused.add(destination)
 
 
-@operation(when=works, needs=("receiver_refuses",), before_upgrade=True, outbox=OUTBOXES)
+@operation(when=works, needs=("receiver_refuses",), during_upgrade=True, outbox=OUTBOXES)
 def retry_messages(world, outbox):
     """Retries every dead message."""
     for destination, item in (heads := some_dead_heads(world, outbox)):
@@ -45,7 +45,7 @@ def retry_messages(world, outbox):
     return None if heads else IDLE
 
 
-@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
 def discard_message(world, outbox):
     """Discards the oldest head of a lane to the webhook, dead or not."""
     if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
@@ -54,7 +54,7 @@ def discard_message(world, outbox):
     return discard(world, WEBHOOK, min(heads, key=lambda item: item.number)) if heads else IDLE
 
 
-@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, needs=("receiver_refuses",), outbox=OUTBOXES)
 def correct_message(world, outbox):
     """Corrects the oldest dead message, unless its person was erased."""
     for item in (items := [item for _, item in some_dead_heads(world, outbox) if not item.erased][:1]):
@@ -91,7 +91,7 @@ def some_dead_letters(world, colony):
     return open_dead_letters(world, colony) or fail_an_event(world, colony) or open_dead_letters(world, colony)
 
 
-@operation(when=works, needs=("handler_fails",), before_upgrade=True, colony=COLONIES, times=(1, 5))
+@operation(when=works, needs=("handler_fails",), during_upgrade=True, colony=COLONIES, times=(1, 5))
 def reprocess(world, colony, times):
     """Runs a colony's dead letters again, by its running consumer if there is one. Five times use up their attempts."""
     some_dead_letters(world, colony)
@@ -122,8 +122,7 @@ def change_cursors(world, colony, *words):
     return world.attempt("consumers", *words, "--colony", colony, *REASON, unless=("CURSOR_NOT_FOUND",))
 
 
-@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED),
-           before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: works(world) and any(call.types for call in world.model.calls), since="0.2.0", colony=COLONIES, type=(PLACED, SEALED))
 def rewind_consumer(world, colony, type):
     """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
     world.state.setdefault("rewound", set()).add(colony)
@@ -135,8 +134,7 @@ def rewind_consumer(world, colony, type):
     return None if moved else IDLE
 
 
-@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED),
-           before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: works(world) and not world.services, since="0.2.0", weight=0.5, colony=COLONIES, type=(PLACED, SEALED))
 def skip_events(world, colony, type):
     """Moves a cursor to the end of the log. Dead letters stay open."""
     create_cursors(world, colony)
@@ -147,21 +145,21 @@ def skip_events(world, colony, type):
     return None if moved else IDLE
 
 
-@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, since="0.2.0", weight=0.7, colony=COLONIES)
 def pause_consumer(world, colony):
     """Pauses a colony."""
     create_cursors(world, colony)
     return world.model.paused.add(colony) if change_cursors(world, colony, "pause") else IDLE
 
 
-@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)
 def pause_destination(world, outbox, destination):
     """Pauses a destination."""
     world.run("outbox", "pause", "--source", outbox, "--destination", destination, *REASON)
     world.model.paused.add((outbox, destination))
 
 
-@operation(when=lambda world: works(world) and world.model.paused, needs=("pause_consumer", "pause_destination"), before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: works(world) and world.model.paused, needs=("pause_consumer", "pause_destination"))
 def resume(world):
     """Ends every pause."""
     for paused in sorted(world.model.paused, key=str):
@@ -172,7 +170,7 @@ def resume(world):
     world.model.paused.clear()
 
 
-@operation(when=works, maintenance=True, before_upgrade=True, outbox=OUTBOXES)
+@operation(when=works, maintenance=True, during_upgrade=True, outbox=OUTBOXES)
 def purge(world, outbox):
     """Deletes every settled message."""
     world.run("purge", "run", "--source", outbox, *NO_RETENTION)
@@ -185,7 +183,7 @@ def purge_aggregates(world, outbox):
     world.state.setdefault("aggregates purged after", set()).update(item for item in world.model.done[WEBHOOK] if item.outbox == outbox)
 
 
-@operation(when=works, maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, maintenance=True)
 def purge_inbox(world):
     """Deletes the rows of the receiver's inbox, whose order must still stop repeats."""
     with world.outside.lock:
@@ -214,8 +212,7 @@ def has_sealed(world):
     return works(world) and any(item.type == SEALED and item in world.model.done[LOG] for item in world.model.having(COMMITTED))
 
 
-@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS,
-           before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: works(world) and (world.has("0.3.0") or has_sealed(world)), since="0.2.0", person=PEOPLE, tenant=TENANTS)
 def erase(world, person, tenant):
     """Erases a person."""
     if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
@@ -236,7 +233,7 @@ def erase_tenant(world, tenant):
         erase_with_ledger(world, lambda: world.run("subject", "erase", "--all", "--tenant", tenant, "--yes", "--force", *REASON))
 
 
-@operation(when=works, since="0.2.0", maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=works, since="0.2.0", maintenance=True)
 def add_root_key(world):
     """Adds a root key, which running services do not have until they restart."""
     world.run("keyring", "add", "keys", "--kid", f"k{len(world.performed) + 2}")
@@ -244,7 +241,7 @@ def add_root_key(world):
         world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True)
 
 
-@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True, before_upgrade=WITHOUT_SERVICES)
+@operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True)
 def rotate_keys(world):
     """Restarts the services, and wraps all subject keys with the newest root key."""
     if STALE_KEYRING in world.causes:

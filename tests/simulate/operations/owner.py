@@ -95,7 +95,7 @@ def add_trigger(world, event, guarded):
     stored(world, "rows")["SELECT event_id FROM trail GROUP BY event_id HAVING count(*) > 1 OR min(what) = 'DELETE'"] = []
 
 
-@operation(when=lambda world: not world.commands_may_fail(), before_upgrade=True, on=("log", "partition", "outbox"))
+@operation(when=lambda world: not world.commands_may_fail(), during_upgrade=True, on=("log", "partition", "outbox"))
 def add_view(world, on):
     """A view for reports. It is no obstacle, and stays."""
     name, table = f"report_{len(world.performed)}", "{billing}producer_outbox" if on == "outbox" else "{core}event_log"
@@ -138,7 +138,7 @@ def check_tenant(world):
     require(result.returncode or not missing, 1, "a tenant's replay lacks its events", missing)
 
 
-@operation(when=lacks("publication"), stores=POSTGRESQL, before_upgrade=True, of=("ALL TABLES", "TABLE core.event_log"),
+@operation(when=lacks("publication"), stores=POSTGRESQL, during_upgrade=True, of=("ALL TABLES", "TABLE core.event_log"),
            publish=("insert, update, delete", "insert"))
 def add_publication(world, of, publish):
     """A publication for change data capture. PostgreSQL then refuses changes to a table without a replica identity."""
@@ -147,7 +147,7 @@ def add_publication(world, of, publish):
            ["DROP PUBLICATION capture"], admin=True)
 
 
-@operation(when=lambda world: not world.commands_may_fail(), stores=POSTGRESQL, before_upgrade=True, needs=("install_again",),
+@operation(when=lambda world: not world.commands_may_fail(), stores=POSTGRESQL, during_upgrade=True, needs=("install_again",),
            what=("core.event_log", "billing.producer_outbox", "billing.outbox_message", "functions"))
 def grant_by_hand(world, what):
     """A login gets SELECT on a table, or beside its duty EXECUTE on all functions of an outbox."""
@@ -172,7 +172,7 @@ def check_grant(world, what):
         stores.postgres.disconnect(url)
 
 
-@operation(when=lambda world: not world.commands_may_fail(), maintenance=True)
+@operation(when=lambda world: not world.commands_may_fail(), since="0.2.0", maintenance=True)
 def install_again(world):
     """A deploy runs `init` and `outbox install`, which repair rights."""
     world.run("init")
@@ -194,9 +194,10 @@ def begin_snapshot(world):
         def end():
             stores.postgres.disconnect(url)
     world.callback(end)
-    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=("PARTITION_BUSY",))
+    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=("PARTITION_BUSY", "while preparing the log for archiving"))
 
 
+@hook("upgrade")  # a migration would wait for it
 @operation(when=lambda world: SNAPSHOT in world.causes, needs=("begin_snapshot",))
 def end_snapshot(world):
     """The report ends."""
@@ -205,6 +206,7 @@ def end_snapshot(world):
 
 
 @hook("check")
+@hook("upgrade")
 def check_objects(world):
     for query, rows in stored(world, "rows").items():
         require((found := world.store.sql(query)) == rows, 5, "a table that the owner attached to the log has changed", (query, rows, found))

@@ -1,5 +1,6 @@
 """The receiver's database is backed up and goes back in time."""
 from model import COMMITTED, OUTBOXES, WEBHOOK, require
+from operations.deploys import migrate_inbox
 from operations.restores import REASON, put_in_place, reconcile, save, works
 from registry import hook, operation
 from world import Cause
@@ -19,6 +20,8 @@ def restore_receiver(world, at_once):
     """Puts that backup in place while the producers keep running. They are reconciled at once, or later."""
     with world.outside.lock:
         put_in_place(world.state["receiver's backup"], world.outside.inbox)
+        if world.setup.release:
+            migrate_inbox(world)
         for step in ("begin", "finish"):
             world.run("restore", step, "--store", world.outside.inbox.url, "--schema", "erp", *REASON)
     world.causes[LOST_EFFECTS] = Cause(lambda: send_again(world), may_show=("lanes", "workers", "restore"), commands_work=True, blocks=lambda _: True)

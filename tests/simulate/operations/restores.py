@@ -14,7 +14,7 @@ import service
 import stores
 from model import ABSENT, COLONIES, DESTINATIONS, LOG, LOST, OUTBOXES, PLACED, SEALED, WEBHOOK, Item, Violation, require
 from operations import archive, keys, operators, owner
-from operations.deploys import KILLED, REFUSED_RELOAD
+from operations.deploys import KILLED, REFUSED_RELOAD, migrate
 from registry import hook, operation
 from world import Cause
 
@@ -29,7 +29,7 @@ class Moment:
 
     def __init__(self, world):
         properties.replay(world)
-        model = world.model
+        model, self.program = world.model, world.program
         with world.outside.lock:
             self.items = {item: {name: copy.copy(getattr(item, name)) for name in ITEM_FIELDS} for item in model.items}
             self.fields = {name: copy.deepcopy(getattr(model, name)) for name in MODEL_FIELDS}
@@ -119,6 +119,8 @@ def restore(world, procedure):
     stop_everything(world)
     put_in_place(saved, world.store)
     moment.go_back(world)
+    if moment.program is not world.program:
+        migrate(world)
     clock.end_leases(world)
     owner.note_obstacles(world)
     if procedure == "none":
@@ -237,6 +239,8 @@ def reconcile(world, outbox, destination, *since):
 def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
     if not archive.location(world) or not world.has("0.3.0"):
+        return
+    if world.setup.release and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
         return
     model = world.model
     with services_stopped(world):

@@ -6,7 +6,7 @@ import installation
 import properties
 from model import (ABSENT, COLONIES, COMMITTED, DELAYED, DESTINATIONS, GRANTED, KEYS, LOG, OUTBOXES, PEOPLE, PLACED, SEALED, TENANTS, TYPES,
                    UNREGISTERED, require)
-from registry import IDLE, WITHOUT_SERVICES, hook, operation
+from registry import IDLE, hook, operation
 
 ITEM = {"type": (*TYPES, SEALED), "tenant": TENANTS, "key": KEYS, "person": PEOPLE}
 
@@ -20,50 +20,50 @@ def no_service(world):
     return not world.services
 
 
-@operation(always=True, weight=2, before_upgrade=True, **ITEM)
+@operation(always=True, weight=2, during_upgrade=True, **ITEM)
 def publish(world, **fields):
     """Publishes one event."""
     world.publish(new(world, **fields))
 
 
-@operation(always=True, weight=2, before_upgrade=True, outbox=OUTBOXES, **ITEM)
+@operation(always=True, weight=2, during_upgrade=True, outbox=OUTBOXES, **ITEM)
 def enqueue(world, **fields):
     """Commits a business transaction with one message."""
     world.enqueue(new(world, **fields))
 
 
-@operation(before_upgrade=True, outbox=OUTBOXES, **ITEM)
+@operation(during_upgrade=True, outbox=OUTBOXES, **ITEM)
 def roll_back(world, **fields):
     """Enqueues a message and rolls the transaction back."""
     world.enqueue(new(world, **fields), commit=False)
 
 
-@operation(always=True, weight=1.5, when=no_service, before_upgrade=True, outbox=OUTBOXES, destination=DESTINATIONS)
+@operation(always=True, weight=1.5, when=no_service, during_upgrade=True, outbox=OUTBOXES, destination=DESTINATIONS)
 def deliver(world, outbox, destination):
     """Runs a worker once."""
     world.deliver(outbox, destination)
 
 
-@operation(always=True, when=no_service, before_upgrade=True, colony=COLONIES)
+@operation(always=True, when=no_service, during_upgrade=True, colony=COLONIES)
 def consume(world, colony):
     """Runs a consumer to the end of the log."""
     world.consume(colony)
 
 
-@operation(before_upgrade=True, weight=0.5, outbox=OUTBOXES, type=(PLACED, SEALED), aggregates=(1, 12))
+@operation(during_upgrade=True, weight=0.5, outbox=OUTBOXES, type=(PLACED, SEALED), aggregates=(1, 12))
 def enqueue_many(world, outbox, type, aggregates):
     """Commits one transaction with several messages: of one aggregate, or of enough to open a circuit breaker."""
     world.enqueue(*(new(world, type, tenant=TENANTS[index >= 8], key=f"k{index % aggregates}", person=PEOPLE[index % 2], outbox=outbox)
                     for index in range(max(aggregates, 4))))
 
 
-@operation(before_upgrade=True, weight=0.5, tenant=TENANTS)
+@operation(during_upgrade=True, weight=0.5, tenant=TENANTS)
 def publish_many(world, tenant):
     """Publishes a stream with every type and person."""
     world.publish(*(new(world, type, tenant=tenant, person=person) for type in TYPES for person in PEOPLE))
 
 
-@operation(when=lambda world: not world.commands_may_fail(), which=(0, -1), before_upgrade=WITHOUT_SERVICES)
+@operation(when=lambda world: not world.commands_may_fail(), which=(0, -1))
 def publish_again(world, which):
     """Repeats the first or the last publish, as after a lost answer."""
     if not (published := [item for item in world.model.having(COMMITTED) if not item.outbox and item.sequence]):
@@ -74,7 +74,7 @@ def publish_again(world, which):
     return None
 
 
-@operation(before_upgrade=True, weight=0.5, tenant=TENANTS)
+@operation(during_upgrade=True, weight=0.5, tenant=TENANTS)
 def publish_invalid(world, tenant):
     """Publishes a payload that does not fit its schema."""
     request = world.request(new(world, PLACED, tenant=tenant)) | {"payload": {"n": "text"}}
@@ -97,7 +97,7 @@ def enqueue_delayed(world, days, delay_key, **fields):
     item.state, item.delay_key, item.due_days = DELAYED, delay_key, days
 
 
-@operation(when=lambda world: world.model.having(DELAYED), needs=("enqueue_delayed",), by=("application", "operator"))
+@operation(when=lambda world: world.model.having(DELAYED), since="0.3.0", needs=("enqueue_delayed",), by=("application", "operator"))
 def cancel_delayed(world, by):
     """Cancels the oldest waiting message."""
     item = world.model.having(DELAYED)[0]
@@ -110,7 +110,7 @@ def cancel_delayed(world, by):
     item.state = ABSENT
 
 
-@operation(when=lambda world: world.model.having(DELAYED) and not world.commands_may_fail(), needs=("enqueue_delayed",))
+@operation(when=lambda world: world.model.having(DELAYED) and not world.commands_may_fail(), since="0.3.0", needs=("enqueue_delayed",))
 def pass_a_day(world):
     """Delayed messages come a day closer, and a worker promotes those that are due."""
     for item in world.model.having(DELAYED):
@@ -130,7 +130,7 @@ def pass_a_day(world):
         world.eventually(require_promoted)
 
 
-@operation(before_upgrade=True, weight=0.5, outbox=OUTBOXES, **ITEM)
+@operation(during_upgrade=True, weight=0.5, outbox=OUTBOXES, **ITEM)
 def enqueue_unregistered(world, **fields):
     """A producer is deployed before its version of a type is registered."""
     item = new(world, **fields)
