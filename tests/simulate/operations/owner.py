@@ -194,7 +194,7 @@ def begin_snapshot(world):
         def end():
             stores.postgres.disconnect(url)
     world.callback(end)
-    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=("PARTITION_BUSY", "while preparing the log for archiving"))
+    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=("PARTITION_BUSY", "for archiving, which needs its owner [STORE_BUSY]"))
 
 
 @hook("upgrade")  # a migration would wait for it
