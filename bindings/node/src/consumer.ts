@@ -189,17 +189,19 @@ export class RunningConsumer extends RunningWorker {
     }
   }
 
-  /** Concurrent deliveries end in any order, so the newest one proves nothing about the others. */
-  async #onlyDeadLettersFollow(cursors: ConsumerState[]): Promise<boolean> {
+  /** Whether each event after the cursors and `after` has a dead letter; with `closed`, one that a start skips. */
+  async #onlyDeadLettersFollow(cursors: ConsumerState[], after: bigint, closed: boolean): Promise<boolean> {
     const { colonia } = this.#options;
     for (const { tipo, last_sequence } of cursors) {
-      for (let deslocamento = 0, total = 1; deslocamento < total; deslocamento += DUE_PAGE) {
-        const filter = { tipo, sequence_inicio: last_sequence + 1n, limite: DUE_PAGE, deslocamento };
+      const sequence_inicio = (after > last_sequence ? after : last_sequence) + 1n;
+      for (let deslocamento = 0, total = 1, limite = 1; deslocamento < total; limite = DUE_PAGE) {
+        const filter = { tipo, sequence_inicio, limite, deslocamento };
         const page = (await this.#session.job('queryEvents', filter)) as ResultadoPaginado<{ event_id: string }>;
         total = page.total;
+        deslocamento += limite;
         for (const { event_id } of page.linhas) {
-          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as unknown[];
-          if (letters.length === 0) return false;
+          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as { status: string }[];
+          if (!letters.some(({ status }) => !closed || ['resolved', 'failed_permanent'].includes(status))) return false;
         }
       }
     }
@@ -211,19 +213,10 @@ export class RunningConsumer extends RunningWorker {
     if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
     const cursors = await this.#cursors();
     if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
-    if (cursors !== undefined && (this.#options.concurrency ?? 1) > 1)
-      return await this.#onlyDeadLettersFollow(cursors);
+    if (cursors === undefined) return false;
+    // Concurrent deliveries end in any order, so the newest one proves nothing about the others.
+    if ((this.#options.concurrency ?? 1) > 1) return await this.#onlyDeadLettersFollow(cursors, 0n, false);
     const { delivered } = this.#progress;
-    if (cursors === undefined || (await this.#isUnsettled(cursors))) return false;
-    for (const { tipo, last_sequence } of cursors) {
-      const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;
-      const due = (await this.#session.job('queryEvents', {
-        tipo,
-        sequence_inicio,
-        limite: 1,
-      })) as ResultadoPaginado<unknown>;
-      if (due.total > 0) return false;
-    }
-    return true;
+    return !(await this.#isUnsettled(cursors)) && (await this.#onlyDeadLettersFollow(cursors, delivered, true));
   }
 }
