@@ -577,8 +577,8 @@ export class EventBus {
   async quiesce(timeoutMs: number): Promise<void> {
     const deadline = now() + timeoutMs;
     const waitFor = async (condition: () => boolean): Promise<boolean> => {
-      while (!condition() && now() < deadline) await sleep(1);
-      return condition();
+      for (; !condition(); await sleep(1)) if (now() >= deadline) return false;
+      return true; // not tested again: other threads may have made it false since
     };
     const workers = [...this.#workers];
     this.#session.endRetries();

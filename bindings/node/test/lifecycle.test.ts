@@ -330,6 +330,11 @@ test("a retrying subscriber's backlog, and what it causes, is delivered before a
   const bus = app.get(EventBusService);
   await Promise.all(range(20).map((n) => publish(bus, 'a', n)));
   await until(async () => (await bus.health(PATIENCE_MS)).retrying === 1);
+  // An item can arrive from another thread right after the shutdown has seen none.
+  const { session } = bus as unknown as { session: { counts(): { items: number } } };
+  const counts = session.counts.bind(session);
+  let calls = 0;
+  t.mock.method(session, 'counts', () => (calls++ % 2 === 0 ? counts() : { ...counts(), items: 1 }));
   await app.close();
   assert.deepEqual(steps, [...range(40), 'pool closed']);
 });
