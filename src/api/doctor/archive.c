@@ -60,8 +60,10 @@ static void check_location(trilha_doctor *d, bool configured) {
     fix_at(d, "archive recover --yes", "from", place.location);
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
-        "the archive has newer files, with %lld events that the log lacks, as after a restore",
-        "o arquivamento tem arquivos mais novos, com %lld eventos que faltam no log, como após uma restauração",
+        "the archive has newer files, with %lld events that the log lacks, as after a restore. If a copy for tests "
+        "wrote them, move them out of the archive instead",
+        "o arquivamento tem arquivos mais novos, com %lld eventos que faltam no log, como após uma restauração. Se uma "
+        "cópia de testes os gravou, retire-os do arquivamento em vez de recuperá-los",
         (long long)newer);
   } else if (cause->status != TRILHA_OK) {
     const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0 && !detached;
