@@ -1,5 +1,7 @@
 """Lets time pass by moving stored times. This is the only file that knows Trilha's tables; no check reads them."""
-from model import OUTBOXES
+import time
+
+from model import OUTBOXES, require
 
 NOW_US = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) * 1000"
 
@@ -23,8 +25,18 @@ def end_backoffs(world):
                "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
 
 
+def wait_for_sessions(world):
+    """The server may still be running the last claim of a killed process."""
+    end = time.monotonic() + world.installation.patience_s
+    while sessions := world.store.sql("SELECT query FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'trilha'"):
+        require(time.monotonic() < end, 0, "the sessions of a killed process do not end", sessions)
+        time.sleep(0.01)
+
+
 def end_leases(world):
-    """Ends the leases and heartbeats of killed processes. No process may be running."""
+    """Ends the leases and heartbeats of killed processes. Only at a failover may a process be running."""
+    if world.store.kind == "postgresql" and not world.services:
+        wait_for_sessions(world)
     change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'L'",
            "UPDATE {outbox}outbox_lane SET due_at = now() WHERE state = 'L'", OUTBOXES)
     change(world, "UPDATE {outbox}outbox_worker SET seen_us = seen_us - 600000000, expected_us = expected_us - 600000000",

@@ -106,6 +106,7 @@ def check_erasure(world):
         return
     listed = world.run("dlq", "list", "--limit", "500", "--json", quiet=True)
     require_nothing_erased(world, "dlq list", listed)
+    unreadable = ("SUBJECT_ERASED", *["SUBJECT_KEY_ABANDONED"] * any(item.abandoned for item in erased))
     reveal = ("--reveal", "--reason", "audit")
     commands = [("events", "list", "--limit", "500"), ("audit", "list")]
     for row in [each for each in listed.rows if world.model.by_id.get(each["event_id"]) in erased][:4]:
@@ -118,7 +119,7 @@ def check_erasure(world):
         commands += [(*show, "--answers", "--reason", "audit")] if world.has("0.3.0") else []
     for words in dict.fromkeys(commands):
         result = world.run(*words, *["--json"] * (words[0] != "subject"), may_fail=True, quiet=True)
-        is_gone = "NOT_FOUND" in result.code or ("--reveal" in words and result.code == "SUBJECT_ERASED")
+        is_gone = "NOT_FOUND" in result.code or ("--reveal" in words and result.code in unreadable)
         require(not result.returncode or is_gone or world.commands_may_fail(), 0, f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text)
         require_nothing_erased(world, " ".join(words[:2]), result)
         if words[1] == "export":

@@ -77,7 +77,7 @@ def create(world, storage):
     """The first folder of a test looks like a missing volume, so the operator confirms it."""
     configure(world, storage)
     if world.has("0.3.0"):
-        run_or_meet_obstacle(world, "archive", "adopt", "--yes")
+        world.model.stored["archive is adopted"] = run_or_meet_obstacle(world, "archive", "adopt", "--yes")
     use(world, storage)
 
 
@@ -86,6 +86,8 @@ def archive(world):
     """Archives every event but the newest."""
     if not location(world):
         create(world, Volume(world))
+    if UNREACHABLE in world.causes and not world.model.stored.get("archive is adopted") and not has_archived_events(world):
+        return IDLE  # the manual says that a first run cannot notice every missing volume
     if run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes") and not has_archived_events(world):
         return IDLE
     return None

@@ -128,8 +128,8 @@ class Subscriber:
             each.gone = True
         self.note_losses()
 
-    def note_losses(self):
-        if any(each.gone and each not in self.stored["read"] for each in self.records):
+    def note_losses(self, reads_again=False):
+        if any(each.gone and (reads_again or each not in self.stored["read"]) for each in self.records):
             self.may_report = True
             self.world.causes.setdefault(LOSS, Cause(self.accept_losses, commands_work=True))
 
@@ -161,6 +161,8 @@ class Subscriber:
         unsent = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item.type in FORWARDED
                   and not any(each.forwarded and each.item is item for each in self.records)]
         require(not unsent or self.world.is_halted(), 1, "the forwarder skipped an event", unsent)
+        if unsent:
+            model.doubts.add("cursors")
         silent = [each.item for each in self.owed() if not self.waits(each)]
         require(not silent or (self.may_report and problems), 1, "a record did not reach the consumer of Kafka", silent)
         require(problems or self.lost_types.isdisjoint(self.types), 6, "`trilha doctor` does not report records that were deleted unread")
@@ -242,7 +244,10 @@ def consume_from_kafka(world):
 @operation(when=is_usable, needs=FLOW, types=((PLACED,), (PLACED, SEALED), (SEALED, BILLED), TYPES), start=("start", "end"), **OPTIONS)
 def deploy_subscriber(world, types, start):
     """A release or a rollback of the subscriber has other types. A type without a position begins at `start`."""
-    subscriber(world).types, subscriber(world).start = types, start
+    other = subscriber(world)
+    if other.stored.get("recreated") and set(types) - set(other.types):
+        other.note_losses(reads_again=True)
+    other.types, other.start = types, start
     consume_from_kafka(world)
 
 

@@ -29,7 +29,7 @@ def lose_ledger(world):
 
 def run_with_ledger(world, *words):
     """Runs a step of a restore. The operator looks for a missing ledger only if the step asks for it."""
-    if words[:2] == ("restore", "begin") and world.state.get("old subject keys") and not (world.model.erasures or (world.folder / "keys.erasures").exists()):
+    if words[0] == "restore" and world.state.get("old subject keys") and not (world.model.erasures or (world.folder / "keys.erasures").exists()):
         words += ("--accept-ledger-loss",)  # 0.2.0 has no ledger before its first erasure
     if LOST_LEDGER in world.causes:
         result = world.run(*words, may_fail=True)

@@ -35,6 +35,7 @@ def discard(world, destination, item):
         if not world.run("outbox", "discard", item.id, "--source", item.outbox, "--destination", destination, "--override", *REASON,
                          may_fail=bool(world.services)).returncode:
             item.excused.add(destination)
+            world.state.setdefault(f"discarded for {destination}", set()).add(item)
 
 
 @operation(when=works, needs=("receiver_refuses",), during_upgrade=True, outbox=OUTBOXES)

@@ -30,9 +30,12 @@ def restore_receiver(world, at_once):
 
 
 def without_effect(world):
-    effects = world.outside.effects()
+    """A discard that a restore undid stays in force at an inbox that has purged a later message of the aggregate."""
+    effects, purged = world.outside.effects(), world.state.get("purged from the inbox", ())
+    discarded = [item for item in world.state.get(f"discarded for {WEBHOOK}", ())
+                 if any(each.lane == item.lane and each.position > item.position for each in purged)]
     return [item for item in world.model.having(COMMITTED) if item.outbox and item in world.model.done[WEBHOOK] and item not in effects
-            and WEBHOOK not in item.excused]
+            and WEBHOOK not in item.excused and item not in discarded]
 
 
 def send_again(world):

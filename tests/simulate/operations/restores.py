@@ -126,7 +126,7 @@ def restore(world, procedure):
     if procedure == "none":
         if isinstance(saved, stores.Postgresql) and world.state["the log was empty"]:  # the manual calls such a copy a new log
             world.state["numbers given out"].clear()
-        go_on_unattended(world, moment, noticed=method == "tool" or world.store.kind == "postgresql")
+        go_on_unattended(world, moment, noticed=(method == "tool" and moment.program is world.installation.program) or world.store.kind == "postgresql")
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
     world.model.held = True
@@ -272,6 +272,7 @@ def give_up_lost_keys(world, people):
 
 
 @hook("check")
+@hook("upgrade")
 def check_numbers(world):
     """A reader may keep its cursor outside the database."""
     given_out = world.state.get("numbers given out", {})
@@ -310,4 +311,6 @@ def clone(world, detach):
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):
+            files = archive.location(world).read() if world.is_earlier else None  # after the upgrade, only a person can tell whose they are
             world.run("archive", "run", "--before", "2100-01-01", "--yes", may_fail=True)
+            require(files is None or files == archive.location(world).read(), 5, "a copy wrote to the archive of its original")
