@@ -249,8 +249,7 @@ trilha_status trilha_async_receipt(trilha_async *async, uint64_t delivery, char 
   if (d != NULL) status = trilha_delivery_receipt(d->waiter->context, d->timeout_ms, &receipt, error);
   pthread_mutex_unlock(&async->mutex);
   if (status != TRILHA_OK) return status;
-  *ret_receipt = trilha_buffer_take(&receipt, NULL);
-  return *ret_receipt == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&receipt, ret_receipt, NULL, error);
 }
 
 trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, void *connection, trilha_error *error) {

@@ -89,12 +89,7 @@ trilha_status trilha_event_to_json(const trilha_event *event, char **ret_json, s
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_event_write_json(&json, event);
-  trilha_status status = trilha_buffer_check(&json, error);
-  if (status != TRILHA_OK) return status;
-  char *text = trilha_buffer_take(&json, ret_size);
-  if (text == NULL) return trilha_error_no_memory(error);
-  *ret_json = text;
-  return TRILHA_OK;
+  return trilha_buffer_finish(&json, ret_json, ret_size, error);
 }
 
 trilha_status trilha_replay(trilha *handle, int64_t after, const trilha_text *types, size_t type_count,

@@ -50,10 +50,5 @@ trilha_status trilha_events_to_json(const trilha_event *events, size_t count, ch
     trilha_event_write_json(&json, &events[i]);
   }
   trilha_buffer_add_char(&json, ']');
-  const trilha_status status = trilha_buffer_check(&json, error);
-  if (status != TRILHA_OK) return status;
-  char *text = trilha_buffer_take(&json, ret_size);
-  if (text == NULL) return trilha_error_no_memory(error);
-  *ret_json = text;
-  return TRILHA_OK;
+  return trilha_buffer_finish(&json, ret_json, ret_size, error);
 }

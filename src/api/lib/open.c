@@ -209,8 +209,6 @@ trilha_status trilha_migrations_sql(const char *kind, char **ret_sql, trilha_err
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
   trilha_status status = adapter->migrations_sql(&sql, error);
-  if (status == TRILHA_OK) status = trilha_buffer_check(&sql, error);
   if (status != TRILHA_OK) return status;
-  *ret_sql = trilha_buffer_take(&sql, NULL);
-  return *ret_sql == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&sql, ret_sql, NULL, error);
 }

@@ -94,8 +94,7 @@ trilha_status trilha_outbox_install_sql(const char *kind, const char *schema, ch
   trilha_buffer_init(&sql, 0);
   status = adapters[adapter].sql(schema, &sql, error);
   if (status != TRILHA_OK) return status;
-  *ret_sql = trilha_buffer_take(&sql, NULL);
-  return *ret_sql == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&sql, ret_sql, NULL, error);
 }
 
 /* --- in the caller's transaction -----------------------------------------------------------------------------------

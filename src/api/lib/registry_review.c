@@ -16,9 +16,7 @@ static trilha_status review(trilha *handle, const trilha_type_version *versions,
   status =
       trilha_registry_review(handle == NULL ? NULL : handle->registry, versions, count, mode, sample, &json, error);
   if (status != TRILHA_OK) return status;
-  size_t size = 0;
-  *ret_json = trilha_buffer_take(&json, &size);
-  return *ret_json == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&json, ret_json, NULL, error);
 }
 
 trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version *versions, size_t count,
@@ -62,6 +60,5 @@ trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_versi
   TRILHA_BUFFER_SCOPED text = {0};
   status = trilha_registry_write_typescript(handle == NULL ? NULL : handle->registry, versions, count, &text, error);
   if (status != TRILHA_OK) return status;
-  *ret_text = trilha_buffer_take(&text, NULL);
-  return *ret_text == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&text, ret_text, NULL, error);
 }

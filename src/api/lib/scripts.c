@@ -89,10 +89,8 @@ trilha_status trilha_migration_script(const trilha_script_options *options, char
   }
   if (transaction) trilha_buffer_add_format(&sql, "%s;\n", s.source.commit);
   free(s.parts);
-  if (status == TRILHA_OK) status = trilha_buffer_check(&sql, error);
   if (status != TRILHA_OK) return status;
-  *ret_sql = trilha_buffer_take(&sql, NULL);
-  return *ret_sql == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&sql, ret_sql, NULL, error);
 }
 
 trilha_status trilha_migration_files(const trilha_script_options *options, trilha_migration_file_visit visit,

@@ -236,3 +236,9 @@ char *trilha_buffer_take(trilha_buffer *b, size_t *ret_size) {
   *b = (trilha_buffer){.max = b->max};
   return data;
 }
+
+trilha_status trilha_buffer_finish(trilha_buffer *b, char **ret_text, size_t *ret_size, trilha_error *err) {
+  char *text = trilha_buffer_take(b, ret_size);
+  if (text != NULL) *ret_text = text;
+  return trilha_buffer_check(b, err);
+}

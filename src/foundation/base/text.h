@@ -81,6 +81,8 @@ static inline trilha_text trilha_buffer_text(const trilha_buffer *b) {
 trilha_status trilha_buffer_check(const trilha_buffer *b, trilha_error *err);
 /* The caller's, terminated, freed with free(); NULL when out of memory. The buffer is empty afterwards. */
 char *trilha_buffer_take(trilha_buffer *b, size_t *ret_size);
+/* The same, with the failure as an error. The outputs change only on success. */
+trilha_status trilha_buffer_finish(trilha_buffer *b, char **ret_text, size_t *ret_size, trilha_error *err);
 
 #define TRILHA_BUFFER_SCOPED __attribute__((cleanup(trilha_buffer_done))) trilha_buffer
 

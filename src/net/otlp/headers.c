@@ -62,10 +62,7 @@ static trilha_status read_one(trilha_text pair, char **ret_line, trilha_error *e
   trilha_buffer_add_text(&line, name);
   trilha_buffer_add_string(&line, ": ");
   if (!is_token(name) || value.size == 0 || !add_decoded(&line, value, true)) return bad(err);
-  trilha_status status = trilha_buffer_check(&line, err);
-  if (status != TRILHA_OK) return status;
-  *ret_line = trilha_buffer_take(&line, NULL);
-  return *ret_line == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  return trilha_buffer_finish(&line, ret_line, NULL, err);
 }
 
 static trilha_text next_pair(trilha_text *left) {

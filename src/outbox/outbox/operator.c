@@ -314,8 +314,7 @@ static trilha_status differ(const char *before, trilha_text after, char **ret_di
   if (status == TRILHA_OK && count == 0 && trilha_text_is(after, before))
     return trilha_error_set(error, TRILHA_CONFLICT, "CONTENT_SAME", "the message already has this payload");
   if (status != TRILHA_OK) return status;
-  *ret_diff = trilha_buffer_take(&diff, NULL);
-  return *ret_diff == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  return trilha_buffer_finish(&diff, ret_diff, NULL, error);
 }
 
 static trilha_status correct(trilha_outbox *outbox, const unsigned char id[16], trilha_outbox_correction correction,

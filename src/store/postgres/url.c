@@ -76,7 +76,5 @@ trilha_status trilha_pg_url_display(const char *url, char **ret_display, trilha_
   add_hosts(&b, host, trilha_pg_conninfo_value(options, "port"));
   add_shown(&b, "/", trilha_pg_conninfo_value(options, "dbname"));
   PQconninfoFree(options);
-  if (trilha_buffer_check(&b, err) != TRILHA_OK) return TRILHA_NO_MEMORY;
-  *ret_display = trilha_buffer_take(&b, NULL);
-  return *ret_display == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  return trilha_buffer_finish(&b, ret_display, NULL, err);
 }

@@ -285,8 +285,7 @@ static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_
   if (status == TRILHA_OK) status = trilha_sqlite_resolve(path.data, &s->path, err);
   if (status == TRILHA_OK) status = check_file(s->path, err);
   if (status != TRILHA_OK) return status;
-  s->display_url = trilha_buffer_take(&shown, NULL);
-  return s->display_url == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  return trilha_buffer_finish(&shown, &s->display_url, NULL, err);
 }
 
 /* An unmigrated store may be opened, but not one that is no database or that a newer program migrated. */

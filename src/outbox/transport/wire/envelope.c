@@ -72,10 +72,5 @@ trilha_status trilha_envelope_to_json(const trilha_envelope *envelope, char **re
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_envelope_write_json(&json, envelope);
-  trilha_status status = trilha_buffer_check(&json, error);
-  if (status != TRILHA_OK) return status;
-  char *text = trilha_buffer_take(&json, ret_size);
-  if (text == NULL) return trilha_error_no_memory(error);
-  *ret_json = text;
-  return TRILHA_OK;
+  return trilha_buffer_finish(&json, ret_json, ret_size, error);
 }
