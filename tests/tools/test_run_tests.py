@@ -39,6 +39,11 @@ def test_passed_failed_and_skipped_subtests_are_counted_one_by_one():
     assert status == 1
 
 
+def test_a_failure_of_node_is_shown_with_its_explanation():
+    lines, _ = run({"node": r"printf '%s\n' 'TAP version 13' 'not ok 1 - wrong' '  ---' '  error: 3 is not 4' '  ...' 'ok 2 - right' 1..2"})
+    assert lines[lines.index("failed: node: wrong") + 1 : -1] == ["  not ok 1 - wrong", "    ---", "    error: 3 is not 4"], lines
+
+
 def test_tests_get_the_installed_node_only_if_the_systems_is_too_old():
     for system, expected in (("v18.20.4", "v20.20.2"), ("v22.1.0", "v22.1.0")):
         with tempfile.TemporaryDirectory() as scratch:
