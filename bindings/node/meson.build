@@ -37,6 +37,7 @@ if get_option('tests')
     ['bus', ['sqlite', 'postgresql'], ['node']],
     ['retry', ['sqlite', 'postgresql'], ['node']],
     ['concurrency', ['sqlite', 'postgresql'], ['node']],
+    ['drain', ['sqlite', 'postgresql'], ['node']],
     ['search', ['sqlite'], ['node']],
     ['subjects', ['sqlite'], ['node']],
     ['threads', ['sqlite'], ['node']],

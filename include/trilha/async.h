@@ -127,6 +127,9 @@ typedef struct trilha_async_counts {
   int64_t diagnostics_dropped;       /**< so far, because 1,000 were waiting to be taken */
   int64_t lost_first_sequence, lost_last_sequence; /**< as trilha_lost_events_get() */
   size_t retrying; /**< consumers, and colonies' queues of subscriptions, that are retrying an event */
+  /** Consumers of the log that have not reached its end since they started or took their lease. They may still repeat
+   * the pending dead letters after their cursors. Those that stand by or are paused do not count. */
+  size_t resuming;
 } trilha_async_counts;
 /** Counts what is in progress. Errors: USAGE. */
 TRILHA_API trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts,
@@ -188,6 +191,7 @@ TRILHA_API trilha_status trilha_async_subscribe_with(trilha_async *async, const 
                                                      int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
 /** Ends the retries of all subscriptions for good: an event that waits gets its last attempt now.
  *
+ * A running reprocessing of their dead letters ends, and so does the wait for a consumer's reprocessing.
  * Call it when the application begins to drain. trilha_async_shutdown() includes it. Thread-safe. */
 TRILHA_API void trilha_async_end_retries(trilha_async *async);
 /** Runs the forwarder of trilha_kafka_forwarder_new() on a thread of its own. It is stopped, and ends, as a consumer.

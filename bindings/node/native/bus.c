@@ -260,6 +260,7 @@ napi_value node_counts(napi_env env, napi_callback_info info) {
   napi_set_named_property(env, object, "items", node_number_value(env, (double)counts.items));
   napi_set_named_property(env, object, "refused", node_number_value(env, (double)counts.refused));
   napi_set_named_property(env, object, "retrying", node_number_value(env, (double)counts.retrying));
+  napi_set_named_property(env, object, "resuming", node_number_value(env, (double)counts.resuming));
   if (counts.lost_last_sequence == 0) return object;
   napi_set_named_property(env, object, "lostFirst", node_number_value(env, (double)counts.lost_first_sequence));
   napi_set_named_property(env, object, "lostLast", node_number_value(env, (double)counts.lost_last_sequence));

@@ -83,7 +83,6 @@ export function handlerName(handler: Handler): string | undefined {
 export class RunningConsumer extends RunningWorker {
   readonly #session: Session;
   readonly #options: ConsumerOptions;
-  readonly #progress: { delivered: bigint; eventId?: string };
   readonly #fromKafka: boolean;
 
   constructor(session: Session, options: ConsumerOptions) {
@@ -97,7 +96,6 @@ export class RunningConsumer extends RunningWorker {
     checkConcurrency(options);
     const batches = batchHandler !== undefined;
     const startupSequence = (options as { [STARTUP_SEQUENCE]?: bigint })[STARTUP_SEQUENCE];
-    const progress: { delivered: bigint; eventId?: string } = { delivered: 0n };
     super(
       session,
       'consume',
@@ -112,10 +110,6 @@ export class RunningConsumer extends RunningWorker {
       (parsed) => {
         const events = (parsed as unknown[]).map(reviveEvent);
         const last = events[events.length - 1];
-        if (last.sequence_number > progress.delivered) {
-          progress.delivered = last.sequence_number;
-          progress.eventId = last.event_id;
-        }
         const only = events.length === 1 ? last : undefined;
         return {
           handler,
@@ -129,7 +123,6 @@ export class RunningConsumer extends RunningWorker {
     );
     this.#session = session;
     this.#options = { ...rest, tipos: [...options.tipos] };
-    this.#progress = progress;
     this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
   }
 
@@ -170,15 +163,6 @@ export class RunningConsumer extends RunningWorker {
     });
   }
 
-  /** Whether the newest delivered event has neither moved a cursor nor become a dead letter yet. */
-  async #isUnsettled(cursors: ConsumerState[]): Promise<boolean> {
-    const { colonia } = this.#options;
-    const { delivered, eventId } = this.#progress;
-    if (cursors.some((row) => row.last_sequence >= delivered)) return false;
-    const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id: eventId })) as unknown[];
-    return letters.length === 0;
-  }
-
   /** Not an error, since the publisher may register the type later. A misspelt type would otherwise stay silent. */
   async #warnOfUnknownTypes(): Promise<void> {
     const { colonia, tipos } = this.#options;
@@ -189,19 +173,17 @@ export class RunningConsumer extends RunningWorker {
     }
   }
 
-  /** Whether each event after the cursors and `after` has a dead letter; with `closed`, one that a start skips. */
-  async #onlyDeadLettersFollow(cursors: ConsumerState[], after: bigint, closed: boolean): Promise<boolean> {
+  async #onlyDeadLettersFollow(cursors: ConsumerState[]): Promise<boolean> {
     const { colonia } = this.#options;
     for (const { tipo, last_sequence } of cursors) {
-      const sequence_inicio = (after > last_sequence ? after : last_sequence) + 1n;
       for (let deslocamento = 0, total = 1, limite = 1; deslocamento < total; limite = DUE_PAGE) {
-        const filter = { tipo, sequence_inicio, limite, deslocamento };
+        const filter = { tipo, sequence_inicio: last_sequence + 1n, limite, deslocamento };
         const page = (await this.#session.job('queryEvents', filter)) as ResultadoPaginado<{ event_id: string }>;
         total = page.total;
         deslocamento += limite;
         for (const { event_id } of page.linhas) {
-          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as { status: string }[];
-          if (!letters.some(({ status }) => !closed || ['resolved', 'failed_permanent'].includes(status))) return false;
+          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as unknown[];
+          if (letters.length === 0) return false;
         }
       }
     }
@@ -213,10 +195,6 @@ export class RunningConsumer extends RunningWorker {
     if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
     const cursors = await this.#cursors();
     if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
-    if (cursors === undefined) return false;
-    // Concurrent deliveries end in any order, so the newest one proves nothing about the others.
-    if ((this.#options.concurrency ?? 1) > 1) return await this.#onlyDeadLettersFollow(cursors, 0n, false);
-    const { delivered } = this.#progress;
-    return !(await this.#isUnsettled(cursors)) && (await this.#onlyDeadLettersFollow(cursors, delivered, true));
+    return cursors !== undefined && this.#session.counts().resuming === 0 && this.#onlyDeadLettersFollow(cursors);
   }
 }

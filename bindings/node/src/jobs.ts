@@ -30,6 +30,7 @@ const REDELIVERIES_MAX = 32;
 const REDELIVERIES = ['reprocess', 'redeliver'];
 
 interface Running {
+  job: string;
   done: (kind: MessageKind, json: string) => void;
   onPart: ((part: unknown) => void) | undefined;
 }
@@ -53,6 +54,12 @@ export class Jobs {
     return this.#unfinished > 0;
   }
 
+  /** Returns a test of whether the redeliveries that are running now have ended. */
+  redeliveriesEnded(): () => boolean {
+    const running = [...this.#running].filter(([, { job }]) => REDELIVERIES.includes(job));
+    return () => !running.some(([token]) => this.#running.has(token));
+  }
+
   async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
     const flat = ['job', job, ...toArguments(options)];
     const threads = REDELIVERIES.includes(job) ? this.#redeliveries : this.#queries;
@@ -62,7 +69,7 @@ export class Jobs {
       const token = ++this.#lastToken;
       check(this.#addon.start(this.#handle, token, flat));
       const [kind, json] = await new Promise<[MessageKind, string]>((resolve) => {
-        this.#running.set(token, { done: (...result) => resolve(result), onPart });
+        this.#running.set(token, { job, done: (...result) => resolve(result), onPart });
       });
       if (kind === MessageKind.Failure) throw parseError(json);
       return JSON.parse(json);

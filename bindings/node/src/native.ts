@@ -43,6 +43,7 @@ export interface Counts {
   items: number;
   refused: number;
   retrying: number;
+  resuming: number;
   lostFirst?: number;
   lostLast?: number;
 }

@@ -73,6 +73,13 @@ export interface Receiver {
   ended?(error: TrilhaError | undefined): void;
 }
 
+interface LaterPublishes {
+  firstToken: number;
+  maxDepth: number;
+  /** Without duplicates, whose ids are those of earlier events. */
+  storedIds: Set<string>;
+}
+
 interface Publishing {
   /** Its token. */
   id: number;
@@ -130,8 +137,8 @@ export class Session implements Acknowledger {
   readonly #receivers = new Map<number, Receiver>();
   readonly #logger: (diagnostic: Diagnostic) => void;
   readonly #logLevel: number;
-  /** During a round of finishCurrentWork(): the ids of the events published since it began, and their nesting depths. */
-  #publishedLater: Map<string, number> | undefined;
+  /** During a round of finishCurrentWork(): what was published since it began. */
+  #publishedLater: LaterPublishes | undefined;
   #lastToken = 0;
   #workers = 0;
   #keepAliveTimer: NodeJS.Timeout | undefined;
@@ -228,17 +235,19 @@ export class Session implements Acknowledger {
   }
 
   /**
-   * Waits for the publishes and deliveries that exist now and for those that they cause, but not for unrelated new ones,
-   * of which a busy application never runs out. `waitFor` polls a condition.
+   * Waits for the publishes and deliveries that exist now and for those that they cause, with one round for each depth.
+   * A round ignores what is published during it, because a busy application never stops. `waitFor` polls a condition.
    */
   async finishCurrentWork(waitFor: (condition: () => boolean) => Promise<boolean>): Promise<void> {
+    if (!(await waitFor(this.#jobs.redeliveriesEnded()))) return;
     try {
       for (let depth = 0; ; depth++) {
-        const later = (this.#publishedLater = new Map<string, number>());
+        const later = { firstToken: this.#lastToken + 1, maxDepth: 0, storedIds: new Set<string>() };
+        this.#publishedLater = later;
         const tokens = this.#publishing.values().map(({ id }) => id);
         if (!(await waitFor(() => !tokens.some((token) => this.#publishing.get(token))))) return;
-        if (!(await waitFor(() => this.#deliveredAllBut(later)))) return;
-        if (![...later.values()].some((nesting) => nesting > depth)) return;
+        if (!(await waitFor(() => this.#deliveredAllBut(later.storedIds)))) return;
+        if (later.maxDepth <= depth) return;
       }
     } finally {
       this.#publishedLater = undefined;
@@ -246,7 +255,7 @@ export class Session implements Acknowledger {
   }
 
   /** C withholds what follows a delivery that may be retried, so an empty dispatcher alone proves nothing. */
-  #deliveredAllBut(events: ReadonlyMap<string, unknown>): boolean {
+  #deliveredAllBut(events: ReadonlySet<string>): boolean {
     if (!this.#open) return true;
     const { items, retrying } = this.counts();
     return items + retrying === 0 && this.#dispatcher.unfinished().every(({ event_id }) => events.has(event_id ?? ''));
@@ -317,7 +326,7 @@ export class Session implements Acknowledger {
       );
       const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
-      this.#publishedLater?.set(eventId.toLowerCase(), depth);
+      if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
       this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
     });
   }
@@ -441,6 +450,8 @@ export class Session implements Acknowledger {
   #published(token: number, json: string | undefined, error: string | undefined, stored: boolean): void {
     const publishing = this.#publishing.get(token) as Publishing;
     this.#publishing.delete(token);
+    const later = this.#publishedLater;
+    if (stored && later && token >= later.firstToken) later.storedIds.add(publishing.eventId.toLowerCase());
     if (error !== undefined) publishing.resolve(refusal(error, publishing.eventId));
     else publishing.resolve(stored ? eventOf(publishing, json) : reviveEvent(JSON.parse(json as string)));
   }

@@ -174,16 +174,18 @@ trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_c
   if (status != TRILHA_OK) return status;
   const trilha_sequence_range lost = trilha_store_lost_events(async->parts.store);
   pthread_mutex_lock(&async->mutex);
-  const trilha_async_counts counts = {.publishes = async->publishes.count,
-                                      .publish_bytes = async->publishes.bytes,
-                                      .deliveries = async->deliveries,
-                                      .delivery_bytes = async->delivery_bytes,
-                                      .items = async->items,
-                                      .refused = async->refused,
-                                      .diagnostics_dropped = async->diagnostics_dropped,
-                                      .lost_first_sequence = lost.first,
-                                      .lost_last_sequence = lost.last,
-                                      .retrying = trilha_async_count_retrying(async)};
+  trilha_async_counts counts = {.publishes = async->publishes.count,
+                                .publish_bytes = async->publishes.bytes,
+                                .deliveries = async->deliveries,
+                                .delivery_bytes = async->delivery_bytes,
+                                .items = async->items,
+                                .refused = async->refused,
+                                .diagnostics_dropped = async->diagnostics_dropped,
+                                .lost_first_sequence = lost.first,
+                                .lost_last_sequence = lost.last,
+                                .retrying = trilha_async_count_retrying(async)};
+  for (const trilha_async_task *task = async->tasks; task != NULL; task = task->next)
+    counts.resuming += task->consumer != NULL && trilha_consumer_is_resuming(task->consumer);
   pthread_mutex_unlock(&async->mutex);
   return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_async_counts", error);
 }

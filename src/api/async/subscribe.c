@@ -394,12 +394,16 @@ static trilha_status listened_types(void *user, trilha_text colonia, trilha_aren
   return TRILHA_OK;
 }
 
-static trilha_status can_call(void *user, trilha_error *err) {
+static trilha_bus_phase phase_of(void *user) {
   trilha_async *async = user;
   pthread_mutex_lock(&async->mutex);
-  const bool closing = async->closing;
+  const bool closing = async->closing, draining = async->retries_ended;
   pthread_mutex_unlock(&async->mutex);
-  return closing ? trilha_async_refuse_closed(err) : TRILHA_OK;
+  return closing ? TRILHA_BUS_CLOSING : draining ? TRILHA_BUS_DRAINING : TRILHA_BUS_RUNNING;
+}
+
+static trilha_status can_call(void *user, trilha_error *err) {
+  return phase_of(user) == TRILHA_BUS_CLOSING ? trilha_async_refuse_closed(err) : TRILHA_OK;
 }
 
 static trilha_running sample_running(void *user, trilha_text colonia, int64_t *ret_failures) {
@@ -431,6 +435,7 @@ const trilha_deferred_subscribers trilha_async_subscribers = {.committed = commi
                                                               .listened_types = listened_types,
                                                               .deliver_now = deliver_now,
                                                               .can_call = can_call,
+                                                              .phase_of = phase_of,
                                                               .sample_running = sample_running,
                                                               .count_timeouts = count_timeouts,
                                                               .handler = trilha_async_handle_one,

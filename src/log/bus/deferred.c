@@ -14,6 +14,10 @@ static void committed(void *user, trilha_append_item *const *items, size_t count
   }
 }
 
+trilha_bus_phase trilha_bus_phase_of(const trilha_bus *bus) {
+  return bus->deferred == NULL ? TRILHA_BUS_RUNNING : bus->deferred->phase_of(bus->deferred_user);
+}
+
 void trilha_bus_defer(trilha_bus *bus, const trilha_deferred_subscribers *subscribers, void *user) {
   bus->deferred = subscribers;
   bus->deferred_user = user;

@@ -41,6 +41,7 @@ typedef struct trilha_deferred_subscribers {
   trilha_status (*deliver_now)(void *user, trilha_text colonia, const trilha_event *event, int64_t attempt,
                                trilha_outcome *ret_outcome, trilha_buffer *handler_nome, trilha_error *err);
   trilha_status (*can_call)(void *user, trilha_error *err);
+  trilha_bus_phase (*phase_of)(void *user);
   trilha_running (*sample_running)(void *user, trilha_text colonia, int64_t *ret_failures);
   void (*count_timeouts)(void *user, trilha_timeout_counts *sum);
   /* Handlers that enforce the colony's time limit themselves. */

@@ -57,6 +57,9 @@ void trilha_protected_call(trilha_bus *bus, const trilha_attempt *attempt, trilh
 trilha_status trilha_bus_set_timeout(trilha_bus *bus, trilha_text colonia, unsigned timeout_ms,
                                      trilha_error *err) TRILHA_MUST_USE;
 void trilha_bus_count_timeouts(trilha_bus *bus, trilha_timeout_counts *sum);
+/* How far the shutdown of the event loop has come. It never goes back. */
+typedef enum trilha_bus_phase { TRILHA_BUS_RUNNING, TRILHA_BUS_DRAINING, TRILHA_BUS_CLOSING } trilha_bus_phase;
+trilha_bus_phase trilha_bus_phase_of(const trilha_bus *bus);
 /* UNAVAILABLE (HANDLERS_STUCK) when a call for this colony would fail without reaching its handler. */
 trilha_status trilha_bus_can_call(trilha_bus *bus, trilha_text colonia, trilha_error *err) TRILHA_MUST_USE;
 /* The event that the colony's subscriptions are handling, timed from the first of these calls that saw it, so that

@@ -39,6 +39,8 @@ typedef struct trilha_deferred_handler {
 void trilha_consumer_defer(trilha_consumer *consumer, const trilha_deferred_handler *handler);
 /* Any thread. */
 bool trilha_consumer_is_retrying(const trilha_consumer *consumer);
+/* Any thread. See trilha_async_counts. */
+bool trilha_consumer_is_resuming(const trilha_consumer *consumer);
 /* For a handler that cannot start its work, before it cancels its delivery: the consumer gives up its lease, and asks
  * for it again only when can_start(options.user) returns true. */
 void trilha_consumer_stall(trilha_consumer *consumer, bool (*can_start)(void *user));
@@ -93,6 +95,7 @@ typedef struct trilha_reprocess_how {
   int64_t max_attempts;     /* before failed_permanent; 0: the handle's */
   int64_t lease_ms;         /* of the row that is being run, renewed every third of it; 0: the default */
   bool atomic;              /* a success without its own settlement is a failure: see trilha_delivery_advance_in() */
+  bool until_drain;         /* no further row is taken once the application drains */
   const _Atomic bool *stop; /* may be NULL */
   const trilha_consumer *consumer; /* no further row is taken when it must end; may be NULL */
   trilha_current_call *current;    /* may be NULL */

@@ -78,6 +78,7 @@ struct trilha_consumer {
   struct trilha_kafka_forwarder *forwarder; /* NULL: events go to the handler */
 
   _Atomic bool stopping;
+  _Atomic bool resumed;              /* it has reached the end of the log in this turn, or waits for a turn */
   _Atomic bool lost;                 /* the lease is somebody else's */
   _Atomic bool paused;               /* an operator paused the colony: the turn ends, and what succeeded is stored */
   bool (*stalled_until)(void *user); /* not NULL: its handlers cannot start, so the turn ends */

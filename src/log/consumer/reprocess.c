@@ -270,6 +270,10 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
     if (how->stop != NULL && atomic_load(how->stop)) break;
     if (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) break;
+    if (how->until_drain && trilha_bus_phase_of(r->bus) == TRILHA_BUS_DRAINING) {
+      done->reason = "not finished in time";
+      break;
+    }
     retry t = {.r = r, .how = how, .done = done, .lease_ms = held.lease_ms};
     trilha_error own = {0};
     const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);
@@ -310,7 +314,8 @@ trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_re
   }
   if (status == TRILHA_OK && count > 0) status = run_all(r, how, ids, count, &audit, ret_reprocessed, &own);
   free(pending.ids);
-  if (status == TRILHA_OK && ret_reprocessed->reprocessados + ret_reprocessed->failed == 0)
+  if (status == TRILHA_OK && ret_reprocessed->reason == NULL &&
+      ret_reprocessed->reprocessados + ret_reprocessed->failed == 0)
     ret_reprocessed->reason = "nothing pending";
   return trilha_error_copy(err, &own);
 }
@@ -321,6 +326,7 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
                               trilha_error *err) {
   const trilha_delivery_operations *op = r->store->delivery;
   trilha_deadline end = trilha_deadline_in_ms(wait_ms == 0 ? WAIT_DEFAULT_MS : wait_ms);
+  const trilha_bus_phase first_phase = trilha_bus_phase_of(r->bus);
   for (;;) {
     bool finished;
     trilha_status status =
@@ -330,7 +336,9 @@ static trilha_status wait_for(const trilha_reprocessor *r, int64_t request, unsi
       if (done->reprocessados + done->failed == 0) done->reason = "nothing pending";
       return TRILHA_OK;
     }
-    if (trilha_deadline_passed(end)) break;
+    /* A shutdown may have stopped the consumer that would answer, and it waits for this call. */
+    const trilha_bus_phase phase = trilha_bus_phase_of(r->bus);
+    if (trilha_deadline_passed(end) || phase != first_phase || phase == TRILHA_BUS_CLOSING) break;
     trilha_clock_sleep_ms(POLL_MS);
   }
   bool withdrawn;
@@ -348,6 +356,7 @@ trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text c
   trilha_status status = trilha_bus_listened_types(r->bus, colonia, &arena, &types, &type_count, err);
   if (status == TRILHA_OK && type_count != 0) { /* types that nobody listens to here are left alone (ruling R17) */
     trilha_reprocess_how how = {.colonia = colonia, .types = types, .type_count = type_count, .audit = audit};
+    how.until_drain = trilha_bus_phase_of(r->bus) == TRILHA_BUS_RUNNING; /* a shutdown hook may ask for a whole run */
     status = trilha_reprocess_rows(r, &how, ret_reprocessed, err);
   }
   trilha_arena_done(&arena);

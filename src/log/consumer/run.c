@@ -170,6 +170,7 @@ static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
     }
     const int64_t lowest = trilha_consumer_note_scanned(c, p->scanned_to);
     c->suspects = (trilha_suspects){0};
+    atomic_store(&c->resumed, true);
     if (c->options.once) break;
     status = wait_for_events(c, lowest, err);
   }
@@ -191,6 +192,7 @@ trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error
     atomic_store(&c->paused, false);
     trilha_status status = trilha_consumer_check_pause(c, err);
     if (status != TRILHA_OK || !atomic_load(&c->paused)) return status;
+    atomic_store(&c->resumed, true);
     if (!logged)
       trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.paused",
                   "the colony is paused; this consumer waits until `trilha consumers resume`", &fields);
@@ -214,6 +216,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
     status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
                                soon(), &own);
+    atomic_store(&c->resumed, status == TRILHA_CONFLICT);
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "colonia", c->options.colonia);
     if (status == TRILHA_OK && said)
@@ -252,6 +255,10 @@ static void say_lost(const trilha_consumer *c, const trilha_error *error) {
   trilha_fields_error(&fields, error);
   trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.lease_lost", "another process took this colony's lease over",
               &fields);
+}
+
+bool trilha_consumer_is_resuming(const trilha_consumer *c) {
+  return c->feed == NULL && c->forwarder == NULL && !atomic_load(&c->resumed);
 }
 
 trilha_running trilha_consumer_running(const trilha_consumer *c) {

@@ -87,10 +87,14 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   int64_t request;
   trilha_status status = keep_lease(s, w, types, type_count, err);
   if (status == TRILHA_OK) status = show_running(s, w, err);
+  if (trilha_bus_phase_of(s->r.bus) != TRILHA_BUS_RUNNING) return status;
   if (status == TRILHA_OK) status = op->request_take(s->r.store, &w->lease, soon(), &request, err);
   if (status != TRILHA_OK) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
-  trilha_reprocess_how how = {
-      .colonia = trilha_text_of(w->colonia), .types = types, .type_count = type_count, .stop = &s->end};
+  trilha_reprocess_how how = {.colonia = trilha_text_of(w->colonia),
+                              .types = types,
+                              .type_count = type_count,
+                              .until_drain = true,
+                              .stop = &s->end};
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&s->r, &w->lease, &how, &done, err);
   if (status != TRILHA_OK) return status;

@@ -380,6 +380,7 @@ static trilha_status follow(turn *t, trilha_error *err) {
   /* Without it, the next holder could not tell which cursors the first rows belong to. */
   status = trilha_progress_checkpoint(&t->w, true, err);
   while (status == TRILHA_OK && !is_over(t)) {
+    if (t->caught_up && t->w.schedule.unfinished == 0) atomic_store(&c->resumed, true);
     status = trilha_consumer_do_chores(c, &chores, err);
     if (status == TRILHA_OK) status = trilha_error_copy(err, &t->failure);
     if (status == TRILHA_OK && !is_over(t)) status = step(t, TRILHA_CONSUMER_WAIT_MS, err);

@@ -28,7 +28,7 @@ export class EventBusService
   /** @internal */
   declared!: DeclaredHandlers;
   #budgetMs = 0;
-  readonly #drained = new Set<keyof typeof SHARES>();
+  readonly #drains = new Map<keyof typeof SHARES, Promise<void>>();
   /** While the application starts: the first sequence number that it can have published. */
   #firstSequence: bigint | undefined;
 
@@ -108,10 +108,13 @@ export class EventBusService
     }
   }
 
-  /** @internal Publishing keeps working. */
+  /** @internal Publishing keeps working. Some versions of Nest run the hooks again for an overlapping close(). */
   async drain(step: keyof typeof SHARES): Promise<void> {
-    if (this.#drained.has(step) || this.session.closing) return;
-    this.#drained.add(step);
+    if (!this.#drains.has(step) && !this.session.closing) this.#drains.set(step, this.#drain(step));
+    await this.#drains.get(step);
+  }
+
+  async #drain(step: keyof typeof SHARES): Promise<void> {
     this.declared.stop();
     const began = now();
     await this.quiesce(this.#budgetMs * SHARES[step]);
