@@ -167,9 +167,12 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   trilha_status status = decide(a, &p, job, &found, err);
   if (status != TRILHA_OK) return status;
   if (found == MOVED) return trilha_archive_follow_move(a, &p, job, user, err);
-  if (job->dry_run || (found == NEW && last == 0)) return TRILHA_OK;
+  if (job->dry_run || (found == NEW && last == 0 && trilha_archive_is_bucket(location))) return TRILHA_OK;
   if (found == OWN) return renew(a, &p, &claim, err);
-  if (found == NEW && !trilha_archive_is_bucket(location)) status = trilha_archive_folder_create(location, err);
+  /* An idle run marks a new folder if it can: the first event may be due months later, when the volume is missing. */
+  trilha_error cause = {0};
+  if (found == NEW && !trilha_archive_is_bucket(location)) status = trilha_archive_folder_create(location, &cause);
   claim.action = found == NEW ? "trilha.archive.created" : "trilha.archive.adopted";
-  return status == TRILHA_OK ? trilha_archive_write_claim(a, &p, &claim, err) : status;
+  if (status == TRILHA_OK) status = trilha_archive_write_claim(a, &p, &claim, &cause);
+  return status == TRILHA_OK || (found == NEW && last == 0) ? TRILHA_OK : trilha_error_copy(err, &cause);
 }

@@ -69,6 +69,18 @@ def test_a_volume_that_is_away_gets_no_events():
         assert s.log.replay() == before and len(s.log.rows()) == 1
 
 
+def test_a_first_run_without_due_events_protects_the_later_ones():
+    with Scene((4,)) as s:
+        before, mount, away = s.log.replay(), s.folder.path / "mnt", s.folder.path / "away"
+        mount.mkdir()
+        s.log.archive("--before", "2000-01-01", to="mnt/cold")
+        mount.rename(away)
+        mount.mkdir()
+        assert "mount its volume" in refused(s.log, "ARCHIVE_NOT_PROVEN", to="mnt/cold")
+        away.replace(mount)
+        assert "events archived: 4" in s.log.archive(to="mnt/cold").out and s.log.replay() == before
+
+
 def test_a_location_that_is_probably_a_slip_is_refused():
     with Scene((2,)) as s:
         for slip in ("s3:/events/trilha", "s3:events", "S3:/events", "s3//events", "arn:aws:s3:::events", "events.s3.amazonaws.com/x", "gs:/x", "file:/x",
