@@ -56,7 +56,8 @@ def check_honest(world):
     problems = [row for row in found if row["level"] == "problem"]
     world.model.doubts &= {row["check"] for row in problems}
     explained = world.model.doubts | {check for cause in world.causes.values() for check in cause.may_show}
-    unexplained = [row for row in problems if row["check"] not in explained]
+    behind = world.state.get("colonies that may be behind", ())
+    unexplained = [row for row in problems if row["check"] not in explained and not (row["check"] == "cursors" and row.get("colonia") in behind)]
     for what, about, checks, levels in expectations(world):
         matching = [row for row in found if row["check"] in checks and all(row.get(name) in (None, value) for name, value in about.items())]
         halted = about and world.is_halted()

@@ -21,16 +21,18 @@ import tap
 
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]
+STORAGE_SEEDS = {"sqlite": range(21, 28), "postgresql": (28,)}[STORE]  # these also draw restores, the archive, lost keys and the owner's changes
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 on_sqlite = tap.only_if(STORE == "sqlite")
 
 registry.load()
 # What needs a server of its own is left to `make simulate`.
 SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option in each.options) - {"node", "old-events"}
-# The fixed seeds draw only from these files. After a change to one, or to this list, run the seeds twenty times on a busy machine.
+# SEEDS draw only from these files. After a change to an operation, or to this list, run all seeds twenty times on a busy machine.
 PROVEN = {f"operations.{name}" for name in ("api", "checks", "deploys", "handlers", "node", "operators", "traffic")}
 UNPROVEN = SERVERS | {name for name, each in registry.OPERATIONS.items() if each.run.__module__ not in PROVEN}
-UNPROVEN |= {"start_service", "handler_hangs"}  # their threads and time limits depend on the machine's load
+TIMED = {"start_service", "handler_hangs"}  # their threads and time limits depend on the machine's load
+UNPROVEN |= TIMED
 installation = Installation(PROGRAM, addon=sys.argv[2] if len(sys.argv) > 2 else None)
 
 
@@ -47,7 +49,7 @@ def kept_history_passes(kept):
 
 
 def seed_passes(seed):
-    passes(history.generate(installation, seed, (STORE,), excluded=UNPROVEN))
+    passes(history.generate(installation, seed, (STORE,), excluded=UNPROVEN if seed in SEEDS else SERVERS | TIMED | {"begin_snapshot"}))
 
 
 def with_fault(subcommand, replacement, script):
@@ -152,7 +154,7 @@ for path in sorted(pathlib.Path(__file__).with_name("kept").glob("*.history")):
     parsed = history.parse(path.read_text())
     if parsed.setup.store == STORE and not parsed.setup.release and "kafka" not in parsed.setup.options:  # tests/kafka runs those
         globals()[f"test_{path.stem}"] = functools.partial(kept_history_passes, parsed)
-for number in SEEDS:
+for number in (*SEEDS, *STORAGE_SEEDS):
     globals()[f"test_the_history_of_seed_{number}_passes"] = functools.partial(seed_passes, number)
 
 with installation:

@@ -161,8 +161,7 @@ class Subscriber:
         unsent = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item.type in FORWARDED
                   and not any(each.forwarded and each.item is item for each in self.records)]
         require(not unsent or self.world.is_halted(), 1, "the forwarder skipped an event", unsent)
-        if unsent:
-            model.doubts.add("cursors")
+        self.world.state["colonies that may be behind"] = ["kafka-forwarder"] if unsent else []
         silent = [each.item for each in self.owed() if not self.waits(each)]
         require(not silent or (self.may_report and problems), 1, "a record did not reach the consumer of Kafka", silent)
         require(problems or self.lost_types.isdisjoint(self.types), 6, "`trilha doctor` does not report records that were deleted unread")
@@ -245,7 +244,7 @@ def consume_from_kafka(world):
 def deploy_subscriber(world, types, start):
     """A release or a rollback of the subscriber has other types. A type without a position begins at `start`."""
     other = subscriber(world)
-    if other.stored.get("recreated") and set(types) - set(other.types):
+    if other.stored.get("recreated") and any(start == "start" or name in other.stored["started"] for name in types if name not in other.types):
         other.note_losses(reads_again=True)
     other.types, other.start = types, start
     consume_from_kafka(world)
