@@ -139,6 +139,7 @@ export class EventBus {
   #checks?: Checks;
   readonly #workers = new Set<RunningWorker>();
   readonly #kafka = new KafkaSubscriptions();
+  #draining = false;
   #kafkaFailure: TrilhaError | undefined;
   /** @internal While true, subscriptions that Kafka feeds wait for startKafka(). */
   bootstrapping = false;
@@ -413,6 +414,7 @@ export class EventBus {
   async reprocessarPendentesDLQ(colonia: string, by: { user?: string; address?: string } = {}): Promise<Reprocessed> {
     requireText('colonia', colonia);
     this.#session.warnOfUnknownMembers('reprocessarPendentesDLQ', by, { user: true, address: true });
+    if (this.#draining) return { reprocessados: 0, motivo: 'not finished in time' };
     const { reprocessados, falhas, motivo } = (await this.#session.job('reprocess', {
       colonia,
       user: by.user,
@@ -583,8 +585,13 @@ export class EventBus {
     const workers = [...this.#workers];
     this.#session.endRetries();
     for (const worker of workers) void worker.stop();
-    await waitFor(() => workers.every((worker) => worker.ended));
-    await this.#session.finishCurrentWork(waitFor);
+    this.#draining = true;
+    try {
+      await waitFor(() => workers.every((worker) => worker.ended));
+      await this.#session.finishCurrentWork(waitFor);
+    } finally {
+      this.#draining = false;
+    }
   }
 
   /**

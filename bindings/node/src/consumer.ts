@@ -173,17 +173,21 @@ export class RunningConsumer extends RunningWorker {
     }
   }
 
+  /** Deliveries that run one at a time end in order, so the first and the last event are enough to look at. */
   async #onlyDeadLettersFollow(cursors: ConsumerState[]): Promise<boolean> {
-    const { colonia } = this.#options;
-    for (const { tipo, last_sequence } of cursors) {
-      for (let deslocamento = 0, total = 1, limite = 1; deslocamento < total; limite = DUE_PAGE) {
+    const { colonia, concurrency } = this.#options;
+    const limite = (concurrency ?? 1) > 1 ? DUE_PAGE : 1;
+    for (const { tipo, last_sequence, holder, state } of cursors) {
+      // The next holder of the lease repeats the pending ones.
+      const startsAgain = holder === null && state !== 'paused';
+      for (let deslocamento = 0, total = 1; deslocamento < total;) {
         const filter = { tipo, sequence_inicio: last_sequence + 1n, limite, deslocamento };
         const page = (await this.#session.job('queryEvents', filter)) as ResultadoPaginado<{ event_id: string }>;
         total = page.total;
-        deslocamento += limite;
+        deslocamento = Math.max(deslocamento + limite, limite === 1 && !startsAgain ? total - 1 : 0);
         for (const { event_id } of page.linhas) {
-          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as unknown[];
-          if (letters.length === 0) return false;
+          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as { status: string }[];
+          if (letters.every(({ status }) => startsAgain && status === 'pendente')) return false;
         }
       }
     }

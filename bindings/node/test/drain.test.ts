@@ -77,12 +77,14 @@ for (const kind of ['subscriber', 'subscriber in another process', 'consumer']) 
     );
     await until(() => slow.started === 1);
     const drained = bus.onModuleDestroy();
+    assert.deepEqual(await bus.reprocessDeadLetters('mail'), { reprocessados: 0, motivo: 'not finished in time' });
     slow.open();
     await drained;
     assert.equal(slow.ended, 1);
+    if (operator !== bus) await sleep(300).then(() => operator.close()); // long enough for a wrong answer
     // Without an answer, the call would wait for 30 s.
     await Promise.race([answered, sleep(20_000, undefined, { ref: false })]);
-    if (operator === bus) assert.equal(reason, 'not finished in time');
+    assert.equal(reason, 'not finished in time');
     const letters = (await bus.listDeadLetters()).map(({ status, tentativas }) => `${status} ${tentativas}`);
     assert.deepEqual(letters, ['resolved 2', 'pendente 1', 'pendente 1']);
     if (kind === 'subscriber') assert.deepEqual(await bus.reprocessDeadLetters('mail'), { reprocessados: 2 });
@@ -102,6 +104,19 @@ for (const mode of [{}, { batchSize: 5 }, { concurrency: 4 }]) {
     const { bus: standby } = await freshBus(t, { store });
     await standby.consume({ ...stock, handler: fail });
     await settled(standby);
+  });
+
+  test(title('waits for the dead letters that a takeover repeats'), async (t) => {
+    const { bus, store } = await freshBus(t);
+    await bus.consume({ ...stock, handler: fail });
+    await publishThree(bus);
+    await settled(bus);
+    const { bus: standby } = await freshBus(t, { store });
+    await standby.consume({ ...stock, leaseMs: 5000, handler: () => undefined });
+    await settled(standby);
+    await bus.close();
+    await settled(standby);
+    assert.deepEqual(await statuses(standby), ['resolved', 'resolved', 'resolved']);
   });
 
   test(title('waits for what a restart and a moved cursor repeat'), async (t) => {

@@ -214,6 +214,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
     trilha_status status = trilha_consumer_seed_missing(c, err);
     if (status == TRILHA_OK) status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
+    atomic_store(&c->resumed, false); /* before the store can show this process as the holder */
     status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
                                soon(), &own);
     atomic_store(&c->resumed, status == TRILHA_CONFLICT);

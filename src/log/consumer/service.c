@@ -87,7 +87,6 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   int64_t request;
   trilha_status status = keep_lease(s, w, types, type_count, err);
   if (status == TRILHA_OK) status = show_running(s, w, err);
-  if (trilha_bus_phase_of(s->r.bus) != TRILHA_BUS_RUNNING) return status;
   if (status == TRILHA_OK) status = op->request_take(s->r.store, &w->lease, soon(), &request, err);
   if (status != TRILHA_OK) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
   trilha_reprocess_how how = {.colonia = trilha_text_of(w->colonia),
@@ -97,7 +96,8 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
                               .stop = &s->end};
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&s->r, &w->lease, &how, &done, err);
-  if (status != TRILHA_OK) return status;
+  /* An answer would say that every row was tried. */
+  if (status != TRILHA_OK || trilha_text_is(trilha_text_of(done.reason), "not finished in time")) return status;
   return op->request_settle(s->r.store, &w->lease, request, done.reprocessados, done.failed, soon(), err);
 }
 
@@ -108,7 +108,7 @@ static void look_after(trilha_service *s, watched *w) {
   size_t type_count = 0;
   trilha_status status =
       trilha_bus_listened_types(s->r.bus, trilha_text_of(w->colonia), &arena, &types, &type_count, &error);
-  if (status == TRILHA_OK && type_count == 0)
+  if (status == TRILHA_OK && (type_count == 0 || trilha_bus_phase_of(s->r.bus) != TRILHA_BUS_RUNNING))
     give_lease_back(s, w);
   else if (status == TRILHA_OK)
     status = serve(s, w, types, type_count, &error);
