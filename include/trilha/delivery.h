@@ -123,7 +123,7 @@ typedef struct trilha_reprocessed {
   int64_t reprocessados; /**< rows that succeeded */
   int64_t failed;        /**< rows that failed again */
   const char *reason;    /**< why 0 or cut short: "no live listener", "nothing pending", "not finished in time"; NULL
-                            otherwise;    constant text */
+                            otherwise; constant text */
 } trilha_reprocessed;
 /** Runs a colony's pending dead letters again (section 3.6). With a listener or consumer of the colony in this process:
  * here. Otherwise a durable request is stored, the colony's own process executes it, and this waits at most wait_ms (0:

@@ -21,7 +21,7 @@ import tap
 
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]
-STORAGE_SEEDS = {"sqlite": range(21, 28), "postgresql": (28,)}[STORE]  # these also draw restores, the archive, lost keys and the owner's changes
+STORAGE_SEEDS = {"sqlite": range(21, 28), "postgresql": (28,)}[STORE]  # these may also draw restores, the archive, lost keys and the owner's changes
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 on_sqlite = tap.only_if(STORE == "sqlite")
 

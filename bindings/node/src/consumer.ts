@@ -187,6 +187,7 @@ export class RunningConsumer extends RunningWorker {
         deslocamento = Math.max(deslocamento + limite, limite === 1 && !startsAgain ? total - 1 : 0);
         for (const { event_id } of page.linhas) {
           const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as { status: string }[];
+          // Also true when the event has no dead letter.
           if (letters.every(({ status }) => startsAgain && status === 'pendente')) return false;
         }
       }

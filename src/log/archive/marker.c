@@ -79,7 +79,10 @@ static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha
   const trilha_value token[] = {trilha_value_text(trilha_json_member_string(document->values, "token"))};
   const trilha_statement_call find = {TRILHA_STATEMENT_archive_find_claim, TRILHA_ARCHIVE_PARAMETERS(token),
                                       .visit = keep_claim, .user = p};
-  if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
+  p->provisional = trilha_text_is(trilha_json_member_string(document->values, "state"), "provisional");
+  if (p->provisional) {
+    p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
+  } else if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
     /* A marker that was written while the log was empty names no log. */
     const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
     p->marker = foreign ? TRILHA_ARCHIVE_MARKER_FOREIGN : TRILHA_ARCHIVE_MARKER_AHEAD;
@@ -106,6 +109,7 @@ static trilha_status read_one(trilha_archive *a, trilha_archive_place *p, trilha
 
 trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
   p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
+  p->provisional = false;
   snprintf(p->marker_file, sizeof p->marker_file, "%s", marker_name);
   trilha_status status = read_one(a, p, err);
   if (status != TRILHA_OK || p->marker != TRILHA_ARCHIVE_MARKER_FOREIGN) return status;
@@ -116,22 +120,23 @@ trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-static trilha_status write_marker(trilha_archive *a, const trilha_archive_place *p, const char *token,
+static trilha_status write_marker(trilha_archive *a, const trilha_archive_place *p, const char *token, bool provisional,
                                   trilha_error *err) {
   char text[256], now[TRILHA_TIMESTAMP_SIZE];
   const bool absent = p->marker == TRILHA_ARCHIVE_MARKER_ABSENT || p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN;
   const trilha_archive_object object = {p->location, p->marker_file, .deadline = trilha_archive_soon(),
-                                        .if_absent = absent};
+                                        .if_absent = absent && (provisional || !p->provisional)};
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"}\n", p->log, token,
-           now);
+  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"%s}\n", p->log,
+           token, now, provisional ? ",\"state\":\"provisional\"" : "");
   trilha_error cause = {0};
   trilha_status status = trilha_archive_put(a, &object, trilha_text_of(text), &cause);
   if (status != TRILHA_OK && status != TRILHA_CONFLICT) return trilha_error_copy(err, &cause);
   /* Any known token will do: another archiver of this database may have written its own since. */
   trilha_archive_place after = *p;
   status = trilha_archive_read_marker(a, &after, err);
-  if (status != TRILHA_OK || after.marker == TRILHA_ARCHIVE_MARKER_KNOWN) return status;
+  if (status != TRILHA_OK || after.marker == TRILHA_ARCHIVE_MARKER_KNOWN || (provisional && after.provisional))
+    return status;
   if (after.marker != p->marker && after.marker == TRILHA_ARCHIVE_MARKER_AHEAD)
     return trilha_archive_require_owner(&after, err);
   return trilha_archive_fail(&object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE",
@@ -160,7 +165,7 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
                                          .visit = trilha_cells_first_number, .user = &confirmed};
   trilha_status status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
   if (status != TRILHA_OK) trilha_error_while(err, "claiming the archive, which needs the log's owner");
-  if (status == TRILHA_OK) status = write_marker(a, p, token, err);
+  if (status == TRILHA_OK) status = write_marker(a, p, token, claim->provisional, err);
   if (status == TRILHA_OK && TRILHA_FAULT("archive.claim.written"))
     status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   if (status == TRILHA_OK) status = trilha_archive_sql(a, &confirm, trilha_archive_soon(), err);

@@ -97,7 +97,7 @@ static trilha_status decide_marked(trilha_archive *a, const trilha_archive_place
 
 static trilha_status decide_first(trilha_archive *a, const trilha_archive_place *p, const trilha_archive_job *job,
                                   trilha_error *err) {
-  if (p->claimed && strcmp(p->location, p->recorded) == 0) return refuse_unproven(p, err);
+  if (p->claimed && !p->provisional && strcmp(p->location, p->recorded) == 0) return refuse_unproven(p, err);
   trilha_status status = trilha_archive_require_no_other_files(a, p, job, err);
   if (status != TRILHA_OK || trilha_archive_is_bucket(p->location)) return status;
   const char *doubt = trilha_archive_volume_doubt(p->location, p->device);
@@ -167,12 +167,14 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   trilha_status status = decide(a, &p, job, &found, err);
   if (status != TRILHA_OK) return status;
   if (found == MOVED) return trilha_archive_follow_move(a, &p, job, user, err);
-  if (job->dry_run || (found == NEW && last == 0 && trilha_archive_is_bucket(location))) return TRILHA_OK;
+  claim.provisional = found == NEW && last == 0;
+  const bool is_marked = p.provisional && strcmp(p.location, p.recorded) == 0;
+  if (job->dry_run || (claim.provisional && (is_marked || trilha_archive_is_bucket(location)))) return TRILHA_OK;
   if (found == OWN) return renew(a, &p, &claim, err);
   /* An idle run marks a new folder if it can: the first event may be due months later, when the volume is missing. */
   trilha_error cause = {0};
   if (found == NEW && !trilha_archive_is_bucket(location)) status = trilha_archive_folder_create(location, &cause);
-  claim.action = found == NEW ? "trilha.archive.created" : "trilha.archive.adopted";
+  if (!claim.provisional) claim.action = found == NEW ? "trilha.archive.created" : "trilha.archive.adopted";
   if (status == TRILHA_OK) status = trilha_archive_write_claim(a, &p, &claim, &cause);
-  return status == TRILHA_OK || (found == NEW && last == 0) ? TRILHA_OK : trilha_error_copy(err, &cause);
+  return status == TRILHA_OK || claim.provisional ? TRILHA_OK : trilha_error_copy(err, &cause);
 }

@@ -38,6 +38,7 @@ typedef struct trilha_archive_place {
 
   /* What the location says. */
   trilha_archive_marker marker;
+  bool provisional; /* an idle first run left a marker: it proves the volume, names no owner and counts as absent */
   char marker_file[TRILHA_ARCHIVE_FILE_MAX];
   char claim_location[TRILHA_ARCHIVE_LOCATION_MAX]; /* of a known marker; "": its claim was interrupted */
   int64_t claim_last;
@@ -70,6 +71,7 @@ typedef struct trilha_archive_claim {
   const char *moved;  /* a JSON array of the ends of parts that were verified at the location; NULL: none */
   const char *action; /* for the audit trail; NULL: a routine claim */
   const char *user;
+  bool provisional;
 } trilha_archive_claim;
 /* Writes a marker with a new token, and records this database and location as the archive's. */
 trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive_place *p,

@@ -81,6 +81,17 @@ def test_a_first_run_without_due_events_protects_the_later_ones():
         assert "events archived: 4" in s.log.archive(to="mnt/cold").out and s.log.replay() == before
 
 
+def test_a_folder_without_events_belongs_to_the_first_log_that_archives_some():
+    with Scene((4,)) as s:
+        other = s.database("other")
+        other.install_log()
+        other.publish(3)
+        for log in (other, s.log, other):
+            log.archive("--before", "2000-01-01")
+        assert "events archived: 4" in s.log.archive().out
+        refused(other, "ARCHIVE_FOREIGN")
+
+
 def test_a_location_that_is_probably_a_slip_is_refused():
     with Scene((2,)) as s:
         for slip in ("s3:/events/trilha", "s3:events", "S3:/events", "s3//events", "arn:aws:s3:::events", "events.s3.amazonaws.com/x", "gs:/x", "file:/x",
