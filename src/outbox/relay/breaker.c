@@ -50,10 +50,10 @@ trilha_failure_kind trilha_failure_classify(trilha_status status, const trilha_s
   return TRILHA_FAILURE_ERROR;
 }
 
-/* A program's "temporary failure" counts as an outage, but many programs mean only the one message. */
+/* A program's "temporary failure" and a timeout count as an outage, but often concern only the one message. */
 bool trilha_failure_is_answer(trilha_failure_kind kind, const trilha_send_result *result) {
-  return kind == TRILHA_FAILURE_ERROR ||
-         (kind == TRILHA_FAILURE_OUTAGE && strcmp(result->error.code, "COMMAND_FAILED") == 0);
+  static const char *const codes[] = {"COMMAND_FAILED", "COMMAND_LATE", "WEBHOOK_LATE", NULL};
+  return kind == TRILHA_FAILURE_ERROR || (kind == TRILHA_FAILURE_OUTAGE && is_among(result->error.code, codes));
 }
 
 bool trilha_stored_breaker_pass(trilha_stored_breaker *b) {

@@ -24,7 +24,7 @@ typedef struct trilha_failure {
   trilha_failure_kind kind;
   int64_t failed_before_us;        /* when the same message last failed, by the database's clock; 0: never */
   int64_t retry_after_ms;          /* 0: the destination named no time */
-  bool answered;                   /* by the destination, so the next message may get another answer */
+  bool answered;                   /* or timed out, so the next message may fare better */
   bool overtime;                   /* a relay that ends when nothing is due has run for two leases */
   bool probe;                      /* the lane was claimed as a probe */
   bool fatal;                      /* counted as an attempt, it would make a dead letter */

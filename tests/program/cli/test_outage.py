@@ -104,6 +104,18 @@ def test_a_run_delivers_what_waits_behind_messages_that_a_program_postpones():
         assert "sent 10" in work(producer, "--exec", "sh", "-c", "grep -q good || exit 75").err
 
 
+def test_a_run_delivers_what_waits_behind_a_probe_that_times_out():
+    with Receiver(lambda peer, number: peer.recv(1) if number == 1 else reply(204)(peer, number)) as receiver:
+        for how in (("--exec", "sh", "-c", "if mkdir tried; then exec sleep 60; fi"), ("--webhook", receiver.url, "--allow-network", "127.0.0.0/8")):
+            with Producer() as producer:
+                for key in range(6):
+                    producer.say(key=str(key))
+                work(producer, "--exec", "false")
+                assert breaker(producer)["state"] != "closed"
+                work(producer, "--timeout", "2", *how)
+                assert len(lanes(producer)) < 6, how
+
+
 def test_a_few_runs_after_an_outage_deliver_what_waits_behind_messages_that_cause_errors():
     with Producer() as producer:
         say_bad_then_good(producer)

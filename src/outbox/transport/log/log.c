@@ -44,7 +44,7 @@ static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e,
   return trilha_error_set(
       error, TRILHA_CONFLICT, "AGGREGATE_SEQUENCE_REUSED",
       "this outbox gave the aggregate sequence to another event of the log, so it was restored: run "
-      "`trilha restore begin` and `trilha restore finish` on it");
+      "`trilha restore begin` and `trilha restore finish` on it. A copy of a template needs its own outbox_id instead");
 }
 
 static trilha_status keep_sequence(void *user, const trilha_event_row *row, trilha_error *err) {
