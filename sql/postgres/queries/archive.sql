@@ -180,10 +180,10 @@ FROM pg_catalog.inet_server_addr() a (address);
 
 -- name: place
 -- $1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded location, and this database's kinship
--- with the archive's owner. No locks. Index: both tables' primary keys.
-SELECT f.event_id::text, f.sequence_number, (SELECT c.location FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1),
-    core.archive_kinship()
-FROM (SELECT $1::int8) one LEFT JOIN (SELECT e.event_id, e.sequence_number FROM core.event_position e ORDER BY e.sequence_number LIMIT 1) f ON true;
+-- with the archive's owner; then the last claim's token. No locks. Index: both tables' primary keys.
+SELECT f.event_id::text, f.sequence_number, c.location, core.archive_kinship(), c.token
+FROM (SELECT $1::int8) one LEFT JOIN (SELECT e.event_id, e.sequence_number FROM core.event_position e ORDER BY e.sequence_number LIMIT 1) f ON true
+LEFT JOIN (SELECT k.location, k.token FROM core.archive_claim k WHERE k.confirmed IS NOT NULL ORDER BY k.confirmed DESC LIMIT 1) c ON true;
 
 -- name: find_claim
 -- $1 token. Its location, if it was confirmed, and its last sequence. No locks. Index: archive_claim_pkey.

@@ -12,7 +12,8 @@
 #include "base/uuid.h"
 #include "os/os.h"
 
-enum { PATH_SIZE = TRILHA_ARCHIVE_LOCATION_MAX + TRILHA_ARCHIVE_FILE_MAX + 32, FILE_MODE = 0640, FOLDER_MODE = 0750 };
+enum { PATH_SIZE = TRILHA_ARCHIVE_LOCATION_MAX + TRILHA_ARCHIVE_FILE_MAX + 32 };
+enum { FILE_MODE = 0640, MARKER_MODE = 0644, FOLDER_MODE = 0750 };
 
 static const char *code_of(int cause) {
   return cause == EACCES || cause == EPERM || cause == EROFS ? "ARCHIVE_DENIED" : "ARCHIVE_UNAVAILABLE";
@@ -53,12 +54,27 @@ static int sync_parent(char *path) {
   return cause;
 }
 
+/* An idle run by root must not leave a folder that the service cannot use. */
+static void give_to_owner_of_parent(const char *path) {
+  struct stat parent;
+  const int fd = geteuid() == 0 ? open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+  if (fd < 0) return;
+  if (fstatat(fd, "..", &parent, 0) == 0) (void)!fchown(fd, parent.st_uid, parent.st_gid);
+  close(fd);
+}
+
+static int make_folder(char *path, bool of_month) {
+  if (mkdir(path, FOLDER_MODE) != 0) return errno == EEXIST ? sync_parent(path) : errno;
+  if (!of_month) give_to_owner_of_parent(path);
+  return sync_parent(path);
+}
+
 /* Makes the folders of an absolute path that end after its first `from` bytes. */
 static int make_parents(char *path, size_t from) {
   int cause = 0;
   for (char *slash = strchr(path + from + 1, '/'); cause == 0 && slash != NULL; slash = strchr(slash + 1, '/')) {
     *slash = '\0';
-    if (access(path, F_OK) != 0) cause = mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST ? sync_parent(path) : errno;
+    if (access(path, F_OK) != 0) cause = make_folder(path, from != 0);
     *slash = '/';
   }
   return cause;
@@ -78,6 +94,8 @@ static int write_file(const char *path, trilha_text bytes, bool of_part) {
   const size_t half = bytes.size / 2;
   int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
   if (fd < 0) return errno;
+  /* A marker holds no secret, and the service must read it after another user has run a command. */
+  if (!of_part) (void)!fchmod(fd, MARKER_MODE);
   int cause = write_all(fd, (trilha_text){bytes.data, half});
   if (of_part && TRILHA_FAULT("archive.folder.half_written")) cause = ENOSPC;
   if (cause == 0) cause = write_all(fd, (trilha_text){bytes.data + half, bytes.size - half});

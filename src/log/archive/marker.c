@@ -32,6 +32,7 @@ static trilha_status keep_place(void *user, const trilha_cell *columns, trilha_e
   COPY(p->log, columns[0].text);
   p->log_first = columns[1].number;
   COPY(p->recorded, columns[2].text);
+  COPY(p->token, columns[4].text);
   p->claimed = *p->recorded != '\0';
   static const char *const kinships[] = {"same", "successor", "copy", "detached"};
   for (size_t i = 0; i < sizeof kinships / sizeof *kinships; i++)
@@ -79,10 +80,7 @@ static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha
   const trilha_value token[] = {trilha_value_text(trilha_json_member_string(document->values, "token"))};
   const trilha_statement_call find = {TRILHA_STATEMENT_archive_find_claim, TRILHA_ARCHIVE_PARAMETERS(token),
                                       .visit = keep_claim, .user = p};
-  p->provisional = trilha_text_is(trilha_json_member_string(document->values, "state"), "provisional");
-  if (p->provisional) {
-    p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
-  } else if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
+  if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
     /* A marker that was written while the log was empty names no log. */
     const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
     p->marker = foreign ? TRILHA_ARCHIVE_MARKER_FOREIGN : TRILHA_ARCHIVE_MARKER_AHEAD;
@@ -107,11 +105,29 @@ static trilha_status read_one(trilha_archive *a, trilha_archive_place *p, trilha
   return trilha_archive_may_be_absent(&cause) ? TRILHA_OK : trilha_error_copy(err, &cause);
 }
 
+/* The name has the token, so the file is never overwritten, and proves nothing once there is a later claim. */
+static trilha_archive_object provisional_marker(const trilha_archive_place *p, const char *token,
+                                                char file[TRILHA_ARCHIVE_FILE_MAX]) {
+  snprintf(file, TRILHA_ARCHIVE_FILE_MAX, "%s-provisional-%s", marker_name, token);
+  return (trilha_archive_object){p->location, file, .size = MARKER_MAX, .deadline = trilha_archive_soon()};
+}
+
+static trilha_status read_provisional(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_error cause = {0};
+  char file[TRILHA_ARCHIVE_FILE_MAX];
+  const trilha_archive_object object = provisional_marker(p, p->token, file);
+  p->provisional = trilha_archive_get(a, &object, NULL, false, &text, &cause) == TRILHA_OK;
+  return p->provisional || trilha_archive_may_be_absent(&cause) ? TRILHA_OK : trilha_error_copy(err, &cause);
+}
+
 trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
   p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
   p->provisional = false;
   snprintf(p->marker_file, sizeof p->marker_file, "%s", marker_name);
   trilha_status status = read_one(a, p, err);
+  if (status == TRILHA_OK && p->marker == TRILHA_ARCHIVE_MARKER_ABSENT && p->claimed && p->newest.last == 0)
+    return read_provisional(a, p, err);
   if (status != TRILHA_OK || p->marker != TRILHA_ARCHIVE_MARKER_FOREIGN) return status;
   /* Logs that shared a location before it had a marker go on sharing it, each with a marker of its own. */
   snprintf(p->marker_file, sizeof p->marker_file, "%s-%s", marker_name, p->log);
@@ -122,21 +138,21 @@ trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place
 
 static trilha_status write_marker(trilha_archive *a, const trilha_archive_place *p, const char *token, bool provisional,
                                   trilha_error *err) {
-  char text[256], now[TRILHA_TIMESTAMP_SIZE];
+  char text[256], now[TRILHA_TIMESTAMP_SIZE], file[TRILHA_ARCHIVE_FILE_MAX];
   const bool absent = p->marker == TRILHA_ARCHIVE_MARKER_ABSENT || p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN;
-  const trilha_archive_object object = {p->location, p->marker_file, .deadline = trilha_archive_soon(),
-                                        .if_absent = absent && (provisional || !p->provisional)};
+  trilha_archive_object object = {p->location, p->marker_file, .deadline = trilha_archive_soon(), .if_absent = absent};
+  if (provisional) object = provisional_marker(p, token, file);
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"%s}\n", p->log,
-           token, now, provisional ? ",\"state\":\"provisional\"" : "");
+  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"}\n", p->log, token,
+           now);
   trilha_error cause = {0};
   trilha_status status = trilha_archive_put(a, &object, trilha_text_of(text), &cause);
   if (status != TRILHA_OK && status != TRILHA_CONFLICT) return trilha_error_copy(err, &cause);
+  if (provisional) return TRILHA_OK;
   /* Any known token will do: another archiver of this database may have written its own since. */
   trilha_archive_place after = *p;
   status = trilha_archive_read_marker(a, &after, err);
-  if (status != TRILHA_OK || after.marker == TRILHA_ARCHIVE_MARKER_KNOWN || (provisional && after.provisional))
-    return status;
+  if (status != TRILHA_OK || after.marker == TRILHA_ARCHIVE_MARKER_KNOWN) return status;
   if (after.marker != p->marker && after.marker == TRILHA_ARCHIVE_MARKER_AHEAD)
     return trilha_archive_require_owner(&after, err);
   return trilha_archive_fail(&object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE",

@@ -31,14 +31,15 @@ typedef struct trilha_archive_place {
   char recorded[TRILHA_ARCHIVE_LOCATION_MAX]; /* of the last claim, or else of the newest part */
   const char *slip;
   bool claimed;
-  char log[TRILHA_UUID_TEXT_SIZE]; /* "": the log is empty */
+  char token[TRILHA_UUID_TEXT_SIZE]; /* of the last claim */
+  char log[TRILHA_UUID_TEXT_SIZE];   /* "": the log is empty */
   int64_t log_first, inode, device;
   trilha_archive_kinship kinship;
   trilha_archive_record newest; /* `last` is 0 when no part has a file */
 
   /* What the location says. */
   trilha_archive_marker marker;
-  bool provisional; /* an idle first run left a marker: it proves the volume, names no owner and counts as absent */
+  bool provisional; /* the last claim left a provisional marker here, which proves the volume and names no owner */
   char marker_file[TRILHA_ARCHIVE_FILE_MAX];
   char claim_location[TRILHA_ARCHIVE_LOCATION_MAX]; /* of a known marker; "": its claim was interrupted */
   int64_t claim_last;

@@ -142,4 +142,4 @@ class Scene(contextlib.ExitStack):
         return self.database(name, template)
 
     def files(self, pattern="*.parquet"):
-        return sorted(path for path in (self.folder.path / "cold").rglob(pattern) if path.is_file() and path.name != MARKER)
+        return sorted(path for path in (self.folder.path / "cold").rglob(pattern) if path.is_file() and not path.name.startswith(MARKER))

@@ -81,6 +81,42 @@ def test_a_first_run_without_due_events_protects_the_later_ones():
         assert "events archived: 4" in s.log.archive(to="mnt/cold").out and s.log.replay() == before
 
 
+def test_a_provisional_marker_beneath_a_mount_point_proves_nothing_once_the_volume_is_adopted():
+    with Scene((4,)) as s:
+        cold, beneath, volume = (s.folder.path / name for name in ("cold", "beneath", "volume"))
+        s.log.archive("--before", "2000-01-01")
+        cold.rename(beneath)
+        s.log.run("archive", "adopt", "--allow-missing", "--yes")
+        cold.rename(volume)
+        beneath.rename(cold)
+        refused(s.log, "ARCHIVE_NOT_PROVEN")
+        cold.rename(beneath)
+        volume.rename(cold)
+        assert "events archived: 4" in s.log.archive().out
+
+
+def test_a_provisional_marker_is_written_once_and_never_overwritten():
+    with Scene((4,)) as s:
+        s.log.archive("--before", "2000-01-01")
+        marked = contents(s.folder.path / "cold")
+        s.log.archive("--before", "2000-01-01")
+        assert len(marked) == 1 and contents(s.folder.path / "cold") == marked
+        s.log.archive()
+        assert marked.items() < contents(s.folder.path / "cold").items()
+
+
+def test_an_idle_run_by_another_user_leaves_the_folder_usable_for_the_service():
+    with Scene((4,)) as s:
+        home, service = s.folder.path / "home", os.geteuid() or 65534
+        home.mkdir()
+        os.chown(home, service, -1)
+        s.log.archive("--before", "2000-01-01", to="home/cold")
+        assert (home / "cold").stat().st_uid == service
+        s.log.archive(to="home/cold")
+        for path in contents(home):
+            assert bool(path.stat().st_mode & 0o004) == path.name.startswith(MARKER), path
+
+
 def test_a_folder_without_events_belongs_to_the_first_log_that_archives_some():
     with Scene((4,)) as s:
         other = s.database("other")
