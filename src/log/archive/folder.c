@@ -54,27 +54,12 @@ static int sync_parent(char *path) {
   return cause;
 }
 
-/* An idle run by root must not leave a folder that the service cannot use. */
-static void give_to_owner_of_parent(const char *path) {
-  struct stat parent;
-  const int fd = geteuid() == 0 ? open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
-  if (fd < 0) return;
-  if (fstatat(fd, "..", &parent, 0) == 0) (void)!fchown(fd, parent.st_uid, parent.st_gid);
-  close(fd);
-}
-
-static int make_folder(char *path, bool of_month) {
-  if (mkdir(path, FOLDER_MODE) != 0) return errno == EEXIST ? sync_parent(path) : errno;
-  if (!of_month) give_to_owner_of_parent(path);
-  return sync_parent(path);
-}
-
 /* Makes the folders of an absolute path that end after its first `from` bytes. */
 static int make_parents(char *path, size_t from) {
   int cause = 0;
   for (char *slash = strchr(path + from + 1, '/'); cause == 0 && slash != NULL; slash = strchr(slash + 1, '/')) {
     *slash = '\0';
-    if (access(path, F_OK) != 0) cause = make_folder(path, from != 0);
+    if (access(path, F_OK) != 0) cause = mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST ? sync_parent(path) : errno;
     *slash = '/';
   }
   return cause;

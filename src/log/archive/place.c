@@ -2,6 +2,8 @@
 #include "archive/place.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 typedef enum state { REFUSED, NEW, OWN, UNMARKED, MOVED } state;
 
@@ -148,14 +150,29 @@ trilha_status trilha_archive_require_own(trilha_archive *a, const char *location
 }
 
 /* A new token shuts out every copy that was made before. An idle run writes one only if it is certainly the owner, so
- * that an idle copy never takes the archive. Storage that never overwrites a file keeps its first marker. */
-static trilha_status renew(trilha_archive *a, const trilha_archive_place *p, trilha_archive_claim *claim,
-                           trilha_error *err) {
+ * that an idle copy never takes the archive. Storage that never overwrites a file keeps its first marker, which an
+ * older backup knows too, so there the files must show that none is newer. */
+static trilha_status renew(trilha_archive *a, const trilha_archive_place *p, const trilha_archive_job *job,
+                           trilha_archive_claim *claim, trilha_error *err) {
   trilha_error cause = {0};
   if (claim->last == 0 && p->kinship != TRILHA_ARCHIVE_SAME) return TRILHA_OK;
   if (trilha_archive_write_claim(a, p, claim, &cause) == TRILHA_OK) return TRILHA_OK;
   const bool is_recorded = p->claimed && strcmp(p->location, p->recorded) == 0;
-  return is_recorded && strcmp(cause.code, "ARCHIVE_DENIED") == 0 ? TRILHA_OK : trilha_error_copy(err, &cause);
+  if (!is_recorded || strcmp(cause.code, "ARCHIVE_DENIED") != 0) return trilha_error_copy(err, &cause);
+  return trilha_archive_require_no_other_files(a, p, job, err);
+}
+
+/* Whether root would create the folder where another user can. That user's service could then not write to it. */
+static bool would_lock_out(const char *folder) {
+  char path[TRILHA_ARCHIVE_LOCATION_MAX];
+  struct stat about;
+  if (geteuid() != 0 || stat(folder, &about) == 0) return false;
+  snprintf(path, sizeof path, "%s", folder);
+  for (char *slash = strrchr(path, '/'); slash != NULL; slash = strrchr(path, '/')) {
+    *slash = '\0';
+    if (stat(path, &about) == 0) return about.st_uid != 0 || (about.st_mode & (S_IWGRP | S_IWOTH)) != 0;
+  }
+  return false;
 }
 
 trilha_status trilha_archive_enter(trilha_archive *a, const char *location, const trilha_archive_job *job, int64_t last,
@@ -169,8 +186,10 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   if (found == MOVED) return trilha_archive_follow_move(a, &p, job, user, err);
   claim.provisional = found == NEW && last == 0;
   const bool is_marked = p.provisional && strcmp(p.location, p.recorded) == 0;
-  if (job->dry_run || (claim.provisional && (is_marked || trilha_archive_is_bucket(location)))) return TRILHA_OK;
-  if (found == OWN) return renew(a, &p, &claim, err);
+  if (job->dry_run) return TRILHA_OK;
+  if (claim.provisional && (is_marked || trilha_archive_is_bucket(location) || would_lock_out(location)))
+    return TRILHA_OK;
+  if (found == OWN) return renew(a, &p, job, &claim, err);
   /* An idle run marks a new folder if it can: the first event may be due months later, when the volume is missing. */
   trilha_error cause = {0};
   if (found == NEW && !trilha_archive_is_bucket(location)) status = trilha_archive_folder_create(location, &cause);

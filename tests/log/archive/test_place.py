@@ -111,7 +111,7 @@ def test_an_idle_run_by_another_user_leaves_the_folder_usable_for_the_service():
         home.mkdir()
         os.chown(home, service, -1)
         s.log.archive("--before", "2000-01-01", to="home/cold")
-        assert (home / "cold").stat().st_uid == service
+        assert {path.stat().st_uid for path in (home, *home.iterdir())} == {service}
         s.log.archive(to="home/cold")
         for path in contents(home):
             assert bool(path.stat().st_mode & 0o004) == path.name.startswith(MARKER), path
@@ -378,6 +378,23 @@ def test_a_bucket_has_one_owner_and_needs_listing_only_after_a_restore():
         bucket.may_list = True
         assert "events taken back: 2" in backup.run("archive", "recover", "--yes").out
         assert ids(backup) == ids(s.log)[:-1] and bucket.objects == objects
+
+
+@tap.only_if(KIND == "sqlite")
+def test_an_older_backup_is_refused_where_the_marker_cannot_be_renewed():
+    with Scene((3, 3)) as s, Bucket() as bucket:
+        s.folder.write("trilha.yaml", bucket.section(to="s3://events/prod"))
+        bucket.before = lambda request, key: request.command == "PUT" and key in bucket.objects and (403, "AccessDenied")
+        s.log.archive("--before", "2024-02-01", to=None)
+        backup = s.copy()
+        s.log.publish(3)
+        s.log.archive(*ALL, to=None)
+        archived = ids(s.log)[:-1]
+        # As if a snapshot of the disk had replaced the file.
+        backup.sql("UPDATE {core}archive_claim SET file = (SELECT file FROM pragma_database_list), restore_step = 1000")
+        assert "ARCHIVE_AHEAD" in backup.archive(*ALL, to=None, status=1).err
+        backup.run("archive", "recover", "--yes")
+        assert ids(backup) == archived
 
 
 def test_a_publisher_that_cannot_read_the_archive_is_told_that_the_id_is_stored():
