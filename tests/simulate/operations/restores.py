@@ -233,7 +233,18 @@ def reconcile(world, outbox, destination, *since):
     if destination == WEBHOOK and world.model.held:
         silent = [item for item in in_inbox if item.state == LOST and f"{item.id} Missing" not in listed]
         require(not silent, 1, "`trilha restore reconcile` does not list an effect whose transaction is gone", (silent, listed))
+    if destination == LOG and " Purged" in result.stdout:
+        check_purged_lines(world, outbox, result.stdout.splitlines())
     return listed
+
+
+def check_purged_lines(world, outbox, lines):
+    """A log cannot confirm purged messages, so the manual has the operator check each line. This log went back with its outboxes, and lacks nothing."""
+    was_purged = {"purge", "purge_aggregates"} & set(world.performed)
+    aggregates = tuple(f"{item.tenant}/order/{item.key}/" for item in world.model.items if item.outbox == outbox and was_purged)
+    wrong = [line for line in lines if line.endswith(" Lost") or (line.endswith(" Purged") and not line.startswith(aggregates))]
+    require(not wrong, 6, "`trilha restore reconcile` reports a loss that the log does not have", wrong)
+    world.run("outbox", "resend", "--source", outbox, "--destination", LOG, "--lost", "--abandon-purged", "--yes", *REASON)
 
 
 def take_the_archive_back(world):
