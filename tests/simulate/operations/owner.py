@@ -194,7 +194,8 @@ def begin_snapshot(world):
         def end():
             stores.postgres.disconnect(url)
     world.callback(end)
-    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=("PARTITION_BUSY", "for archiving, which needs its owner [STORE_BUSY]"))
+    obstacles = ("PARTITION_BUSY", "for archiving, which needs its owner [STORE_BUSY]", "which a long transaction can block [STORE_BUSY]")
+    world.causes[SNAPSHOT] = Cause(end, commands_work=True, obstacles=obstacles)
 
 
 @hook("upgrade")  # a migration would wait for it
