@@ -2,9 +2,11 @@
 import collections
 import itertools
 
+from chance import chance
 from registry import IMPOSSIBLE, OPERATIONS
 
 EARLIER_RELEASES = ("0.1.0", "0.2.0")
+MANY_PAIRS, LEAST_AIMED_SHARE = 1000, 0.2
 
 
 def why_impossible(first, second):
@@ -41,6 +43,11 @@ class Pairs:
         for line in self.file.read_text().split("\n")[self.stores.total():-1] if self.file and self.file.exists() else ():
             self.count(line)
         return [pair for pair in itertools.product(OPERATIONS, repeat=2) if pair not in self.covered and not why_impossible(*pair)]
+
+    def wanted(self, seed):
+        """The pairs to aim at, or none. A history that aims at few pairs has few operations, so most histories then draw freely."""
+        missing = self.missing()
+        return missing if chance(seed, "aims") < max(len(missing) / MANY_PAIRS, LEAST_AIMED_SHARE) else []
 
     def report(self, detailed=False):
         missing, by_reason = self.missing(), collections.defaultdict(list)

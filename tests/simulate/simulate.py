@@ -70,7 +70,7 @@ def histories(installation, arguments, pairs):
     first = random.randrange(10**9) if arguments.seed is None else arguments.seed
     stores = (arguments.store,) if arguments.store else registry.STORES
     for seed in range(first, first + (arguments.histories or (20 if arguments.seed is None else 1))) if not arguments.scripts else ():
-        wanted = pairs.missing() if arguments.pairs else ()
+        wanted = pairs.wanted(seed) if arguments.pairs else ()
         result = history.generate(installation, seed, stores, arguments.steps, arguments.without, arguments.included, wanted)
         yield f"aimed-{seed}" if wanted else str(seed), result
 

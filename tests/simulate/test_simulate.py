@@ -143,6 +143,14 @@ def test_an_aimed_history_has_the_pair_that_is_wanted():
 
 
 @on_sqlite
+def test_a_last_missing_pair_leaves_most_histories_free():
+    pairs = Pairs()
+    assert all(pairs.wanted(seed) for seed in range(10))
+    pairs.covered.update(pairs.missing()[1:])
+    assert 0 < sum(bool(pairs.wanted(seed)) for seed in range(50)) < 20
+
+
+@on_sqlite
 def test_a_failure_shrinks_to_the_steps_that_cause_it():
     long = history.parse("\n".join(["setup()", ENQUEUE, PUBLISH.replace("acme", "beta"), ENQUEUE]))
     repeat = functools.partial(history.repeat, installation)
