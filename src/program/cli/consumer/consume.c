@@ -165,18 +165,11 @@ static trilha_cli_words state_words(const char *state) {
   return (trilha_cli_words){state, state};
 }
 
-/* A negative number is unknown. */
-static void add_number(trilha_cli_table *table, int64_t number) {
-  char text[24];
-  snprintf(text, sizeof text, "%lld", (long long)number);
-  trilha_cli_table_add(table, trilha_text_of(number < 0 ? NULL : text));
-}
-
 static void add_concurrency(trilha_cli_table *table, const trilha_consumer_details *details) {
   char calls[48];
   (void)snprintf(calls, sizeof calls, "%lld/%lld", (long long)details->in_flight, (long long)details->concurrency);
   trilha_cli_table_add(table, trilha_text_of(details->concurrency == 0 ? NULL : calls));
-  add_number(table, details->oldest_unfinished == 0 ? -1 : details->oldest_unfinished);
+  trilha_cli_table_add_if(table, details->oldest_unfinished != 0, details->oldest_unfinished);
 }
 
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
@@ -186,9 +179,8 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
   for (size_t i = 0; i < states->count; i++) any_concurrent |= trilha_consumer_details_at(states, i)->concurrency != 0;
   const size_t columns = sizeof headings / sizeof headings[0] - (any_concurrent ? 0 : 2);
   trilha_cli_table table;
-  trilha_cli_table_init(&table, columns);
+  trilha_cli_table_init(&table, headings, columns);
   table.right[3] = table.right[4] = table.right[5] = table.right[8] = table.right[9] = table.right[10] = true;
-  for (size_t i = 0; i < columns; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
@@ -196,13 +188,13 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
     trilha_cli_table_add(
         &table, state->grupo[0] == '\0' || details->is_subscription ? (trilha_text){0} : trilha_text_of(state->grupo));
     trilha_cli_table_add(&table, trilha_text_of(state->tipo));
-    add_number(&table, details->is_subscription ? -1 : state->last_sequence);
-    add_number(&table, state->lag_events);
-    add_number(&table, state->lag_seconds);
+    trilha_cli_table_add_if(&table, !details->is_subscription, state->last_sequence);
+    trilha_cli_table_add_if(&table, state->lag_events >= 0, state->lag_events);
+    trilha_cli_table_add_if(&table, state->lag_seconds >= 0, state->lag_seconds);
     any_held = any_held || strcmp(state->state, "held") == 0;
     trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
-    add_number(&table, details->running_sequence == 0 ? -1 : details->running_seconds);
+    trilha_cli_table_add_if(&table, details->running_sequence != 0, details->running_seconds);
     if (any_concurrent) add_concurrency(&table, details);
   }
   trilha_cli_table_print(cli, &table);

@@ -17,15 +17,11 @@
 
 static void stats_table(trilha_cli *cli, const trilha_dead_letter_statistics *stats) {
   trilha_cli_table table;
-  char number[24];
-  trilha_cli_table_init(&table, 2);
+  trilha_cli_table_init(&table, (const char *const[]){"COLONIA", "PENDENTES"}, 2);
   table.right[1] = true;
-  trilha_cli_table_add(&table, TRILHA_TEXT("COLONIA"));
-  trilha_cli_table_add(&table, TRILHA_TEXT("PENDENTES"));
   for (size_t i = 0; i < stats->count; i++) {
     trilha_cli_table_add(&table, trilha_text_of(stats->pendentes_por_colonia[i].colonia));
-    snprintf(number, sizeof number, "%lld", (long long)stats->pendentes_por_colonia[i].pendentes);
-    trilha_cli_table_add(&table, trilha_text_of(number));
+    trilha_cli_table_add_number(&table, stats->pendentes_por_colonia[i].pendentes);
   }
   if (stats->count > 0) trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
@@ -57,24 +53,17 @@ static int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args
 static void letters_table(trilha_cli *cli, const trilha_dead_letters *letters) {
   static const char *const headings[] = {"ID",     "SEQ",        "COLONIA",          "TIPO",
                                          "STATUS", "TENTATIVAS", "ULTIMA_TENTATIVA", "MENSAGEM_ERRO"};
-  enum { COLUMNS = sizeof headings / sizeof headings[0] };
   trilha_cli_table table;
-  char number[24];
-  trilha_cli_table_init(&table, COLUMNS);
+  trilha_cli_table_init(&table, headings, sizeof headings / sizeof headings[0]);
   table.right[0] = table.right[1] = table.right[5] = table.firm[0] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < letters->count; i++) {
     const trilha_dead_letter *letter = &letters->items[i];
-    const int64_t numbers[] = {letter->id, letter->sequence_number};
-    for (size_t k = 0; k < 2; k++) {
-      snprintf(number, sizeof number, "%lld", (long long)numbers[k]);
-      trilha_cli_table_add(&table, trilha_text_of(number));
-    }
+    trilha_cli_table_add_number(&table, letter->id);
+    trilha_cli_table_add_number(&table, letter->sequence_number);
     trilha_cli_table_add(&table, trilha_text_of(letter->colonia));
     trilha_cli_table_add(&table, trilha_text_of(letter->tipo));
     trilha_cli_table_add(&table, trilha_text_of(letter->status));
-    snprintf(number, sizeof number, "%lld", (long long)letter->tentativas);
-    trilha_cli_table_add(&table, trilha_text_of(number));
+    trilha_cli_table_add_number(&table, letter->tentativas);
     trilha_cli_table_add(&table, trilha_text_of(letter->ultima_tentativa));
     trilha_cli_table_add(&table, trilha_text_of(letter->mensagem_erro));
   }

@@ -286,11 +286,12 @@ typedef struct trilha_cli_table {
   bool firm[TRILHA_CLI_COLUMNS_MAX];  /* never cut: ids that people copy */
   bool spare[TRILHA_CLI_COLUMNS_MAX]; /* left out when the terminal is too narrow; never the first */
 } trilha_cli_table;
-void trilha_cli_table_init(trilha_cli_table *table, size_t columns);
+void trilha_cli_table_init(trilha_cli_table *table, const char *const *headings, size_t columns);
 void trilha_cli_table_done(trilha_cli_table *table);
-/* The next cell, row by row; the first row is the heading. An absent text shows "-". */
+/* The next cell, row by row. An absent text or an unknown number shows "-". */
 void trilha_cli_table_add(trilha_cli_table *table, trilha_text text);
 void trilha_cli_table_add_number(trilha_cli_table *table, int64_t number);
+void trilha_cli_table_add_if(trilha_cli_table *table, bool is_known, int64_t number);
 void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table);
 /* Fits the rows into `width`, also off a terminal. A last cell that is not empty is wrapped below its row. */
 void trilha_cli_table_print_with_notes(trilha_cli *cli, const trilha_cli_table *table, size_t width);

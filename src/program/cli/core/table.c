@@ -7,9 +7,10 @@
 
 enum { GAP = 2, CUT_LEAST = 12 }; /* columns between cells; below this a cut cell says too little */
 
-void trilha_cli_table_init(trilha_cli_table *table, size_t columns) {
+void trilha_cli_table_init(trilha_cli_table *table, const char *const *headings, size_t columns) {
   *table = (trilha_cli_table){.columns = columns};
   trilha_buffer_init(&table->cells, 0);
+  for (size_t i = 0; i < columns; i++) trilha_cli_table_add(table, trilha_text_of(headings[i]));
 }
 
 void trilha_cli_table_done(trilha_cli_table *table) {
@@ -159,18 +160,21 @@ void trilha_cli_table_print_with_notes(trilha_cli *cli, const trilha_cli_table *
   print(cli, table, width, true);
 }
 
-void trilha_cli_table_add_number(trilha_cli_table *table, int64_t number) {
+void trilha_cli_table_add_if(trilha_cli_table *table, bool is_known, int64_t number) {
   char text[24];
   snprintf(text, sizeof text, "%lld", (long long)number);
-  trilha_cli_table_add(table, trilha_text_of(text));
+  trilha_cli_table_add(table, trilha_text_of(is_known ? text : NULL));
+}
+
+void trilha_cli_table_add_number(trilha_cli_table *table, int64_t number) {
+  trilha_cli_table_add_if(table, true, number);
 }
 
 /* --- lists ------------------------------------------------------------------------------------------------------- */
 
 void trilha_cli_rows_begin(trilha_cli_rows *rows, trilha_cli *cli, const char *const *headings, size_t columns) {
   *rows = (trilha_cli_rows){.cli = cli};
-  trilha_cli_table_init(&rows->table, columns);
-  for (size_t i = 0; i < columns; i++) trilha_cli_table_add(&rows->table, trilha_text_of(headings[i]));
+  trilha_cli_table_init(&rows->table, headings, columns);
 }
 
 void trilha_cli_rows_put(trilha_cli_rows *rows, const char *const *members, const trilha_text *texts, size_t count) {

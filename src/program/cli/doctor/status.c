@@ -10,11 +10,8 @@ enum { SCREEN_COLUMNS = 100, FINDINGS_SHOWN = 3, MINUTE_S = 60, HOUR_S = 3600, D
 
 void trilha_cli_overview_table(trilha_cli_table *table, const char *const *headings, size_t columns,
                                size_t text_columns) {
-  trilha_cli_table_init(table, columns);
-  for (size_t i = 0; i < columns; i++) {
-    table->right[i] = table->firm[i] = i >= text_columns;
-    trilha_cli_table_add(table, trilha_text_of(headings[i]));
-  }
+  trilha_cli_table_init(table, headings, columns);
+  for (size_t i = 0; i < columns; i++) table->right[i] = table->firm[i] = i >= text_columns;
 }
 
 void trilha_cli_overview_age(trilha_cli_table *table, int64_t seconds) {

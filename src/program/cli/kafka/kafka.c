@@ -9,13 +9,6 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-static void add_known(trilha_cli_table *table, int64_t number) {
-  if (number == 0)
-    trilha_cli_table_add(table, (trilha_text){0});
-  else
-    trilha_cli_table_add_number(table, number);
-}
-
 typedef struct topics {
   trilha_cli_rows rows;
   bool any_missing;
@@ -32,7 +25,7 @@ static trilha_status put_topic(void *user, const trilha_kafka_topic *topic) {
   const int64_t numbers[] = {topic->partitions, topic->replicas, topic->insync_replicas, topic->min_insync_replicas,
                              topic->max_message_bytes};
   trilha_cli_table_add(&t->rows.table, trilha_text_of(topic->name));
-  for (size_t i = 0; i < COUNT(numbers); i++) add_known(&t->rows.table, numbers[i]);
+  for (size_t i = 0; i < COUNT(numbers); i++) trilha_cli_table_add_if(&t->rows.table, numbers[i] != 0, numbers[i]);
   return TRILHA_OK;
 }
 

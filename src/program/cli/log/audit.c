@@ -13,10 +13,9 @@ static void records_table(trilha_cli *cli, const trilha_audit_records *records) 
   static const char *const headings[] = {"ID", "CREATED_AT", "ACTION", "USER", "ENTITY", "ENTITY_ID", "METADATA"};
   enum { COLUMNS = sizeof headings / sizeof headings[0] };
   trilha_cli_table table;
-  trilha_cli_table_init(&table, COLUMNS);
+  trilha_cli_table_init(&table, headings, COLUMNS);
   table.right[0] = table.firm[0] = table.firm[1] = table.firm[2] = true;
   table.spare[4] = table.spare[6] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < records->count; i++) {
     const trilha_audit_record *r = &records->items[i];
     char number[24];

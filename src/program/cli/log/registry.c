@@ -108,11 +108,9 @@ static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args 
 
 static void list_table(trilha_cli *cli, const trilha_registered_types *types) {
   static const char *const headings[] = {"TIPO", "VERSAO", "STATUS", "CRIADO_EM", "DESCRICAO"};
-  enum { COLUMNS = sizeof headings / sizeof headings[0] };
   trilha_cli_table table;
-  trilha_cli_table_init(&table, COLUMNS);
+  trilha_cli_table_init(&table, headings, sizeof headings / sizeof headings[0]);
   table.firm[1] = table.firm[2] = table.firm[3] = table.spare[3] = table.spare[4] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < types->count; i++) {
     const trilha_registered_type *type = &types->items[i];
     trilha_cli_table_add(&table, trilha_text_of(type->tipo));

@@ -236,9 +236,10 @@ static void put_explanation(trilha_cli *cli, const trilha_json_value *version) {
   put_version(cli, &cli->out, version);
   trilha_cli_puts(&cli->out, "\n");
   trilha_cli_table table;
-  trilha_cli_table_init(&table, 4);
+  const char *chosen[4];
+  for (size_t i = 0; i < 4; i++) chosen[i] = trilha_cli_choose(cli, headings[i]);
+  trilha_cli_table_init(&table, chosen, 4);
   table.firm[0] = table.firm[2] = true;
-  for (size_t i = 0; i < 4; i++) trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, headings[i])));
   TRILHA_EACH_ITEM(field, trilha_json_member(version, "fields")) {
     TRILHA_EACH_ITEM(outcome, trilha_json_member(field, "outcomes")) add_outcome(cli, &table, field, outcome);
   }

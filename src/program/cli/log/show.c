@@ -29,17 +29,13 @@ static int page_json(trilha_cli *cli, const trilha_events_page *page) {
 
 static void page_table(trilha_cli *cli, const trilha_events_page *page) {
   static const char *const headings[] = {"SEQ", "TIMESTAMP", "TIPO", "ORIGEM", "EVENT_ID", "PAYLOAD"};
-  enum { COLUMNS = sizeof headings / sizeof headings[0] };
   trilha_cli_table table;
-  trilha_cli_table_init(&table, COLUMNS);
+  trilha_cli_table_init(&table, headings, sizeof headings / sizeof headings[0]);
   table.right[0] = table.firm[0] = table.firm[1] = table.firm[4] = true;
   table.spare[3] = table.spare[5] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < page->count; i++) {
     const trilha_event *event = &page->linhas[i];
-    char number[24];
-    snprintf(number, sizeof number, "%lld", (long long)event->sequence_number);
-    trilha_cli_table_add(&table, trilha_text_of(number));
+    trilha_cli_table_add_number(&table, event->sequence_number);
     trilha_cli_table_add(&table, trilha_text_of(event->timestamp));
     trilha_cli_table_add(&table, trilha_text_of(event->tipo));
     trilha_cli_table_add(&table, trilha_text_of(event->origem));

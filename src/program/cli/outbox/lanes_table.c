@@ -10,10 +10,9 @@ enum { WIDTH = 100 };
 void trilha_cli_lanes_table_init(trilha_cli_table *table) {
   static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE",
                                                 "BEHIND", "ATTEMPTS",    "MESSAGE_ID", ""};
-  trilha_cli_table_init(table, COLUMNS);
+  trilha_cli_table_init(table, headings, COLUMNS);
   table->right[BEHIND] = table->right[ATTEMPTS] = table->firm[MESSAGE] = true;
   table->spare[BEHIND] = table->spare[ATTEMPTS] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(table, trilha_text_of(headings[i]));
 }
 
 static void add_word(trilha_buffer *out, const char *separator, trilha_text word) {

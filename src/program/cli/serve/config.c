@@ -89,10 +89,9 @@ static int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *ar
   int status = trilha_cli_load_config(cli, args, &config);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_cli_table table;
-  trilha_cli_table_init(&table, 4);
+  trilha_cli_table_init(&table, headings, 4);
   table.firm[0] = true;
   table.spare[3] = true;
-  for (size_t i = 0; i < 4; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (trilha_setting s = 0; s < TRILHA_SETTING_COUNT; s++) {
     TRILHA_BUFFER_SCOPED value;
     trilha_buffer_init(&value, 0);

@@ -34,9 +34,8 @@ static int with_map(trilha_cli *cli,
   trilha_error error = {0};
   if (trilha_error_map_new(&map, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   trilha_cli_table table;
-  trilha_cli_table_init(&table, 4);
+  trilha_cli_table_init(&table, headings, 4);
   table.firm[0] = table.right[1] = true;
-  for (size_t i = 0; i < 4; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   show(cli, &table, map, operand);
   if (!cli->json && operand == NULL) trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
