@@ -117,6 +117,16 @@ def test_subtler_faults_are_caught():
 
 
 @on_sqlite
+def test_a_purge_or_a_resend_that_does_nothing_is_caught():
+    assert "keeps a settled message" in violation_with("purge run", "true", ENQUEUE, "check()", "purge(outbox='billing')")
+    dismissed = "dismiss(colony='ledger')", PUBLISH, "check()"
+    assert "keeps a resolved" in violation_with("dlq purge", "true", *dismissed, "purge_dead_letters()")
+    resend = ENQUEUE, "check()", "resend(outbox='billing', destination='erp')"
+    assert "leaves out" in violation_with("outbox resend", "true", *resend)
+    assert "in no lane" in violation_with("outbox resend", 'real "$@"; real worker run --source billing -d erp --once --exec true', *resend)
+
+
+@on_sqlite
 def test_a_script_with_a_mistake_does_not_pass():
     assert len(history.parse("\ufeffsetup()\r\ncheck()\r\n").steps) == 1
     for script in ("", "check()", "setup(store='sqllite')", "setup()\ncheck", "setup()\nrestore(procedure='compelte')"):

@@ -75,10 +75,22 @@ def discard_what_arrived_before_its_correction(world, finding):
                 discard(world, destination, item)
 
 
+def deliveries(world, item):
+    """For each destination, when it acknowledged the message, or None. Empty if the message was purged."""
+    result = world.run("outbox", "show", item.id, "--source", item.outbox, "--json", may_fail=True, quiet=True)
+    require(not result.returncode or result.code == "MESSAGE_NOT_FOUND", 0, f"`trilha outbox show` failed with {result.code}", result.text)
+    return {row["destination"]: row["dispatched_at"] if row["status"] == "Dispatched" else None for row in result.rows}
+
+
 @operation(when=works, since="0.3.0", outbox=OUTBOXES, destination=DESTINATIONS)
 def resend(world, outbox, destination):
     """Sends everything again that a destination has received."""
+    sent = {item: time for item in world.model.having(COMMITTED) if item.outbox == outbox and (time := deliveries(world, item).get(destination))}
     world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON)
+    left = [item for item, time in sent.items() if deliveries(world, item).get(destination) == time]
+    require(not left, 1, "`trilha outbox resend` leaves out a delivered message", left)
+    if destination == WEBHOOK and not world.services:  # a running worker may have sent them already
+        world.model.done[WEBHOOK].difference_update(sent)
     if (outbox, destination) in world.model.paused or any(item.corrected for item in world.model.items):
         world.model.doubts |= {"lanes", "workers"}
 
@@ -171,16 +183,24 @@ def resume(world):
     world.model.paused.clear()
 
 
+def purge_messages(world, outbox, *flags):
+    """Looks for the newest settled message afterwards. The next check notices a purge of too many."""
+    busy = {(outbox, lane["tenant_id"], lane["aggregate_key"]) for lane in world.lanes(outbox)}
+    settled = [item for item in world.model.having(COMMITTED) if item.outbox == outbox and item.lane not in busy and not item.delay_key]
+    world.run("purge", "run", "--source", outbox, *flags, *NO_RETENTION)
+    require(not (settled and world.has("0.3.0") and deliveries(world, settled[-1])), 0, "`trilha purge run` keeps a settled message", settled[-1:])
+
+
 @operation(when=works, maintenance=True, during_upgrade=True, outbox=OUTBOXES)
 def purge(world, outbox):
     """Deletes every settled message."""
-    world.run("purge", "run", "--source", outbox, *NO_RETENTION)
+    purge_messages(world, outbox)
 
 
 @operation(when=works, since="0.3.0", maintenance=True, outbox=OUTBOXES)
 def purge_aggregates(world, outbox):
     """Deletes every settled message, with its receipts and its aggregate's counter."""
-    world.run("purge", "run", "--source", outbox, "--receipts", "0s", "--aggregates", "0s", *NO_RETENTION)
+    purge_messages(world, outbox, "--receipts", "0s", "--aggregates", "0s")
     world.state.setdefault("aggregates purged after", set()).update(item for item in world.model.done[WEBHOOK] if item.outbox == outbox)
 
 

@@ -3,7 +3,7 @@ import json
 
 import clock
 import properties
-from model import LOG, PLACED, TENANTS, new_id
+from model import LOG, PLACED, TENANTS, new_id, require
 from operations import archive
 from operations.operators import works
 from registry import hook, operation
@@ -37,6 +37,10 @@ def expire_ids(world):
 @operation(when=works, since="0.3.0", needs=("handler_fails", "reprocess"))
 def purge_dead_letters(world):
     """Deletes the resolved and dismissed dead letters. The open ones must stay."""
-    properties.note_dead_letters(world)
+    resolved = {row["id"] for row in properties.note_dead_letters(world) if row["status"] == "resolved"}
+    cursors = {(row["colonia"], row["tipo"]): int(row["last_sequence"]) for row in world.read("consumers", "list")}
     clock.age_resolved_dead_letters(world)
     world.run("dlq", "purge", "--resolved", "90d", "--yes")
+    kept = [row for row in properties.note_dead_letters(world) if row["id"] in resolved and row["status"] == "resolved"
+            and int(row["sequence_number"]) <= cursors.get((row["colonia"], row["tipo"]), 0)]
+    require(not kept or world.services, 0, "`trilha dlq purge` keeps a resolved dead letter that its cursor has passed", kept)
