@@ -569,7 +569,8 @@ CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TA
     SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
         count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C")
     FROM (SELECT d.name, l.state, l.attempts, l.due_at, l.failed_at, l.error_code, l.error_text,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END END AS held
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN d.hold END AS held
         FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C") x
     WHERE x.state = 'X' OR x.held IS NOT NULL OR ((x.attempts > 0 OR x.failed_at IS NOT NULL) AND (x.state = 'R' OR x.due_at <= statement_timestamp()))
     GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, x.name COLLATE "C", 3 NULLS FIRST LIMIT p_limit
@@ -1916,7 +1917,8 @@ CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state 
         (SELECT count(*) FROM (SELECT 1 FROM "billing".outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
             AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000) c), m.created_at, x.failed_at, x.place, x.held
     FROM (SELECT x.* FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END END AS held,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN d.hold END AS held,
             l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
             FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination) x
@@ -3850,12 +3852,13 @@ CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bi
     WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o) -- once for each, not for each lane
     SELECT x.name, count(*) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL),
-        count(*) FILTER (WHERE x.state = 'L'), count(*) FILTER (WHERE x.state = 'X'),
+        count(*) FILTER (WHERE x.state = 'L' AND x.held IS NULL), count(*) FILTER (WHERE x.state = 'X'),
         min((SELECT m.created_at FROM "billing".outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence >= x.head_sequence
             AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
         count(x.held), string_agg(DISTINCT x.held, ', ' ORDER BY x.held)
     FROM (SELECT h.name, h.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE h.hold END END AS held
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE h.hold END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN h.hold END AS held
         FROM hold h
         LEFT JOIN "billing".outbox_lane l ON l.destination = h.destination) x
     GROUP BY x.name ORDER BY x.name

@@ -3,10 +3,10 @@
 WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
 lane AS (SELECT d.name, d.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
+        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?1 THEN h.code END AS held
     FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination)
 SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0), coalesce(sum(x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
-    coalesce(sum(x.state = 'L'), 0), coalesce(sum(x.state = 'X'), 0),
+    coalesce(sum(x.state = 'L' AND x.held IS NULL), 0), coalesce(sum(x.state = 'X'), 0),
     min((SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence >= x.head_sequence
         AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
     count(x.held), replace(group_concat(DISTINCT x.held), ',', ', ')
@@ -23,7 +23,7 @@ SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesc
         AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000)), m.created_us, x.failed_us, x.place,
     x.held
 FROM (SELECT x.* FROM (SELECT l.*, a.aggregate_type, a.aggregate_key, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
-        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held, l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
+        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?5 THEN h.code END AS held, l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
             WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
         FROM {{p}}outbox_lane l JOIN {{p}}outbox_destination d ON d.destination = l.destination LEFT JOIN hold h ON h.name = d.name
         CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id) x

@@ -207,7 +207,7 @@ WITH hold (destination, name, code) AS MATERIALIZED (
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?20 GROUP BY j.key) w ON w.key = h.name)
 SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END, coalesce(x.held, x.error_code), count(*),
     min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text)
-FROM (SELECT h.name, l.*, CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
+FROM (SELECT h.name, l.*, CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?20 THEN h.code END AS held
     FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination WHERE ?1 IS NULL OR l.tenant_id = ?1) x
 WHERE x.state = 'X' OR x.held IS NOT NULL OR ((x.attempts > 0 OR x.failed_us IS NOT NULL) AND (x.state = 'R' OR x.due_us <= ?20))
 GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;

@@ -4,7 +4,6 @@
 #include "doctor/check.h"
 #include "trilha/breaker.h"
 #include "trilha/outbox_browse.h"
-#include "trilha/pause.h"
 
 enum { LATE_S = 300 };
 
@@ -13,7 +12,6 @@ typedef struct destination {
   int64_t sendable;  /* lanes that no dead letter blocks */
   bool is_explained; /* a finding gives the reason why its lanes wait */
   bool is_stopped;   /* by a pause or a restore */
-  bool is_leased;    /* every sendable lane */
   bool is_down;      /* its breaker was reported */
 } destination;
 
@@ -23,7 +21,7 @@ typedef struct survey {
   trilha_arena arena;
   destination items[TRILHA_OUTBOX_DESTINATIONS_MAX + 1]; /* the last stands for one that was added meanwhile */
   size_t count;
-  bool has_lanes, has_leases;
+  bool has_lanes;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -41,12 +39,10 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   const int64_t sendable = standing->ready + standing->waiting + standing->leased + standing->held;
   if (sendable + standing->dead == 0 || s->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
   s->has_lanes = true;
-  s->has_leases |= standing->leased > 0;
   s->items[s->count++] = (destination){.name = trilha_text_of(trilha_arena_copy(&s->arena, standing->destination)),
                                        .head_at = trilha_text_of(trilha_arena_copy(&s->arena, standing->head_at)),
                                        .sendable = sendable,
                                        .is_explained = standing->dead + standing->held > 0,
-                                       .is_leased = sendable > 0 && standing->leased == sendable,
                                        .is_stopped = mentions(standing->held_because, "DESTINATION_PAUSED") ||
                                                      mentions(standing->held_because, "DISPATCH_HELD")};
   return s->items[s->count - 1].name.data == NULL ? TRILHA_NO_MEMORY : TRILHA_OK;
@@ -172,17 +168,6 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
   return TRILHA_OK;
 }
 
-/* A lane that a dead worker has leased is in no blocked group, and nothing reclaims it during a pause. */
-static trilha_status check_pause(void *user, const trilha_outbox_destination *stored) {
-  const destination *to = find(user, stored->destination);
-  const trilha_outbox_blocked_group group = {.destination = to->name,
-                                             .state = TRILHA_TEXT("held"),
-                                             .code = TRILHA_TEXT("DESTINATION_PAUSED"),
-                                             .since = stored->paused_at,
-                                             .lanes = to->sendable};
-  return to->is_leased && stored->paused_at.size > 0 ? check_group(user, &group) : TRILHA_OK;
-}
-
 static void check_late(trilha_doctor *d, const destination *to) {
   int64_t head_us = 0;
   if (to->is_explained || !trilha_timestamp_parse(to->head_at, &head_us)) return;
@@ -205,7 +190,6 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   if (status == TRILHA_OK) trilha_doctor_delayed(d);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, check_breaker, &s, &error);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
-  if (status == TRILHA_OK && s.has_leases) status = trilha_outbox_destinations(d->outbox, check_pause, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) check_late(d, &s.items[i]);
   trilha_arena_done(&s.arena);

@@ -139,6 +139,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227232100_outbox_retention.sql',
     '../../../sql/postgres/outbox/20261227232200_outbox_destination_slots.sql',
     '../../../sql/postgres/outbox/20261227234500_outbox_without_jit.sql',
+    '../../../sql/postgres/outbox/20261227235000_outbox_held_leases.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
