@@ -86,6 +86,25 @@ static bool is_overdue(const char *before, const trilha_log_status *log) {
          oldest_us < before_us - INT64_C(86400000000) * (31 + OVERDUE_DAYS);
 }
 
+/* A command that is still running looks the same, so these are warnings. */
+static trilha_status report_unfinished(void *user, const trilha_archive_part *part) {
+  trilha_doctor *d = user;
+  if (strcmp(part->state, "restoring") == 0) {
+    trilha_doctor_fix(d, "archive restore --yes");
+    trilha_doctor_fix_option(d, "month", trilha_text_of(part->month));
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "moving archived events back is unfinished, and nothing is archived meanwhile; unless it is running, finish it",
+        "a devolução de eventos arquivados está inacabada, e nada é arquivado até lá; se não está rodando, conclua-a");
+  } else if (strcmp(part->state, "archived") != 0) {
+    trilha_doctor_fix(d, "archive list");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
+        "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
+  }
+  return TRILHA_OK;
+}
+
 void trilha_doctor_archive(trilha_doctor *d) {
   const bool configured = d->options->declared.archives;
   trilha_log_status log = {.size = sizeof log};
@@ -97,10 +116,7 @@ void trilha_doctor_archive(trilha_doctor *d) {
   if (!configured && log.archive_parts + log.unfinished_parts == 0) d->reported++;
   if (!d->options->quick && check_files(d, log.archive_parts > 0)) check_location(d, configured);
   if (log.unfinished_parts > 0) {
-    trilha_doctor_fix(d, "archive list");
-    trilha_doctor_report(
-        d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
-        "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
+    if (trilha_archive_list(d->log, report_unfinished, d, &error) != TRILHA_OK) trilha_doctor_report_error(d, &error);
   } else if (configured && d->reported == 0 && is_overdue(d->options->declared.archive_before, &log)) {
     trilha_doctor_fix_configured(d, "archive run --yes");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "archiving is behind: the database still has events stored at %s",

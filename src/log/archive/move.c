@@ -20,6 +20,7 @@ typedef struct run {
   char location[TRILHA_ARCHIVE_LOCATION_MAX];
   bool prepared;
   trilha_archive_pace pace;
+  bool is_unmarked;
 } run;
 
 static trilha_status fault(bool fails, trilha_error *err) {
@@ -177,7 +178,7 @@ static trilha_status summarise(run *r, const build *b, trilha_error *err) {
 }
 
 static trilha_status enter(run *r, int64_t last, trilha_error *err) {
-  return trilha_archive_enter(r->archive, r->location, r->job, last, r->user, err);
+  return trilha_archive_enter(r->archive, r->location, r->job, last, r->user, &r->is_unmarked, err);
 }
 
 static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *err) {
@@ -342,5 +343,12 @@ trilha_status trilha_archive_move(trilha_archive *a, const trilha_archive_job *j
   status = job->dry_run ? preview(&r, newest - 1, err)
                         : trilha_archive_name_obstacles(a, "remove", move_all(&r, newest - 1, err), err);
   if (status == TRILHA_OK && !job->dry_run) status = trilha_archive_name_blocker(a, job, 0, r.before_us, err);
+  if (status == TRILHA_OK && r.is_unmarked)
+    status =
+        trilha_archive_notify(job, "unmarked",
+                              TRILHA_TEXT("the new folder is not marked, because it cannot be written or root would "
+                                          "own it, so a later run may not notice a missing volume. As the user who "
+                                          "will archive, run `trilha archive adopt --yes` with this location as --to"),
+                              err);
   return status == TRILHA_OK ? trilha_archive_expire(a, job, user, err) : status;
 }

@@ -176,7 +176,7 @@ static bool would_lock_out(const char *folder) {
 }
 
 trilha_status trilha_archive_enter(trilha_archive *a, const char *location, const trilha_archive_job *job, int64_t last,
-                                   const char *user, trilha_error *err) {
+                                   const char *user, bool *ret_unmarked, trilha_error *err) {
   trilha_archive_place p = {0};
   trilha_archive_claim claim = {.last = last, .user = user};
   state found = REFUSED;
@@ -187,13 +187,15 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   claim.provisional = found == NEW && last == 0;
   const bool is_marked = p.provisional && strcmp(p.location, p.recorded) == 0;
   if (job->dry_run) return TRILHA_OK;
-  if (claim.provisional && (is_marked || trilha_archive_is_bucket(location) || would_lock_out(location)))
-    return TRILHA_OK;
+  if (claim.provisional && (is_marked || trilha_archive_is_bucket(location))) return TRILHA_OK;
+  *ret_unmarked = claim.provisional && would_lock_out(location);
+  if (*ret_unmarked) return TRILHA_OK;
   if (found == OWN) return renew(a, &p, job, &claim, err);
   /* An idle run marks a new folder if it can: the first event may be due months later, when the volume is missing. */
   trilha_error cause = {0};
   if (found == NEW && !trilha_archive_is_bucket(location)) status = trilha_archive_folder_create(location, &cause);
   if (!claim.provisional) claim.action = found == NEW ? "trilha.archive.created" : "trilha.archive.adopted";
   if (status == TRILHA_OK) status = trilha_archive_write_claim(a, &p, &claim, &cause);
+  *ret_unmarked = status != TRILHA_OK;
   return status == TRILHA_OK || claim.provisional ? TRILHA_OK : trilha_error_copy(err, &cause);
 }

@@ -81,9 +81,9 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
 /* --- place.c ------------------------------------------------------------------------------------------------------ */
 
 /* Proves that this database may archive to `location`, and claims it for a part that ends at `last`. With 0 it creates
- * no archive. A dry run only proves. */
+ * no archive. A dry run only proves. Sets *ret_unmarked if an idle run leaves a new folder without a marker. */
 trilha_status trilha_archive_enter(trilha_archive *a, const char *location, const trilha_archive_job *job, int64_t last,
-                                   const char *user, trilha_error *err) TRILHA_MUST_USE;
+                                   const char *user, bool *ret_unmarked, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_archive_require_own(trilha_archive *a, const char *location, trilha_error *err) TRILHA_MUST_USE;
 /* Each refuses with the error that names the way on. */
 trilha_status trilha_archive_refuse_no_location(const char *option, trilha_error *err) TRILHA_MUST_USE;

@@ -143,8 +143,9 @@ static trilha_status look(survey *s, bool must_list, trilha_error *err) {
   trilha_status status = trilha_archive_read_parts(s->archive, 0, INT64_MAX, trilha_archive_soon(), &s->catalogue, err);
   if (status != TRILHA_OK) return status;
   status = trilha_archive_list_files(s->archive, s->place->location, add_file, s, &cause);
+  /* Archiving needs no right to list. An outage is no such excuse: the next part would hide the newer files. */
   const bool unlisted =
-      status != TRILHA_OK && status != TRILHA_NO_MEMORY && trilha_archive_is_bucket(s->place->location);
+      (status == TRILHA_DENIED || status == TRILHA_CORRUPT) && trilha_archive_is_bucket(s->place->location);
   if (unlisted && !must_list) s->count = 0;
   if (unlisted && !must_list) return TRILHA_OK;
   if (unlisted)

@@ -110,7 +110,9 @@ static trilha_status restore_part(restore *r, trilha_archive_record *part, trilh
   if (status == TRILHA_OK && begun) status = trilha_archive_sql(a, &removed, trilha_archive_soon(), &r->reader.error);
   if (status == TRILHA_OK && any != 0) status = write_rows(r, part);
   if (status != TRILHA_OK && any != 0 && strcmp(r->reader.error.code, "STORE_BUSY") == 0)
-    trilha_error_while(&r->reader.error, "moving events back, which a long transaction can block");
+    trilha_error_while(
+        &r->reader.error,
+        "moving events back, which must finish before the next archive run, and which a long transaction can block");
   /* A moved boundary: another restore has finished this part. */
   if (trilha_archive_reader_must_repeat(&r->reader, status, err)) return TRILHA_OK;
   if (status != TRILHA_OK || !begun) return status;

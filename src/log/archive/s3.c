@@ -253,12 +253,22 @@ trilha_status trilha_archive_s3_get(trilha_archive *a, const trilha_archive_obje
   return request(a, &(exchange){.object = object, .out = out}, err);
 }
 
+/* A repeated run uploads the same bytes, also to a bucket that refuses to overwrite them. */
+static bool is_stored(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes) {
+  TRILHA_BUFFER_SCOPED stored = {0};
+  trilha_archive_object whole = *object;
+  whole.size = (int64_t)bytes.size + 1;
+  return trilha_archive_s3_get(a, &whole, &stored, &(trilha_error){0}) == TRILHA_OK &&
+         trilha_text_equal(trilha_buffer_text(&stored), bytes);
+}
+
 trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                     trilha_error *err) {
   enum { PRECONDITION_FAILED = 412, NOT_IMPLEMENTED = 501 };
   exchange e = {.object = object, .upload = bytes};
   trilha_error cause = {0};
   if (request(a, &e, &cause) == TRILHA_OK) return TRILHA_OK;
+  if (cause.status == TRILHA_DENIED && !object->if_absent && is_stored(a, object, bytes)) return TRILHA_OK;
   if (object->if_absent && e.answer.status == PRECONDITION_FAILED)
     return trilha_archive_fail(object, TRILHA_CONFLICT, "ARCHIVE_UNAVAILABLE", "it exists already", err);
   if (!object->if_absent || e.answer.status != NOT_IMPLEMENTED) return trilha_error_copy(err, &cause);

@@ -110,9 +110,9 @@ def test_an_idle_run_by_another_user_leaves_the_folder_usable_for_the_service():
         home, service = s.folder.path / "home", os.geteuid() or 65534
         home.mkdir()
         os.chown(home, service, -1)
-        s.log.archive("--before", "2000-01-01", to="home/cold")
+        assert ("not marked" in s.log.archive("--before", "2000-01-01", to="home/cold").err) == (os.geteuid() == 0)
         assert {path.stat().st_uid for path in (home, *home.iterdir())} == {service}
-        s.log.archive(to="home/cold")
+        assert "not marked" not in s.log.archive(to="home/cold").err
         for path in contents(home):
             assert bool(path.stat().st_mode & 0o004) == path.name.startswith(MARKER), path
 
@@ -384,7 +384,7 @@ def test_a_bucket_has_one_owner_and_needs_listing_only_after_a_restore():
 def test_an_older_backup_is_refused_where_the_marker_cannot_be_renewed():
     with Scene((3, 3)) as s, Bucket() as bucket:
         s.folder.write("trilha.yaml", bucket.section(to="s3://events/prod"))
-        bucket.before = lambda request, key: request.command == "PUT" and key in bucket.objects and (403, "AccessDenied")
+        no_overwrites = bucket.before = lambda request, key: request.command == "PUT" and key in bucket.objects and (403, "AccessDenied")
         s.log.archive("--before", "2024-02-01", to=None)
         backup = s.copy()
         s.log.publish(3)
@@ -393,7 +393,13 @@ def test_an_older_backup_is_refused_where_the_marker_cannot_be_renewed():
         # As if a snapshot of the disk had replaced the file.
         backup.sql("UPDATE {core}archive_claim SET file = (SELECT file FROM pragma_database_list), restore_step = 1000")
         assert "ARCHIVE_AHEAD" in backup.archive(*ALL, to=None, status=1).err
+        bucket.before = lambda request, key: (503, "SlowDown") if "list-type" in request.path else no_overwrites(request, key)
+        assert "SlowDown" in backup.archive(*ALL, to=None, status=4).err
+        bucket.before = no_overwrites
         backup.run("archive", "recover", "--yes")
+        assert ids(backup) == archived
+        backup.archive(*ALL, to=None)
+        backup.run("archive", "verify")
         assert ids(backup) == archived
 
 

@@ -45,6 +45,8 @@ static trilha_status log_notice(void *user, const trilha_archive_notice *notice)
   trilha_fields_text(&fields, "reason", notice->text);
   if (strcmp(notice->kind, "awaited") == 0)
     trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.ids_awaited", "a consumer keeps ids from expiring", &fields);
+  if (strcmp(notice->kind, "unmarked") == 0)
+    trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.archive_unmarked", "the archive has no marker", &fields);
   return TRILHA_OK;
 }
 
