@@ -20,14 +20,15 @@ def findings(world):
     require(result.rows and result.returncode == any(row["level"] == "problem" for row in found), 6,
             "the exit status of `trilha doctor` does not match its findings", result.text[-1500:])
     for row in found:
-        require_known_options(world, row["fix"] or "")
+        for command in (row["fix"] or "").split(" && "):
+            require_known_options(world, command)
     return found
 
 
 def require_known_options(world, command):
-    """The simulator starts workers, consumers and services in its own way, so their printed commands are only parsed."""
-    if re.match(r"trilha (worker run|consume|serve)\b", command):
-        words, options = shlex.split(command.partition(" --exec ")[0])[1:], re.findall(r"^trilha \w+|--[a-z-]+", command)
+    """For the commands that are not run: those of most warnings, and those that start a process."""
+    if command.startswith("trilha "):
+        words, options = shlex.split(command.partition(" --exec ")[0])[1:], re.findall(r"^trilha(?: [a-z]+){1,2}|--[a-z-]+", command)
         result = world.installation.once((world.program, *options), lambda: world.run(*words, "--help", may_fail=True, quiet=True))
         require(not result.returncode, 7, "`trilha doctor` prints a command that is not understood", f"{command}\n{result.text}")
 
@@ -107,6 +108,9 @@ def recover(world):
         world.causes.popitem()[1].remove()
     world.eventually(lambda: follow_until_healthy(world))
     check(world)
+    model = world.model
+    left = [(sink, item) for sink in (*model.colonies, *model.destinations()) for item in model.owed(sink)]
+    require(not left, 7, "the advice leaves something undelivered", left)
 
 
 def follow_until_healthy(world):

@@ -66,6 +66,7 @@ class Item:
     sequence: int | None = None  # in the log, once it was acknowledged or read
     erased: bool = False
     corrected: bool = False
+    note: str | None = None  # of the correction that is certainly in force
     abandoned: bool = False  # its key in the log was lost with the keyring
     recovered: bool = False  # from the archive after a restore, even if its message waits again
     undone: bool = False  # an accident undid its commit or its discard, so a receiver may have it out of order

@@ -87,6 +87,8 @@ class Outside:
 
     def receive(self, headers, body):
         item = self.identify(WEBHOOK, headers["ce-id"], headers["ce-tenantid"], json.loads(body))
+        require(item.note in (None, json.loads(body).get("note")) or item.erased or item in self.model.being_erased, 1,
+                "a message was sent without its correction", item)
         overtaken = [other for other in self.model.owed(WEBHOOK) if other.lane == item.lane and other.position < item.position]
         if overtaken and item not in self.model.done[WEBHOOK]:
             raise Violation(2, "a message was sent before an earlier one of its aggregate", f"{item} before {overtaken[0]}")

@@ -29,6 +29,7 @@ def replay(world):
             readable = canaries_in(json.dumps(row))
             require(not (item.erased and readable), 4, "a replay shows an erased value", item)
             require(item.erased or item.abandoned or readable == {item.number}, 4, "a replay lacks a value that was not erased", row)
+            require(not readable or row["payload"].get("person") == item.person, 5, "an event names another person", row)
         item.sequence = sequence
         logged.append(item)
     missing = [item for item in model.having(COMMITTED) if item in model.done[LOG] and item not in logged]
@@ -140,6 +141,17 @@ def check_application(world, logged):
             require(found == [item.id] * (tenant == item.tenant), 5, "a search in one tenant gives the wrong events", (item, tenant, found))
 
 
+def check_other_reads(world, logged):
+    [page] = world.read("events", "list", "--limit", "500")
+    listed = [row["event_id"] for row in page["linhas"] if row["origem"] != "trilha"]
+    require(listed == [item.id for item in logged], 1, "`trilha events list` and a replay show different events", (listed, logged))
+    sealed = [item for item in logged if item.type == SEALED and not item.erased and not item.abandoned]
+    for item in sealed[-1:] if not world.commands_may_fail() else ():
+        exported = canaries_in(world.run("subject", "export", item.person, "--tenant", item.tenant, "--reason", "audit", quiet=True).stdout)
+        missing = [each for each in world.model.sealed_for(item.tenant, item.person) if each in sealed and each.number not in exported]
+        require(not missing, 4, "an export lacks a value that was not erased", missing)
+
+
 def check_quiet(world):
     """Call it after a drain."""
     with contextlib.suppress(Refused):
@@ -149,6 +161,7 @@ def check_quiet(world):
         check_order(world, logged, calls)
         check_named(world, dead_letters)
         check_application(world, logged)
+        check_other_reads(world, logged)
     for each in (check_erasure, *HOOKS["check"]):
         with contextlib.suppress(Refused):
             each(world)

@@ -127,6 +127,20 @@ def test_a_purge_or_a_resend_that_does_nothing_is_caught():
 
 
 @on_sqlite
+def test_an_answer_that_is_incomplete_is_caught():
+    assert "export lacks" in violation_with("subject export", "true", PUBLISH)
+    assert "different events" in violation_with("events list --limit", 'real "${@/500/1}"', PUBLISH, PUBLISH)
+    assert "without its correction" in violation_with("outbox correct", "true", "correct_message(outbox='billing')")
+    assert "pauses nothing" in violation_with("consumers pause", "true", "pause_consumer(colony='ledger')")
+    paused = "kill_worker(outbox='billing', moment='before the effect')", "pause_destination(outbox='billing', destination='erp')"
+    advice = 'set -o pipefail; real "$@" | sed "s/outbox resume/outbox %s/"'
+    assert "not understood" in violation_with("doctor", advice % "nonsense", *paused)
+    assert "undelivered" in violation_with("doctor", advice % "pause", *paused)
+    restored = PUBLISH, "back_up(method='tool')", PUBLISH, PUBLISH, "archive()", "restore(procedure='complete')"
+    assert "does not bring back" in violation_with("archive recover", "find . -name '*.parquet' -delete", *restored)
+
+
+@on_sqlite
 def test_a_script_with_a_mistake_does_not_pass():
     assert len(history.parse("\ufeffsetup()\r\ncheck()\r\n").steps) == 1
     for script in ("", "check()", "setup(store='sqllite')", "setup()\ncheck", "setup()\nrestore(procedure='compelte')"):

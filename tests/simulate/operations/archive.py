@@ -1,15 +1,19 @@
 """Partitions, and an archive in a folder or a bucket."""
 import pathlib
+import shlex
 import shutil
 import tempfile
 
 import clock
+import health
+import properties
 from model import require
 from operations.deploys import deploy
 from registry import HOOKS, IDLE, hook, operation
 from world import Cause
 
 UNREACHABLE = "the archive is unreachable"
+IN_FILES = "items in the files of the archive"
 REFUSALS = ("ARCHIVE_MISSING", "ARCHIVE_UNAVAILABLE", "ARCHIVE_DENIED", "ARCHIVE_NOT_PROVEN")
 
 
@@ -67,14 +71,35 @@ def use(world, storage):
 def run_or_meet_obstacle(world, *words):
     """Runs a command that the owner's changes or an unfinished restore may refuse. Returns whether it succeeded."""
     result = world.run(*words, may_fail=True)
+    if result.returncode and result.code == "ARCHIVE_RESTORING" and world.state.get("moving back was refused"):
+        if not finish_moving_back(world):
+            return False
+        result = world.run(*words, may_fail=True)
     reasons = [reason for each in world.causes.values() for reason in (*each.obstacles, *each.refusals)]
     require(not result.returncode or any(reason in result.text for reason in reasons) or (reasons and not world.has("0.3.0")), 0,
             f"`trilha {' '.join(words[:2])}` failed with {result.code}", result.text[-2000:])
     return not result.returncode
 
 
+def move_back(world, *words):
+    if not run_or_meet_obstacle(world, *words):
+        world.state["moving back was refused"] = True
+        return False
+    for each in () if has_archived_events(world) else HOOKS["unarchived"]:
+        each(world)
+    return True
+
+
+def finish_moving_back(world):
+    found = health.findings(world)
+    fixes = [row["fix"] for row in found if row["check"] == "archive" and " archive restore " in (row["fix"] or "")]
+    require(fixes, 7, "`trilha doctor` has no command for an unfinished `archive restore`", health.describe(found))
+    return move_back(world, *shlex.split(fixes[0])[1:])
+
+
 def create(world, storage):
     """The first folder of a test looks like a missing volume, so the operator confirms it."""
+    world.state.pop(IN_FILES, None)
     configure(world, storage)
     if world.has("0.3.0"):
         world.model.stored["archive is adopted"] = run_or_meet_obstacle(world, "archive", "adopt", "--yes")
@@ -88,18 +113,18 @@ def archive(world):
         create(world, Volume(world))
     if UNREACHABLE in world.causes and not world.model.stored.get("archive is adopted") and not has_archived_events(world):
         return IDLE  # the manual says that a first run cannot notice every missing volume
-    if run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes") and not has_archived_events(world):
-        return IDLE
+    if run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes"):
+        if not (parts := world.read("archive", "list")):
+            return IDLE
+        world.state.setdefault(IN_FILES, set()).update(item for item in properties.replay(world) if item.sequence <= int(parts[-1]["last_sequence"]))
     return None
 
 
 @operation(when=location, since="0.2.0", needs=("archive",), maintenance=True)
 def restore_archive(world):
     """Moves all archived events back into the database."""
-    if run_or_meet_obstacle(world, "archive", "restore", "--all", "--yes"):
+    if move_back(world, "archive", "restore", "--all", "--yes"):
         require(not has_archived_events(world), 0, "`trilha archive restore --all` leaves events in the archive")
-        for each in HOOKS["unarchived"]:
-            each(world)
 
 
 def move(world, target, damaged):
@@ -112,6 +137,8 @@ def move(world, target, damaged):
     words = ("adopt", "--yes") if world.has("0.3.0") else ("verify", "--from", target.settings["to"])
     if damaged:
         accepted = not world.run("archive", *words, may_fail=True).returncode
+        if accepted:  # the database does not use the damaged file, but an older backup may need it
+            world.state.pop(IN_FILES, None)
     else:
         accepted = run_or_meet_obstacle(world, "archive", *words)
     use(world, target if accepted else source)

@@ -150,6 +150,7 @@ class Subscriber:
                 self.stored["read"] |= {each for each in self.records if each.gone and each.item.type in self.types}
                 self.lost_types.clear()
                 self.world.causes.pop(LOSS, None)
+                self.may_report = any(each.gone and each not in self.stored["read"] for each in self.records)
                 return
             for finding in todo:
                 self.run(*shlex.split(finding["fix"] or "trilha status")[1:], may_fail=True)

@@ -59,9 +59,11 @@ def discard_message(world, outbox):
 def correct_message(world, outbox):
     """Corrects the oldest dead message, unless its person was erased."""
     for item in (items := [item for _, item in some_dead_heads(world, outbox) if not item.erased][:1]):
-        payload = json.dumps(item.payload() | {"note": f"correction {len(world.performed)}"})
-        item.corrected = True
-        world.run("outbox", "correct", item.id, "-", "--source", outbox, *REASON, input=payload, may_fail=bool(world.services))
+        note = f"correction {len(world.performed)}"
+        item.corrected, item.note = True, None
+        world.run("outbox", "correct", item.id, "-", "--source", outbox, *REASON, input=json.dumps(item.payload() | {"note": note}),
+                  may_fail=bool(world.services))
+        item.note = None if world.services else note  # a running worker may have read the earlier content
     return None if items else IDLE
 
 
@@ -162,7 +164,11 @@ def skip_events(world, colony, type):
 def pause_consumer(world, colony):
     """Pauses a colony."""
     create_cursors(world, colony)
-    return world.model.paused.add(colony) if change_cursors(world, colony, "pause") else IDLE
+    if not change_cursors(world, colony, "pause"):
+        return IDLE
+    states = {row["state"] for row in world.read("consumers", "list", "--colony", colony)}
+    require("paused" in states, 0, "`trilha consumers pause` pauses nothing", states)
+    return world.model.paused.add(colony)
 
 
 @operation(when=works, since="0.2.0", weight=0.7, outbox=OUTBOXES, destination=DESTINATIONS)

@@ -20,7 +20,7 @@ from world import Cause
 
 WENT_BACK = "the database went back in time"
 REASON = ("--reason", "disk failure")
-ITEM_FIELDS = ("state", "position", "sequence", "excused", "due_days", "destinations")
+ITEM_FIELDS = ("state", "position", "sequence", "excused", "due_days", "destinations", "note")
 MODEL_FIELDS = ("routes", "versions", "paused", "stored")
 
 
@@ -263,7 +263,10 @@ def take_the_archive_back(world):
             owner.detach_objects(world)
             world.run("archive", "recover", "--yes")
         world.run("archive", "adopt", "--take-over", "--yes")
-        recovered = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["event_id"] not in before and row["origem"] != "trilha"]
+        logged = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["origem"] != "trilha"]
+        missing = world.state.get(archive.IN_FILES, set()).difference(logged)
+        require(not missing, 1, "`trilha archive recover` does not bring back an archived event", missing)
+        recovered = [item for item in logged if item.id not in before]
         for name, version in sorted({(item.type, item.version) for item in recovered if item.version != "1.0.0"}):
             installation.register(world.run, world.folder, name, version)
         for item in recovered:
