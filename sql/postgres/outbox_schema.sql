@@ -2043,7 +2043,8 @@ CREATE FUNCTION billing.outbox_message_get(p_message uuid) RETURNS TABLE(tenant_
         (SELECT min(f.stated_at) FROM "billing".outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
             AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
         s.fact, s.recorded_at,
-        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD' WHEN v.next_attempt_at IS NOT NULL THEN "billing".outbox_hold(d.name) END
+        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD'
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp() THEN "billing".outbox_hold(d.name) END
     FROM "billing".outbox_message m
     JOIN "billing".producer_outbox v ON v.message_id = m.message_id
     JOIN "billing".outbox_destination d ON d.name = v.destination

@@ -53,7 +53,7 @@ SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate
     (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
         AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
     s.fact, s.recorded_us,
-    CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL
+    CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL OR v.lease_until_us <= ?2
         THEN (SELECT h.code FROM hold h WHERE h.name = d.name) END
 FROM {{p}}outbox_message m
 JOIN {{p}}producer_outbox v ON v.message_id = m.message_id

@@ -79,11 +79,12 @@ def test_a_paused_destination_gets_nothing_even_after_a_restore_while_others_go_
 
 def test_a_lane_whose_lease_has_expired_is_held_by_a_pause():
     with Checked() as server:
-        Outbox(server).say("acme", "1")
+        message = Outbox(server).say("acme", "1")
         sql(server, "UPDATE billing.outbox_lane SET state = 'L', lease_owner = 'crashed:1:x'")
         server.ask(BASE + "/destinations/erp/pause", WHY)
         assert pick(server.rows(BASE + "/blocked"), "state", "code", "lanes") == [("held", "DESTINATION_PAUSED", 1)]
         assert pick(server.rows(BASE + "/lanes"), "held") == [("DESTINATION_PAUSED",)]
+        assert json.loads(server.succeed("outbox", "show", message, *BILLING, "--json"))["held"] == "DESTINATION_PAUSED"
         status = map(json.loads, server.succeed("outbox", "status", *BILLING, "--json").splitlines())
         assert pick(status, "leased", "held", "held_because") == [(0, 1, "DESTINATION_PAUSED")]
 
