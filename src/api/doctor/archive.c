@@ -92,10 +92,11 @@ static trilha_status report_unfinished(void *user, const trilha_archive_part *pa
   if (strcmp(part->state, "restoring") == 0) {
     trilha_doctor_fix(d, "archive restore --yes");
     trilha_doctor_fix_option(d, "month", trilha_text_of(part->month));
-    trilha_doctor_report(
-        d, TRILHA_FINDING_WARNING,
-        "moving archived events back is unfinished, and nothing is archived meanwhile; unless it is running, finish it",
-        "a devolução de eventos arquivados está inacabada, e nada é arquivado até lá; se não está rodando, conclua-a");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "moving archived events back is unfinished, and nothing is archived meanwhile; unless it is "
+                         "running, finish it. This command leaves earlier months in the archive",
+                         "a devolução de eventos arquivados está inacabada, e nada é arquivado até lá; se não está "
+                         "rodando, conclua-a. Este comando deixa os meses anteriores no arquivamento");
   } else if (strcmp(part->state, "archived") != 0) {
     trilha_doctor_fix(d, "archive list");
     trilha_doctor_report(

@@ -150,6 +150,8 @@ static trilha_status look(survey *s, bool must_list, trilha_error *err) {
   if (unlisted && !must_list) return TRILHA_OK;
   if (unlisted)
     trilha_error_while(&cause, "looking for files that are newer than the database, which needs s3:ListBucket");
+  else if (status != TRILHA_OK)
+    trilha_error_while(&cause, "listing the archive");
   if (status != TRILHA_OK) return trilha_error_copy(err, &cause);
   if (s->count > 1) qsort(s->files, s->count, sizeof *s->files, by_first);
   for (size_t i = 0; status == TRILHA_OK && i < s->count; i++) {

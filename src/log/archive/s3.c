@@ -268,7 +268,7 @@ trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_obje
   exchange e = {.object = object, .upload = bytes};
   trilha_error cause = {0};
   if (request(a, &e, &cause) == TRILHA_OK) return TRILHA_OK;
-  if (cause.status == TRILHA_DENIED && !object->if_absent && is_stored(a, object, bytes)) return TRILHA_OK;
+  if (strcmp(cause.code, "ARCHIVE_DENIED") == 0 && !object->if_absent && is_stored(a, object, bytes)) return TRILHA_OK;
   if (object->if_absent && e.answer.status == PRECONDITION_FAILED)
     return trilha_archive_fail(object, TRILHA_CONFLICT, "ARCHIVE_UNAVAILABLE", "it exists already", err);
   if (!object->if_absent || e.answer.status != NOT_IMPLEMENTED) return trilha_error_copy(err, &cause);

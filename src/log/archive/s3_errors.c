@@ -136,8 +136,11 @@ trilha_status trilha_s3_explain(const trilha_s3_answer *answer, const trilha_arc
     snprintf(what, sizeof what, "the server answered %ld%s%s%s%s%s; %s", answer->status, *code == '\0' ? "" : " ", code,
              *message == '\0' ? "" : " (", message, *message == '\0' ? "" : ")", m.advice);
   if (m.fault == TRILHA_S3_MISSING) return trilha_archive_fail(object, TRILHA_CORRUPT, "ARCHIVE_MISSING", what, err);
-  if (m.fault != TRILHA_S3_CREDENTIALS && m.fault != TRILHA_S3_DENIED)
-    return trilha_archive_fail(object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE", what, err);
-  const bool retriable = renewable && m.fault == TRILHA_S3_CREDENTIALS;
-  return trilha_archive_fail(object, retriable ? TRILHA_UNAVAILABLE : TRILHA_DENIED, "ARCHIVE_DENIED", what, err);
+  const bool denied = m.fault == TRILHA_S3_CREDENTIALS || m.fault == TRILHA_S3_DENIED;
+  bool retriable = !denied || (renewable && m.fault == TRILHA_S3_CREDENTIALS);
+  /* A run goes on without a listing that the server will never give, but not without one that it may give later. */
+  if (object->query != NULL)
+    retriable = answer->code != CURLE_OK || m.fault == TRILHA_S3_TRANSIENT || strstr(code, "Token") != NULL;
+  return trilha_archive_fail(object, retriable ? TRILHA_UNAVAILABLE : TRILHA_DENIED,
+                             denied ? "ARCHIVE_DENIED" : "ARCHIVE_UNAVAILABLE", what, err);
 }

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 import uuid
 
-from mock_bucket import Bucket
+from mock_bucket import KEY, SECRET, Bucket
 from rig import KIND, MARKER, TYPES, Log, Scene, on_postgresql, parsed, postgres, program, tap
 
 ALL = ("--before", "2999-01-01")
@@ -380,10 +380,26 @@ def test_a_bucket_has_one_owner_and_needs_listing_only_after_a_restore():
         assert ids(backup) == ids(s.log)[:-1] and bucket.objects == objects
 
 
+def use_credentials_file(s, bucket):
+    s.folder.write("credentials", json.dumps({"Version": 1, "AccessKeyId": KEY, "SecretAccessKey": SECRET}))
+    (s.folder.path / "credentials").chmod(0o600)
+    s.folder.write("trilha.yaml", bucket.section(credentials_file="credentials"))
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_first_run_goes_on_without_a_listing_unless_its_failure_may_pass():
+    for answer, status in (((403, "AccessDenied"), 0), ((404, "NoSuchKey"), 0), ((501, "NotImplemented"), 0), ((400, "ExpiredToken"), 4)):
+        with Scene((3,)) as s, Bucket() as bucket:
+            use_credentials_file(s, bucket)
+            bucket.before = lambda request, _, answer=answer: "list-type" in request.path and answer
+            s.log.archive(to=None, status=status)
+            assert bool(bucket.files()) == (status == 0), answer
+
+
 @tap.only_if(KIND == "sqlite")
 def test_an_older_backup_is_refused_where_the_marker_cannot_be_renewed():
     with Scene((3, 3)) as s, Bucket() as bucket:
-        s.folder.write("trilha.yaml", bucket.section(to="s3://events/prod"))
+        use_credentials_file(s, bucket)
         no_overwrites = bucket.before = lambda request, key: request.command == "PUT" and key in bucket.objects and (403, "AccessDenied")
         s.log.archive("--before", "2024-02-01", to=None)
         backup = s.copy()
