@@ -36,7 +36,7 @@ class Subscriber:
         self.world, self.topic = world, broker.Topic(broker.address(world.installation))
         self.records, self.ends = [], [0] * broker.PARTITIONS
         self.types, self.start, self.backup = (PLACED, SEALED), "start", None
-        self.stored = {"handled": [], "skipped": set(), "started": set(), "versions": set(), "read": set()}  # goes back with its store
+        self.stored = {"handled": [], "skipped": set(), "started": set(), "versions": set(), "read": set(), "waited": set()}  # goes back with its store
         self.lost_types, self.may_report = set(), False
         self.folder = world.folder / COLONY
         self.folder.mkdir()
@@ -86,7 +86,8 @@ class Subscriber:
 
     def waits(self, record):
         """Whether it, or an earlier record of its key, has a version that this service has not registered."""
-        return any(each.key == record.key and not each.forwarded and each.item.version != "1.0.0" and each.item not in self.stored["handled"]
+        return any(each.key == record.key and not each.forwarded and each.item.version != "1.0.0"
+                   and (each.item not in self.stored["handled"] or each in self.stored["waited"])
                    and (each.item.type, each.item.version) not in self.stored["versions"] for each in self.records[:self.records.index(record) + 1])
 
     def owed(self):
@@ -99,6 +100,7 @@ class Subscriber:
         if self.start == "end":
             stored["skipped"] |= {each for each in self.records if each.item.type in set(self.types) - stored["started"]}
         stored["started"] |= set(self.types)
+        stored["waited"] |= set(filter(self.waits, self.owed()))  # still so if the forwarded copy arrives by another partition
         file.write_text("")
         self.run("consume", "--colony", COLONY, *(word for name in self.types for word in ("--type", name)), "--from", self.start, "--once",
                  "--each", "--shell", "cat >> handled", may_fail=self.may_report, quiet=quiet)

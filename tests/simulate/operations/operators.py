@@ -51,7 +51,8 @@ def discard_message(world, outbox):
     """Discards the oldest head of a lane to the webhook, dead or not."""
     if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
         refuse_a_message(world, outbox)
-    heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")]
+    heads = [world.model.by_id[lane["message_id"]] for lane in world.lanes(outbox) if lane["destination"] == WEBHOOK and lane.get("message_id")
+             and (world.has("0.2.0") or lane["status"] == "DeadLettered")]
     return discard(world, WEBHOOK, min(heads, key=lambda item: item.number)) if heads else IDLE
 
 
@@ -167,7 +168,7 @@ def pause_consumer(world, colony):
     if not change_cursors(world, colony, "pause"):
         return IDLE
     states = {row["state"] for row in world.read("consumers", "list", "--colony", colony)}
-    require("paused" in states, 0, "`trilha consumers pause` pauses nothing", states)
+    require(states & {"paused", "pausing"}, 0, "`trilha consumers pause` pauses nothing", states)
     return world.model.paused.add(colony)
 
 
