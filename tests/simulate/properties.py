@@ -144,7 +144,8 @@ def check_application(world, logged):
 def check_other_reads(world, logged):
     [page] = world.read("events", "list", "--limit", "500")
     listed = [row["event_id"] for row in page["linhas"] if row["origem"] != "trilha"]
-    require(listed == [item.id for item in logged] or len(page["linhas"]) == 500, 1, "`trilha events list` and a replay show different events", (listed, logged))
+    require(listed == [item.id for item in logged] or len(page["linhas"]) == 500, 1, "`trilha events list` and a replay show different events",
+            (listed, logged))
     sealed = [item for item in logged if item.type == SEALED and not item.erased and not item.abandoned]
     for item in sealed[-1:] if not world.commands_may_fail() else ():
         exported = canaries_in(world.run("subject", "export", item.person, "--tenant", item.tenant, "--reason", "audit", quiet=True).stdout)
