@@ -116,7 +116,7 @@ typedef struct trilha_kafka_operations {
    * one plus 1. `member` is the grupo of the holder's lease. */
   trilha_status (*claim)(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
                          trilha_text member, trilha_kafka_state *ret_state, trilha_error *err);
-  /* Fills types->offsets, with 0 for a type that the partition has never had. */
+  /* Fills types->offsets, with 0 for a type that the partition has never had. The name "*" gives its position. */
   trilha_status (*type_offsets)(trilha_store *store, const trilha_kafka_partition *partition,
                                 const trilha_kafka_types *types, trilha_error *err);
   /* This and the next four return CONFLICT (LEASE_LOST) if another token has claimed the position. */

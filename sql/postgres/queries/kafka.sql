@@ -15,7 +15,8 @@ FROM core.kafka_claim($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text
 -- No locks. Index: kafka_position_pkey, kafka_type_pkey. One row for each of $5, in their order.
 SELECT coalesce((SELECT CASE WHEN t.active THEN greatest(t.next_offset, p.next_offset) ELSE t.next_offset END
     FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part)
-    WHERE t.colonia = $1::text AND t.grupo = $2::text AND t.topic = $3::text AND t.part = $4::int8 AND t.tipo = i.tipo), 0)
+    WHERE t.colonia = $1::text AND t.grupo = $2::text AND t.topic = $3::text AND t.part = $4::int8 AND t.tipo = i.tipo),
+    (SELECT p.next_offset FROM core.kafka_position p WHERE p.colonia = $1::text AND p.grupo = $2::text AND p.topic = $3::text AND p.part = $4::int8 AND i.tipo = '*'), 0)
 FROM pg_catalog.unnest($5::text[]) WITH ORDINALITY i (tipo, n) ORDER BY i.n;
 
 -- name: start

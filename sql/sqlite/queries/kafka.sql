@@ -44,7 +44,8 @@ ON CONFLICT DO UPDATE SET token = max(token + 1, excluded.token), member = coale
 -- name: type_offset
 -- Index: core_kafka_type's and core_kafka_position's own. ?5 type.
 SELECT iif(t.active, max(t.next_offset, p.next_offset), t.next_offset) FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part)
-WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND tipo = ?5;
+WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND tipo = ?5
+UNION ALL SELECT next_offset FROM core_kafka_position WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND ?5 = '*';
 
 -- name: park_types
 -- ?5 the offset for all, or -1.

@@ -185,6 +185,10 @@ trilha_status trilha_kafka_check_members(trilha_kafka_feed *f, trilha_error *err
 void trilha_kafka_log_missing_topic(const trilha_kafka_feed *f);
 int64_t trilha_kafka_session_ms(const trilha_kafka_feed *f);
 
+/* The offset of a type that begins at the end of a topic that was recreated or truncated under the position. It has no
+ * unread record in the old topic, and reads the new one from its start like the other types. */
+#define TRILHA_KAFKA_AFTER_OLD_RECORDS INT64_MAX
+
 /* seed.c: gives the group the positions and types that it lacks. Needs both clients. */
 trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err);
 

@@ -233,6 +233,7 @@ static trilha_status read_types(resumption *r, trilha_text types[TRILHA_CONSUMER
   at->next_offset = INT64_MAX;
   for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
     if (r->offsets[i] > at->end_offset && r->stored->next_offset <= at->end_offset) r->offsets[i] = 0; /* truncated */
+    if (r->offsets[i] == TRILHA_KAFKA_AFTER_OLD_RECORDS) r->offsets[i] = r->stored->next_offset;
     if (r->offsets[i] < at->next_offset) at->next_offset = r->offsets[i];
   }
   /* A move goes back for all types, and a replay that is under way continues. */

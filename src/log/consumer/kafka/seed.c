@@ -8,23 +8,41 @@ static bool lower_to(int64_t *offsets, const rd_kafka_topic_partition_list_t *li
   for (int i = 0; i < list->cnt; i++) {
     const rd_kafka_topic_partition_t *found = &list->elems[i];
     if (found->offset < 0 || found->err != RD_KAFKA_RESP_ERR_NO_ERROR) continue;
-    if (found->offset < offsets[found->partition]) offsets[found->partition] = found->offset;
+    int64_t *offset = &offsets[found->partition];
+    if (found->offset < *offset && *offset != TRILHA_KAFKA_AFTER_OLD_RECORDS) *offset = found->offset;
     any = true;
   }
   return any;
 }
 
+static trilha_status read_positions(trilha_kafka_feed *f, size_t index, int64_t partitions, int64_t *out,
+                                    trilha_error *err) {
+  const trilha_text any = TRILHA_TEXT("*");
+  trilha_status status = TRILHA_OK;
+  for (int32_t i = 0; status == TRILHA_OK && i < partitions; i++) {
+    const trilha_kafka_partition partition = trilha_kafka_partition_of(f, index, i);
+    status = f->op->type_offsets(f->consumer->store, &partition, &(trilha_kafka_types){&any, &out[i], 1}, err);
+  }
+  return status;
+}
+
 /* A group that is new to this store and starts at the end continues at Kafka's offsets, if there are any: the records
  * after them were handled by nobody. Only the first start counts; after it, whatever is missing begins at the start. */
-static trilha_status read_offsets(trilha_kafka_feed *f, const trilha_kafka_topic *topic, int64_t *group, int64_t *type,
-                                  bool *ret_continues, trilha_error *err) {
+static trilha_status read_offsets(trilha_kafka_feed *f, size_t index, const trilha_kafka_topic *topic, int64_t *group,
+                                  int64_t *type, bool *ret_continues, trilha_error *err) {
   const bool at_end = f->consumer->options.from == TRILHA_FROM_NOW && !f->consumer->has_begun;
   TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new((int)topic->partitions);
   for (int32_t i = 0; i < topic->partitions; i++) rd_kafka_topic_partition_list_add(list, topic->name, i);
-  trilha_status status = trilha_kafka_watermarks(
-      &f->probe, list, at_end ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING, TRILHA_KAFKA_REQUEST_MS, err);
-  for (int i = 0; i < list->cnt; i++)
-    group[list->elems[i].partition] = type[list->elems[i].partition] = list->elems[i].offset;
+  /* Positions are read first, so that one beyond the end cannot be the progress of a running member. */
+  trilha_status status = at_end ? read_positions(f, index, topic->partitions, type, err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  status = trilha_kafka_watermarks(&f->probe, list, at_end ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING,
+                                   TRILHA_KAFKA_REQUEST_MS, err);
+  for (int i = 0; i < list->cnt; i++) {
+    const int32_t partition = list->elems[i].partition;
+    group[partition] = list->elems[i].offset;
+    type[partition] = at_end && type[partition] > group[partition] ? TRILHA_KAFKA_AFTER_OLD_RECORDS : group[partition];
+  }
   if (status != TRILHA_OK || !at_end) return status;
   for (int i = 0; i < list->cnt; i++) list->elems[i].offset = f->created_ms;
   const rd_kafka_resp_err_t code = rd_kafka_offsets_for_times(f->probe.rk, list, TRILHA_KAFKA_REQUEST_MS);
@@ -58,7 +76,7 @@ static trilha_status seed_topic(trilha_kafka_feed *f, size_t index, const trilha
   offsets[0] = offsets[count] = 0;
   bool continues = false, fresh = false;
   trilha_status status =
-      topic->partitions == 0 ? TRILHA_OK : read_offsets(f, topic, offsets, offsets + count, &continues, err);
+      topic->partitions == 0 ? TRILHA_OK : read_offsets(f, index, topic, offsets, offsets + count, &continues, err);
   const trilha_kafka_seeds seeds = {.topic = trilha_kafka_partition_of(f, index, 0),
                                     .group_mark = {f->lease_name + TRILHA_KAFKA_GROUP_MARK_AT, TRILHA_KAFKA_MARK_SIZE},
                                     .types = {types, NULL, trilha_kafka_types_in(f, index, types)},
