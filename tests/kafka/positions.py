@@ -92,6 +92,38 @@ def test_a_recreated_topic_stops_the_consumer_if_records_are_known_to_be_gone_un
             assert s.orders() == old + (["b", "c"] if postgres else ["c"]) and not problems(s)
 
 
+def test_a_move_accepts_a_recreated_topic_although_the_position_never_passed_a_record():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"deduplicate_s": 0})) as s:
+        write(topic, names("expired", 6))
+        topic.delete_before(6)
+        s.ok(*ONCE)
+        write(topic, ["unread"])
+        s.ok("kafka", "lag")
+        recreate(topic, s)
+        orders = write(topic, ["a", "b"])
+        assert "KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err
+        move(s, topic)
+        s.ok(*ONCE)
+        orders += write(topic, names("later", 7))
+        s.ok(*ONCE)
+        assert s.orders() == orders, s.orders()
+
+
+def test_an_added_type_has_lost_nothing_if_a_recreated_topic_grows_before_its_first_read():
+    topic, both = Topic(1), consume("--type", "pedido.pago", "--once")
+    with Service(topic.settings(consume={}, properties=SHORT_SESSION)) as s:
+        orders = write(topic, ["a", "b"])
+        s.ok(*ONCE)
+        recreate(topic, s)
+        assert s.run(*both, TRILHA_FAULT="kafka.position.before_start=kill").status == -9
+        s.sql("UPDATE core.consumer_lease SET boot_us = 0")
+        topic.write({"pedido": "paid"}, type="pedido.pago")
+        orders += ["paid", *write(topic, names("new", 3))]
+        s.ok(*both)
+        assert s.orders() == orders, s.orders()
+
+
 def test_another_cluster_is_accepted_only_if_it_has_the_same_records():
     topic = Topic(1)
     with Service(topic.settings(consume={})) as s:

@@ -93,6 +93,7 @@ typedef struct resumption {
   const trilha_kafka_state *stored;
   int64_t first;
   trilha_kafka_start_at start;
+  trilha_text types[TRILHA_CONSUMER_TYPES_MAX];
   int64_t offsets[TRILHA_CONSUMER_TYPES_MAX]; /* of start.types */
   trilha_error problem;
 } resumption;
@@ -190,6 +191,24 @@ static trilha_status resume_moved(resumption *r, bool same_records, trilha_error
   return same_records && r->a->at.anchors.last.offset >= 0 ? TRILHA_OK : adopt_anchor(r, false, &ignored, err);
 }
 
+/* The partition is read from where its most backward type is. */
+static trilha_status read_types(resumption *r, bool replaced, trilha_error *err) {
+  trilha_kafka_move *at = &r->a->at;
+  r->start.types = (trilha_kafka_types){r->types, r->offsets, trilha_kafka_types_in(r->f, r->a->topic, r->types)};
+  const trilha_status status = r->f->op->type_offsets(r->f->consumer->store, &at->partition, &r->start.types, err);
+  at->next_offset = INT64_MAX;
+  for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
+    if (replaced && r->offsets[i] == TRILHA_KAFKA_AFTER_OLD_RECORDS) r->offsets[i] = r->stored->next_offset;
+    if (r->offsets[i] > at->end_offset && r->stored->next_offset <= at->end_offset) r->offsets[i] = 0; /* truncated */
+    if (r->offsets[i] < at->next_offset) at->next_offset = r->offsets[i];
+  }
+  /* A move goes back for all types, and a replay that is under way continues. */
+  const bool replays = r->stored->moved_from >= 0 || r->stored->next_offset < r->stored->replay_until;
+  const bool has_offset = r->stored->next_offset >= 0; /* not a partition that was added under this member */
+  if (replays && has_offset && r->stored->next_offset < at->next_offset) at->next_offset = r->stored->next_offset;
+  return status;
+}
+
 static trilha_status identify(resumption *r, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
   const trilha_kafka_state *stored = r->stored;
@@ -200,8 +219,12 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved)
     status = adopt_anchor(r, stored->in_kafka && r->a->committed < 0, &last, err);
   if (status != TRILHA_OK) return status;
-  const bool replaced = checked == DIFFERENT || last == DIFFERENT || stored->next_offset > at->end_offset;
+  /* After a move back, only the anchor shows how long the partition was. */
+  const bool is_shorter = stored->next_offset > at->end_offset || at->anchors.last.offset >= at->end_offset;
+  const bool replaced = checked == DIFFERENT || last == DIFFERENT || is_shorter;
   const bool foreign = other_cluster && (replaced || last != SAME);
+  status = read_types(r, replaced, err);
+  if (status != TRILHA_OK) return status;
   if (moved) return resume_moved(r, !replaced && !foreign, err);
   if (foreign) {
     stop(r, "KAFKA_CLUSTER_CHANGED", 0, "its position belongs to another Kafka cluster, so check kafka.brokers");
@@ -225,24 +248,6 @@ static void check_range(resumption *r) {
   }
 }
 
-/* The partition is read from where its most backward type is. */
-static trilha_status read_types(resumption *r, trilha_text types[TRILHA_CONSUMER_TYPES_MAX], trilha_error *err) {
-  trilha_kafka_move *at = &r->a->at;
-  r->start.types = (trilha_kafka_types){types, r->offsets, trilha_kafka_types_in(r->f, r->a->topic, types)};
-  const trilha_status status = r->f->op->type_offsets(r->f->consumer->store, &at->partition, &r->start.types, err);
-  at->next_offset = INT64_MAX;
-  for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
-    if (r->offsets[i] > at->end_offset && r->stored->next_offset <= at->end_offset) r->offsets[i] = 0; /* truncated */
-    if (r->offsets[i] == TRILHA_KAFKA_AFTER_OLD_RECORDS) r->offsets[i] = r->stored->next_offset;
-    if (r->offsets[i] < at->next_offset) at->next_offset = r->offsets[i];
-  }
-  /* A move goes back for all types, and a replay that is under way continues. */
-  const bool replays = r->stored->moved_from >= 0 || r->stored->next_offset < r->stored->replay_until;
-  const bool has_offset = r->stored->next_offset >= 0; /* not a partition that was added under this member */
-  if (replays && has_offset && r->stored->next_offset < at->next_offset) at->next_offset = r->stored->next_offset;
-  return status;
-}
-
 static void note_stopped(resumption *r) {
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "colonia", r->a->at.partition.colonia);
@@ -264,7 +269,6 @@ static void keep_type_offsets(const resumption *r) {
 
 trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_state *stored,
                                   int64_t first, int64_t end, trilha_error *err) {
-  trilha_text types[TRILHA_CONSUMER_TYPES_MAX];
   trilha_kafka_assigned next = *a; /* after an error, `a` is released with the position that it had */
   resumption r = {.f = f,
                   .a = &next,
@@ -275,8 +279,7 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
                             .replay_until = stored->next_offset < stored->replay_until ? stored->replay_until : 0,
                             .cluster = trilha_text_of(f->cluster)}};
   next.at.end_offset = end;
-  trilha_status status = read_types(&r, types, err);
-  if (status == TRILHA_OK) status = identify(&r, err);
+  trilha_status status = identify(&r, err);
   if (status != TRILHA_OK) return status;
   check_range(&r);
   if (r.problem.status == TRILHA_OK) note_checked(&next);
