@@ -140,7 +140,9 @@ trilha_status trilha_s3_explain(const trilha_s3_answer *answer, const trilha_arc
   bool retriable = !denied || (renewable && m.fault == TRILHA_S3_CREDENTIALS);
   /* A run goes on without a listing that the server will never give, but not without one that it may give later. */
   if (object->query != NULL)
-    retriable = answer->code != CURLE_OK || m.fault == TRILHA_S3_TRANSIENT || strstr(code, "Token") != NULL;
+    retriable = answer->code != CURLE_OK || m.fault == TRILHA_S3_TRANSIENT || answer->status == PROXY_REFUSED ||
+                strstr(code, "Token") != NULL || strcmp(code, "InvalidAccessKeyId") == 0 ||
+                strcmp(code, "RequestTimeTooSkewed") == 0;
   return trilha_archive_fail(object, retriable ? TRILHA_UNAVAILABLE : TRILHA_DENIED,
                              denied ? "ARCHIVE_DENIED" : "ARCHIVE_UNAVAILABLE", what, err);
 }
