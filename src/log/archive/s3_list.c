@@ -63,9 +63,8 @@ trilha_status trilha_archive_s3_list(trilha_archive *a, const char *location, tr
     if (status == TRILHA_OK) status = trilha_archive_s3_get(a, &object, &page, err);
     if (status == TRILHA_OK) status = trilha_buffer_check(&page, err);
     const char *text = trilha_buffer_text(&page).data;
-    const bool can_list = token.size > 0 || strstr(text, "<ListBucketResult") != NULL;
     if (status == TRILHA_OK && (strstr(text, "</ListBucketResult>") == NULL || trilha_deadline_passed(object.deadline)))
-      status = trilha_archive_fail(&object, can_list ? TRILHA_UNAVAILABLE : TRILHA_DENIED, "ARCHIVE_UNAVAILABLE",
+      status = trilha_archive_fail(&object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE",
                                    "the server sent no complete listing; check archive.s3.endpoint", err);
     if (status == TRILHA_OK) status = visit_page(text, prefix, visit, user, &ended, err);
     token = element(text, "<NextContinuationToken>");

@@ -388,8 +388,8 @@ def use_credentials_file(s, bucket):
 
 @tap.only_if(KIND == "sqlite")
 def test_a_first_run_goes_on_without_a_listing_unless_its_failure_may_pass():
-    lasting = (403, "AccessDenied"), (404, "NoSuchKey"), (501, "NotImplemented"), (200, "NoListing")
-    for answer in (*lasting, (400, "ExpiredToken"), (403, "RequestTimeTooSkewed"), (403, "InvalidAccessKeyId"), (407, "")):
+    lasting = (403, "AccessDenied"), (404, "NoSuchKey"), (501, "NotImplemented")
+    for answer in (*lasting, (200, "NoListing"), (400, "ExpiredToken"), (403, "RequestTimeTooSkewed"), (403, "InvalidAccessKeyId"), (407, "")):
         status = 0 if answer in lasting else 4
         with Scene((3,)) as s, Bucket() as bucket:
             use_credentials_file(s, bucket)
