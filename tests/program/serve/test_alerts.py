@@ -38,7 +38,8 @@ def test_a_cursor_that_does_not_fit_the_log_alerts_until_it_is_repaired():
         server.until(lambda: value("trilha_consumer_cursor_valid") == "1")
         change(server.store, "UPDATE d4{.}consumer_offset SET last_sequence = 150")
         server.until(lambda: told(server) == ["cursor firing 1 1"])
-        assert value("trilha_consumer_cursor_valid") == "0" and value("trilha_consumer_lag_events") is None
+        server.until(lambda: value("trilha_consumer_cursor_valid") == "0")  # another thread samples the metrics
+        assert value("trilha_consumer_lag_events") is None
         assert value("trilha_consumer_handler_running_seconds") == "0"
         assert server.store.run("consumers", "repair", "--colony", "D-4", "--reason", "test").status == 0
         server.until(lambda: told(server)[1:] == ["cursor resolved 0 1"])
@@ -65,7 +66,7 @@ def test_a_destination_that_is_down_is_shown_and_alerts_until_it_accepts_a_probe
         outbox.say_for_many(5)
         outbox.work("--exec", "sh", "-c", "exit 75")
         server.until(lambda: told(server) == ["outbox_outage firing 1 1"], seconds=60)
-        assert outbox.metric("outbox_breaker_open", ',destination="erp"') == 1
+        server.until(lambda: outbox.metric("outbox_breaker_open", ',destination="erp"') == 1, seconds=60)
         assert {"name": "breaker_open", "of": "erp", "value": 1} in server.status("/statusz").json()["outboxes"][0]["gauges"]
         breaker, = server.get("/api/v1/outbox/billing/breakers").json()["linhas"]
         assert (breaker["state"], breaker["error_code"]) == ("open", "COMMAND_FAILED"), breaker
