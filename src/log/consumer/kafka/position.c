@@ -212,7 +212,7 @@ static trilha_status read_types(resumption *r, bool replaced, trilha_error *err)
 static trilha_status identify(resumption *r, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
   const trilha_kafka_state *stored = r->stored;
-  const bool other_cluster = stored->cluster[0] != '\0' && strcmp(stored->cluster, r->f->cluster) != 0;
+  const bool other_cluster = stored->cluster[0] != '\0' && !trilha_text_is(r->start.cluster, stored->cluster);
   const bool moved = stored->moved_from >= 0;
   evidence checked = UNKNOWN, last = UNKNOWN;
   trilha_status status = compare_both(r->f, r->a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
