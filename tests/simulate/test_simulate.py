@@ -138,6 +138,8 @@ def test_an_answer_that_is_incomplete_is_caught():
     assert "undelivered" in violation_with("doctor", advice % "pause", *paused)
     restored = PUBLISH, "back_up(method='tool')", PUBLISH, PUBLISH, "archive()", "restore(procedure='complete')"
     assert "does not bring back" in violation_with("archive recover", "find . -name '*.parquet' -delete", *restored)
+    unmounted = PUBLISH, PUBLISH, "archive()", "lose_archive()", PUBLISH, "archive()"
+    assert "was unreachable" in violation_with("archive run", 'real archive adopt --allow-missing --yes; real "$@"', *unmounted)
 
 
 @on_sqlite

@@ -111,5 +111,8 @@ typedef struct trilha_archive_strays {
 trilha_status trilha_archive_count_strays(trilha_archive *a, const trilha_archive_place *p,
                                           const trilha_archive_job *job, trilha_archive_strays *out,
                                           trilha_error *err) TRILHA_MUST_USE;
+/* Verifies, at the new location, the files of the recorded one that are not in the catalogue. */
+trilha_status trilha_archive_verify_moved_strays(trilha_archive *a, const trilha_archive_place *p,
+                                                 const trilha_archive_job *job, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -182,6 +182,47 @@ trilha_status trilha_archive_count_strays(trilha_archive *a, const trilha_archiv
   return status;
 }
 
+static trilha_status skip_rows(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  const survey *s = user;
+  (void)rows;
+  (void)count;
+  return trilha_archive_go_on(s->job, err);
+}
+
+/* The copy need not have another log's file, or one that is damaged in the original too. */
+static trilha_status verify_copy(survey *s, stray *f, trilha_error *err) {
+  const trilha_archive_place *p = s->place;
+  trilha_archive_record copy = f->part;
+  trilha_error problem = {0}, cause = {0};
+  if (trilha_archive_read_found(s->archive, &copy, skip_rows, s, &problem) == TRILHA_OK) return TRILHA_OK;
+  if (s->job->allow_missing && trilha_archive_may_be_absent(&problem)) return TRILHA_OK;
+  s->current = f;
+  memcpy(f->part.location, p->recorded, sizeof f->part.location);
+  if (trilha_archive_read_found(s->archive, &f->part, count_lacking, s, &cause) != TRILHA_OK)
+    return cause.status == TRILHA_CORRUPT ? TRILHA_OK : trilha_error_copy(err, &cause);
+  if (f->lacking == f->part.events && p->marker != TRILHA_ARCHIVE_MARKER_AHEAD) return TRILHA_OK;
+  if (problem.status != TRILHA_CORRUPT && !trilha_archive_may_be_absent(&problem))
+    return trilha_error_copy(err, &problem);
+  return trilha_error_set(err, problem.status, problem.code,
+                          "%s has no good copy of %s, which a restored backup may need; copy it from %s. To go without "
+                          "it, leave it out and run `trilha archive adopt --allow-missing --yes`",
+                          p->location, copy.file, p->recorded);
+}
+
+trilha_status trilha_archive_verify_moved_strays(trilha_archive *a, const trilha_archive_place *p,
+                                                 const trilha_archive_job *job, trilha_error *err) {
+  if (*p->recorded == '\0' || strcmp(p->location, p->recorded) == 0) return TRILHA_OK;
+  survey s = {.archive = a, .place = p, .job = job};
+  trilha_error cause = {0};
+  trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &s.catalogue, err);
+  /* The original may be gone for good, which must not stop the move. */
+  if (status == TRILHA_OK && trilha_archive_list_files(a, p->recorded, add_file, &s, &cause) == TRILHA_NO_MEMORY)
+    status = trilha_error_copy(err, &cause);
+  for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) status = verify_copy(&s, &s.files[i], err);
+  survey_done(&s);
+  return status;
+}
+
 /* --- taking events back ------------------------------------------------------------------------------------------- */
 
 static trilha_status add_counts(void *user, const trilha_cell *columns, trilha_error *err) {
@@ -240,7 +281,9 @@ static trilha_status require_archive(const survey *s, trilha_error *err) {
   if (marked || s->has_catalogued || strays.newer > 0 || (int64_t)s->count > strays.foreign) return TRILHA_OK;
   if (strays.foreign > 0 || p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN) return trilha_archive_refuse_foreign(p, err);
   return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
-                          "%s has no archive; check the location, and mount its volume", p->location);
+                          "%s has no archive; check the location, and mount its volume. If no event was ever archived, "
+                          "there is nothing to recover",
+                          p->location);
 }
 
 trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_archive_job *job, const char *user,

@@ -128,6 +128,35 @@ def test_a_folder_without_events_belongs_to_the_first_log_that_archives_some():
         refused(other, "ARCHIVE_FOREIGN")
 
 
+def test_recovering_before_the_first_events_says_that_there_may_be_nothing_to_recover():
+    with Scene((4,)) as s:
+        s.log.archive("--before", "2000-01-01")
+        said = s.log.run("archive", "recover", "--yes", status=1).err
+        assert "ARCHIVE_NOT_PROVEN" in said and "nothing to recover" in said, said
+
+
+def test_a_move_verifies_the_files_that_only_an_older_backup_needs():
+    with Scene((4, 4)) as s:
+        s.log.archive()
+        s.log.run("archive", "restore", "--month", "2024-02", "--yes")
+        copy = max(shutil.copytree(s.folder.path / "cold", s.folder.path / "vault").rglob("*.parquet"))
+        good, adopt = copy.read_bytes(), ("archive", "adopt", "--to", "vault")
+        for bad in (good[:-100], good[:50] + bytes([good[50] ^ 1]) + good[51:]):
+            copy.write_bytes(bad)
+            for more in ((), ("--yes",), ("--allow-missing", "--yes")):
+                said = s.log.run(*adopt, *more, status=1).err
+                assert "ARCHIVE_DAMAGED" in said and f"no good copy of 2024-02/{copy.name}" in said, said
+            refused(s.log, "ARCHIVE_DAMAGED", to="vault")
+        copy.unlink()
+        assert "ARCHIVE_MISSING" in s.log.run(*adopt, "--yes", status=1).err
+        s.log.run(*adopt, "--allow-missing")
+        copy.write_bytes(good)
+        s.log.run(*adopt)
+        for each in (copy, s.folder.path / "cold/2024-02" / copy.name):  # no copy can be better than its original
+            each.write_bytes(good[:-100])
+        s.log.run(*adopt, "--yes")
+
+
 def test_a_location_that_is_probably_a_slip_is_refused():
     with Scene((2,)) as s:
         for slip in ("s3:/events/trilha", "s3:events", "S3:/events", "s3//events", "arn:aws:s3:::events", "events.s3.amazonaws.com/x", "gs:/x", "file:/x",

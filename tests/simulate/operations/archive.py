@@ -113,9 +113,11 @@ def archive(world):
         create(world, Volume(world))
     if UNREACHABLE in world.causes and not world.model.stored.get("archive is adopted") and not has_archived_events(world):
         return IDLE  # the manual says that a first run cannot notice every missing volume
+    before = world.read("archive", "list") if UNREACHABLE in world.causes else None
     if run_or_meet_obstacle(world, "archive", "run", "--before", "2100-01-01", "--yes"):
         if not (parts := world.read("archive", "list")):
             return IDLE
+        require(before is None or len(parts) == len(before), 1, "events were archived while the archive was unreachable", parts)
         world.state.setdefault(IN_FILES, set()).update(item for item in properties.replay(world) if item.sequence <= int(parts[-1]["last_sequence"]))
     return None
 
@@ -137,8 +139,7 @@ def move(world, target, damaged):
     words = ("adopt", "--yes") if world.has("0.3.0") else ("verify", "--from", target.settings["to"])
     if damaged:
         accepted = not world.run("archive", *words, may_fail=True).returncode
-        if accepted:  # the database does not use the damaged file, but an older backup may need it
-            world.state.pop(IN_FILES, None)
+        require(not (accepted and names), 1, "a damaged copy of the archive is accepted", names[-1:])
     else:
         accepted = run_or_meet_obstacle(world, "archive", *words)
     use(world, target if accepted else source)

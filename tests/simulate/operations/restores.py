@@ -251,8 +251,8 @@ def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
     if not archive.location(world) or not world.has("0.3.0"):
         return
-    if world.setup.release and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
-        return
+    if world.setup.release and all("-provisional-" in name for name in archive.location(world).read()):
+        return  # 0.2.0 has no `adopt`, and the manual says to skip `recover` if nothing was ever archived
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
