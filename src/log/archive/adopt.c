@@ -63,7 +63,8 @@ static trilha_status repair_manifests(adoption *d, trilha_error *err) {
 static trilha_status adopt(adoption *d, const char *action, const char *user, trilha_error *err) {
   const trilha_archive_place *p = d->place;
   trilha_status status = verify_all(d, err);
-  if (status == TRILHA_OK) status = trilha_archive_verify_moved_strays(d->archive, p, d->job, err);
+  if (status == TRILHA_OK && !d->job->allow_missing)
+    status = trilha_archive_verify_moved_strays(d->archive, p, d->job, !d->only_recorded, err);
   if (status == TRILHA_OK && !d->job->dry_run) {
     const trilha_archive_claim claim = {
         .moved = d->moved.size == 0 ? NULL : d->moved.data, .action = action, .user = user};

@@ -184,6 +184,8 @@ trilha_status trilha_archive_enter(trilha_archive *a, const char *location, cons
   trilha_status status = decide(a, &p, job, &found, err);
   if (status != TRILHA_OK) return status;
   if (found == MOVED) return trilha_archive_follow_move(a, &p, job, user, err);
+  if (strcmp(p.location, p.recorded) != 0) status = trilha_archive_verify_moved_strays(a, &p, job, false, err);
+  if (status != TRILHA_OK) return status;
   claim.provisional = found == NEW && last == 0;
   const bool is_marked = p.provisional && strcmp(p.location, p.recorded) == 0;
   if (job->dry_run) return TRILHA_OK;

@@ -111,8 +111,10 @@ typedef struct trilha_archive_strays {
 trilha_status trilha_archive_count_strays(trilha_archive *a, const trilha_archive_place *p,
                                           const trilha_archive_job *job, trilha_archive_strays *out,
                                           trilha_error *err) TRILHA_MUST_USE;
-/* Verifies, at the new location, the files of the recorded one that are not in the catalogue. */
+/* Verifies, at the new location, the files of the earlier ones that are not in the catalogue. Unless the copy
+ * must be `whole`, only a damaged file is refused. */
 trilha_status trilha_archive_verify_moved_strays(trilha_archive *a, const trilha_archive_place *p,
-                                                 const trilha_archive_job *job, trilha_error *err) TRILHA_MUST_USE;
+                                                 const trilha_archive_job *job, bool whole,
+                                                 trilha_error *err) TRILHA_MUST_USE;
 
 #endif

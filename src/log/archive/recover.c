@@ -189,36 +189,59 @@ static trilha_status skip_rows(void *user, const trilha_event_row *rows, size_t 
   return trilha_archive_go_on(s->job, err);
 }
 
-/* The copy need not have another log's file, or one that is damaged in the original too. */
-static trilha_status verify_copy(survey *s, stray *f, trilha_error *err) {
-  const trilha_archive_place *p = s->place;
-  trilha_archive_record copy = f->part;
-  trilha_error problem = {0}, cause = {0};
-  if (trilha_archive_read_found(s->archive, &copy, skip_rows, s, &problem) == TRILHA_OK) return TRILHA_OK;
-  if (s->job->allow_missing && trilha_archive_may_be_absent(&problem)) return TRILHA_OK;
-  s->current = f;
-  memcpy(f->part.location, p->recorded, sizeof f->part.location);
-  if (trilha_archive_read_found(s->archive, &f->part, count_lacking, s, &cause) != TRILHA_OK)
-    return cause.status == TRILHA_CORRUPT ? TRILHA_OK : trilha_error_copy(err, &cause);
-  if (f->lacking == f->part.events && p->marker != TRILHA_ARCHIVE_MARKER_AHEAD) return TRILHA_OK;
-  if (problem.status != TRILHA_CORRUPT && !trilha_archive_may_be_absent(&problem))
-    return trilha_error_copy(err, &problem);
-  return trilha_error_set(err, problem.status, problem.code,
-                          "%s has no good copy of %s, which a restored backup may need; copy it from %s. To go without "
-                          "it, leave it out and run `trilha archive adopt --allow-missing --yes`",
-                          p->location, copy.file, p->recorded);
+/* Finds the log's stray files at a location that it has used. A file or location that is gone, damaged or someone
+ * else's is left out. */
+static trilha_status look_at_original(survey *s, trilha_error *err) {
+  trilha_error cause = {0};
+  const trilha_status listed = trilha_archive_list_files(s->archive, s->place->location, add_file, s, &cause);
+  const bool unlisted =
+      listed == TRILHA_CORRUPT || (listed == TRILHA_DENIED && trilha_archive_is_bucket(s->place->location));
+  if (listed != TRILHA_OK && !unlisted) return trilha_error_copy(err, &cause);
+  for (size_t i = 0; i < s->count;) {
+    trilha_error_clear(&cause);
+    s->current = &s->files[i];
+    const trilha_status status = trilha_archive_read_found(s->archive, &s->current->part, count_lacking, s, &cause);
+    if (status == TRILHA_OK)
+      i++;
+    else if (status == TRILHA_CORRUPT || status == TRILHA_DENIED)
+      s->files[i] = s->files[--s->count];
+    else
+      return trilha_error_copy(err, &cause);
+  }
+  attribute(s);
+  return TRILHA_OK;
+}
+
+/* `s` surveys the original, and is left without files. */
+static trilha_status verify_copies(survey *s, const char *location, bool whole, trilha_error *err) {
+  trilha_error problem = {0};
+  trilha_status status = look_at_original(s, &problem);
+  for (size_t i = 0; status == TRILHA_OK && i < s->count; i++) {
+    trilha_archive_record *copy = &s->files[i].part;
+    snprintf(copy->location, sizeof copy->location, "%s", location);
+    trilha_error_clear(&problem);
+    if (s->files[i].ours) status = trilha_archive_read_found(s->archive, copy, skip_rows, s, &problem);
+    if (!whole && trilha_archive_may_be_absent(&problem)) status = TRILHA_OK;
+  }
+  s->count = 0;
+  if (status == TRILHA_OK || (!whole && status != TRILHA_CORRUPT)) return trilha_archive_go_on(s->job, err);
+  trilha_error_while(&problem,
+                     "verifying the copy of files that a restored backup may need; to leave them in the original, "
+                     "run `trilha archive adopt --allow-missing --yes` with the new location as --to");
+  return trilha_error_copy(err, &problem);
 }
 
 trilha_status trilha_archive_verify_moved_strays(trilha_archive *a, const trilha_archive_place *p,
-                                                 const trilha_archive_job *job, trilha_error *err) {
-  if (*p->recorded == '\0' || strcmp(p->location, p->recorded) == 0) return TRILHA_OK;
-  survey s = {.archive = a, .place = p, .job = job};
-  trilha_error cause = {0};
+                                                 const trilha_archive_job *job, bool whole, trilha_error *err) {
+  trilha_archive_place original = {.marker = TRILHA_ARCHIVE_MARKER_KNOWN, .log_first = p->log_first};
+  survey s = {.archive = a, .place = &original, .job = job};
   trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &s.catalogue, err);
-  /* The original may be gone for good, which must not stop the move. */
-  if (status == TRILHA_OK && trilha_archive_list_files(a, p->recorded, add_file, &s, &cause) == TRILHA_NO_MEMORY)
-    status = trilha_error_copy(err, &cause);
-  for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) status = verify_copy(&s, &s.files[i], err);
+  for (size_t i = 0; status == TRILHA_OK && i <= s.catalogue.count; i++) {
+    const char *used = i < s.catalogue.count ? s.catalogue.parts[i].location : p->recorded;
+    if (*used == '\0' || strcmp(used, p->location) == 0 || strcmp(used, original.location) == 0) continue;
+    snprintf(original.location, sizeof original.location, "%s", used);
+    status = verify_copies(&s, p->location, whole, err);
+  }
   survey_done(&s);
   return status;
 }

@@ -143,18 +143,34 @@ def test_a_move_verifies_the_files_that_only_an_older_backup_needs():
         good, adopt = copy.read_bytes(), ("archive", "adopt", "--to", "vault")
         for bad in (good[:-100], good[:50] + bytes([good[50] ^ 1]) + good[51:]):
             copy.write_bytes(bad)
-            for more in ((), ("--yes",), ("--allow-missing", "--yes")):
+            for more in ((), ("--yes",)):
                 said = s.log.run(*adopt, *more, status=1).err
-                assert "ARCHIVE_DAMAGED" in said and f"no good copy of 2024-02/{copy.name}" in said, said
+                assert "ARCHIVE_DAMAGED" in said and str(copy) in said and "--allow-missing" in said, said
             refused(s.log, "ARCHIVE_DAMAGED", to="vault")
         copy.unlink()
         assert "ARCHIVE_MISSING" in s.log.run(*adopt, "--yes", status=1).err
         s.log.run(*adopt, "--allow-missing")
+        s.log.run("archive", "run", "--to", "vault")  # as release 0.2.0 does
         copy.write_bytes(good)
         s.log.run(*adopt)
+        (s.folder.path / "cold").rename(s.folder.path / "away")
+        s.log.run(*adopt)
+        (s.folder.path / "away").rename(s.folder.path / "cold")
         for each in (copy, s.folder.path / "cold/2024-02" / copy.name):  # no copy can be better than its original
             each.write_bytes(good[:-100])
         s.log.run(*adopt, "--yes")
+
+
+def test_a_damaged_copy_is_refused_after_a_move_in_two_steps_and_with_an_empty_catalogue():
+    for in_two_steps in (True, False):
+        with Scene((4, 4)) as s:
+            s.log.archive()
+            s.log.run("archive", "restore", "--month=2024-02" if in_two_steps else "--all", "--yes")
+            if in_two_steps:
+                s.log.run("archive", "adopt", "--to", "vault", "--allow-missing", "--yes")
+            vault = shutil.copytree(s.folder.path / "cold", s.folder.path / "vault", dirs_exist_ok=True)
+            os.truncate(max(vault.rglob("*.parquet")), 100)
+            assert "ARCHIVE_DAMAGED" in s.log.run("archive", "adopt" if in_two_steps else "run", "--to", "vault", "--yes", status=1).err
 
 
 def test_a_location_that_is_probably_a_slip_is_refused():
