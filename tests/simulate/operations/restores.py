@@ -251,13 +251,16 @@ def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
     if not archive.location(world) or not world.has("0.3.0"):
         return
-    if world.setup.release and all("-provisional-" in name for name in archive.location(world).read()):
-        return  # 0.2.0 has no `adopt`, and the manual says to skip `recover` if nothing was ever archived
+    if world.setup.release and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
+        return
+    has_no_owner = world.setup.release and all("-provisional-" in name for name in archive.location(world).read())
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
-        result = world.run("archive", "recover", "--yes", may_fail=world.state["the log was empty"] or owner.ATTACHED in world.causes)
-        if result.returncode and result.code == "ARCHIVE_FOREIGN" and world.state["the log was empty"]:
+        result = world.run("archive", "recover", "--yes", may_fail=has_no_owner or world.state["the log was empty"] or owner.ATTACHED in world.causes)
+        if has_no_owner:
+            require("nothing to recover" in result.text, 7, "`trilha archive recover` does not explain an archive without events", result.text)
+        elif result.returncode and result.code == "ARCHIVE_FOREIGN" and world.state["the log was empty"]:
             archive.create(world, archive.Volume(world))
         elif result.returncode:
             owner.detach_objects(world)
