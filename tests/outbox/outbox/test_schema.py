@@ -24,6 +24,15 @@ def dump(database):
     return re.sub(r"^(--.*|SET .*|SELECT pg_catalog.set_config.*|.(un)?restrict .*|)\n", "", text, flags=re.M)
 
 
+def runs_on_another_version_on_purpose():
+    """As under tools/test-on-postgres. If the default server is not version 15, the test is reported as skipped."""
+    folder = os.environ.get("TRILHA_POSTGRES_BIN")
+    if not folder or os.environ.get("TRILHA_TEST_STORE") == "sqlite":
+        return False
+    return "(PostgreSQL) 15." not in subprocess.check_output([f"{folder}/postgres", "--version"], text=True)
+
+
+@program.tap.only_if(not runs_on_another_version_on_purpose())
 def test_the_snapshot_is_what_the_migrations_make():
     with Scene() as scene:
         database = scene.app
