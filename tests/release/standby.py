@@ -5,7 +5,8 @@ import signal
 import scenario
 from deployment import TIMEOUT_S, Deployment, records, until
 
-HANDLER = ("--lease", "3", "--each", "--shell", "cat >>handled")
+# The lease must outlast a stall on a busy machine: if it expires, the successor rightly repeats an event.
+HANDLER = ("--lease", "20", "--each", "--shell", "cat >>handled")
 
 
 def roll(store, program, previous):
@@ -19,8 +20,14 @@ def roll(store, program, previous):
         def publish(tipo):
             site.run("publish", "--type", tipo, "--origin", "shop", stdin="{}", role="writer", program=site.program)
 
+        def handled():
+            return [event["tipo"] for event in records(site.read("handled"))]
+
         def await_events(*types):
-            until(lambda: [event["tipo"] for event in records(site.read("handled"))] == list(types), f"{types} are handled")
+            try:
+                until(lambda: handled() == list(types), f"{types} are handled")
+            except AssertionError as error:
+                raise AssertionError(f"old: {site.read('old.err')}\nnew: {site.read('new.err')}\n{error}; {store} handled {handled()}") from None
 
         old = site.start("old", *scenario.CONSUME, *HANDLER, role="writer", program=previous)
         until(lambda: '"live"' in site.run("consumers", "list", "--json", program=previous).stdout, "the release holds the lease")
