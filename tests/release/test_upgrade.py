@@ -138,6 +138,23 @@ def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgrade
     upgrade_and_use("0.2.0")
 
 
+def test_an_older_backup_gets_its_outbox_id_again_and_a_copy_elsewhere_does_not():
+    """The log detects reused aggregate sequences by this id."""
+    def upgraded_id(site):
+        site.load_fixture()
+        site.upgrade()
+        return site.query("SELECT outbox_id FROM {p}outbox_state")[0]["outbox_id"]
+
+    with Deployment(STORE, PROGRAM) as site, Deployment(STORE, PROGRAM) as elsewhere:
+        first = upgraded_id(site)
+        if site.postgres:
+            site.execute("DROP OWNED BY CURRENT_USER CASCADE")
+        for path in site.path.glob("trilha.db*"):
+            path.unlink()
+        assert upgraded_id(site) == first > 0
+        assert upgraded_id(elsewhere) != first
+
+
 @tap.only_if(STORE == "sqlite")
 def test_an_upgrade_refuses_to_drop_what_the_application_attached_to_a_rebuilt_table():
     with Deployment(STORE, PROGRAM) as site:
