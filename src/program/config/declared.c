@@ -100,6 +100,8 @@ static trilha_status take_consumers(trilha_config *config, const trilha_config_n
                                   .group = trilha_node_text(node, "group"),
                                   .command = trilha_node_words(node, "command", NULL),
                                   .each = trilha_node_flag(node, "each"),
+                                  .name = trilha_node_text(node, "name"),
+                                  .require_full = trilha_node_flag(node, "require_full"),
                                   .from_start = trilha_text_is(TRILHA_TEXT("start"), trilha_node_text(node, "from")),
                                   .timeout_ms = trilha_node_number(node, "timeout_ms"),
                                   .lease_ms = trilha_node_number(node, "lease_ms"),

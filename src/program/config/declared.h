@@ -16,11 +16,11 @@ typedef struct trilha_config_destination {
 } trilha_config_destination;
 
 typedef struct trilha_config_consumer {
-  const char *colony, *group; /* the group may be NULL */
+  const char *colony, *group, *name; /* the group and the handler's name may be NULL */
   const char *const *types;
   size_t type_count;
   const char *const *command; /* ended by NULL */
-  bool each, from_start;
+  bool each, from_start, require_full;
   int64_t timeout_ms, lease_ms, batch;
   int64_t retry_attempts, retry_delay_ms, retry_max_delay_ms; /* 0: not set */
   int64_t concurrency, window;                                /* 0: not set */

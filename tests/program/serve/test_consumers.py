@@ -29,6 +29,20 @@ def test_a_ready_standby_has_its_cursors_and_ten_new_consumers_start_at_once():
         assert not new.log("consumer.retrying")
 
 
+def test_require_full_and_name_apply_to_their_own_consumer():
+    with Site() as site:
+        site.configure(consumers=consumer("billing", "order.placed", more=", group: a, require_full: true, name: strict") + ", "
+                       + consumer("billing", "order.billed", more=", group: b"))
+        instance = site.start()
+        for tipo in ("order.placed", "order.billed"):
+            site.register_type(tipo)
+            site.run("publish", "--type", tipo, "--origin", "shop", stdin=json.dumps({"n": 1, "redacted": 1}))
+        instance.until(lambda: site.lines("handled") and site.run("dlq", "list", "--json").out)
+        [dead] = site.run("dlq", "list", "--json").out.splitlines()
+        assert "PAYLOAD_NOT_FULL" in dead and json.loads(dead)["handler_nome"] == "strict", dead
+        assert [event["tipo"] for event in site.lines("handled")] == ["order.billed"]
+
+
 def test_a_consumer_that_retries_shows_in_the_metrics():
     with Site() as site:
         site.configure(consumers=consumer("billing", "order.placed", more=", retry_delay_ms: 50"))

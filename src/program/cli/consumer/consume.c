@@ -14,7 +14,6 @@
 #include "cli/service/consumer_part.h"
 #include "cli/service/supervisor.h"
 #include "config/declared.h"
-#include "trilha/subject.h"
 #include "view/kafka.h"
 #include "view/log.h"
 
@@ -103,17 +102,14 @@ static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilh
                     "--from só posiciona um cursor novo, e esta colônia já tem um; `trilha consumers move` o move");
 }
 
-static int consume(trilha_cli *cli, const trilha_cli_args *args, const trilha_consumer_job *job) {
+static int consume(trilha_cli *cli, const trilha_consumer_job *job) {
   trilha_foreground foreground = {0};
   trilha_plan plan = {.cli = cli, .foreground = &foreground, .kind = &trilha_part_kind_consumer};
   trilha_error error = {0};
   const int code = trilha_cli_open_with_kafka(cli, false, &foreground.log);
   if (code != TRILHA_EXIT_OK) return code;
-  trilha_status status = TRILHA_OK;
-  if (trilha_cli_has(args, "require-full"))
-    status = trilha_require_full_payload(foreground.log, job->options.colonia, (trilha_text){0}, &error);
-  if (status == TRILHA_OK) hint_at_existing_cursor(cli, foreground.log, &job->options);
-  if (status == TRILHA_OK) status = trilha_plan_add(&plan, &(trilha_part_spec){.item = job}, &error);
+  hint_at_existing_cursor(cli, foreground.log, &job->options);
+  trilha_status status = trilha_plan_add(&plan, &(trilha_part_spec){.item = job}, &error);
   if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
   trilha_plan_done(&plan);
   trilha_close(foreground.log);
@@ -122,7 +118,7 @@ static int consume(trilha_cli *cli, const trilha_cli_args *args, const trilha_co
 
 static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_cli_exec exec;
-  trilha_consumer_job job = {.exec = &exec};
+  trilha_consumer_job job = {.exec = &exec, .require_full = trilha_cli_has(args, "require-full")};
   int status = take_options(cli, args, &job.options);
   if (status == TRILHA_EXIT_OK) status = take_retry(cli, args, &job.more);
   if (status == TRILHA_EXIT_OK) status = take_concurrency(cli, args, &job);
@@ -132,7 +128,7 @@ static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) 
   if (status == TRILHA_EXIT_OK && exec.argv == NULL) status = trilha_cli_usage(cli, SAY_COMMAND_MISSING);
   trilha_text *types = trilha_cli_values(args, "type", &job.options.type_count);
   job.options.types = types;
-  if (status == TRILHA_EXIT_OK) status = consume(cli, args, &job);
+  if (status == TRILHA_EXIT_OK) status = consume(cli, &job);
   trilha_cli_exec_done(&exec);
   free(types);
   return status;

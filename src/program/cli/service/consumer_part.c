@@ -56,10 +56,11 @@ static trilha_status refuse_patterns(const trilha_config_consumer *declared, tri
 
 static trilha_status read_declared(consumer *c, const trilha_config_consumer *declared, trilha_error *error) {
   const char *slash = strrchr(declared->command[0], '/');
+  const char *program = slash == NULL ? declared->command[0] : slash + 1;
   trilha_cli_init(&c->cli);
   c->exec = (trilha_cli_exec){.cli = &c->cli,
                               .argv = trilha_cli_exec_argv(declared->command),
-                              .name = slash == NULL ? declared->command[0] : slash + 1,
+                              .name = declared->name != NULL ? declared->name : program,
                               .each = declared->each,
                               .timeout_ms = declared->timeout_ms};
   trilha_cli_child_init(&c->exec.child, c->cli.err.fd);
@@ -78,6 +79,7 @@ static trilha_status read_declared(consumer *c, const trilha_config_consumer *de
                                           .concurrency = (unsigned)declared->concurrency,
                                           .window = (unsigned)declared->window,
                                           .order_by = trilha_text_of(declared->order_by)},
+                                 .require_full = declared->require_full,
                                  .exec = &c->exec};
   if (c->types == NULL || c->exec.argv == NULL) return trilha_error_no_memory(error);
   for (size_t i = 0; i < declared->type_count; i++) c->types[i] = trilha_text_of(declared->types[i]);
@@ -124,6 +126,8 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   consumer *c = part->state;
   trilha_consumer *running = NULL;
   trilha_status status = trilha_part_open_log(part, error);
+  if (status == TRILHA_OK && c->job.require_full)
+    status = trilha_require_full_payload(part->log, c->job.options.colonia, (trilha_text){0}, error);
   if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->job.options, &c->job.more, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);

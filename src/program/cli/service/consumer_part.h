@@ -10,6 +10,7 @@ typedef struct trilha_consumer_job {
   trilha_consumer_options options;
   trilha_handler_options more;
   trilha_cli_exec *exec;
+  bool require_full;
 } trilha_consumer_job;
 
 #endif
