@@ -244,9 +244,9 @@ static void committed(void *user, const trilha_event_row *row, trilha_text store
   trilha_async *async = user;
   size_t dropped = 0;
   pthread_mutex_lock(&async->mutex);
-  const bool heard = count_listeners(async, row->tipo) > 0;
+  const bool has_subscribers = count_listeners(async, row->tipo) > 0;
   pthread_mutex_unlock(&async->mutex);
-  if (!heard) return;
+  if (!has_subscribers) return;
   trilha_async_content *content = content_of_row(row, stored_payload, depth);
   pthread_mutex_lock(&async->mutex);
   const trilha_async_node *publish = trilha_async_publish_of(async, row);

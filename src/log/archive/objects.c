@@ -1,4 +1,6 @@
-/* archive/objects: the settings, and verified reads and writes of files wherever they are. */
+/* archive/objects: the settings, and verified reads and writes of files wherever they are.
+ *
+ * The archive's mutex guards the settings. A reader takes a copy and owns it, so no lock is held during I/O. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -243,23 +243,23 @@ static trilha_status ask_program(trilha_cli_receiver *r, trilha_text id, trilha_
 
 /* --- any of them ---------------------------------------------------------------------------------------------- */
 
-static const trilha_cli_receiver_way ways[] = {{"inbox", open_inbox, list_inbox, ask_inbox},
-                                               {"log", open_log, list_log, ask_log},
-                                               {"received", NULL, list_file, ask_file},
-                                               {"exec", NULL, NULL, ask_program}};
+static const trilha_cli_receiver_strategy strategies[] = {{"inbox", open_inbox, list_inbox, ask_inbox},
+                                                          {"log", open_log, list_log, ask_log},
+                                                          {"received", NULL, list_file, ask_file},
+                                                          {"exec", NULL, NULL, ask_program}};
 
-const trilha_cli_receiver_way *trilha_cli_receiver_way_of(const trilha_cli_args *args) {
-  const trilha_cli_receiver_way *chosen = NULL;
-  for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
-    if (!trilha_cli_has(args, ways[i].option)) continue;
+const trilha_cli_receiver_strategy *trilha_cli_receiver_strategy_of(const trilha_cli_args *args) {
+  const trilha_cli_receiver_strategy *chosen = NULL;
+  for (size_t i = 0; i < sizeof strategies / sizeof strategies[0]; i++) {
+    if (!trilha_cli_has(args, strategies[i].option)) continue;
     if (chosen != NULL) return NULL;
-    chosen = &ways[i];
+    chosen = &strategies[i];
   }
   return chosen;
 }
 
 trilha_status trilha_cli_receiver_list(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
-  trilha_status status = r->way->list == NULL ? TRILHA_OK : r->way->list(r, since_us, error);
+  trilha_status status = r->strategy->list == NULL ? TRILHA_OK : r->strategy->list(r, since_us, error);
   if (status != TRILHA_OK || r->count == 0) return status;
   qsort(r->received, r->count, sizeof *r->received, by_id);
   size_t last = 0;
@@ -292,7 +292,7 @@ trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbo
   }
   /* It may have arrived before the list begins, or since the list was read. */
   trilha_cli_answer answer;
-  trilha_status status = r->way->ask(r, message->message_id, &answer, error);
+  trilha_status status = r->strategy->ask(r, message->message_id, &answer, error);
   *ret_has = status == TRILHA_OK && strcmp(answer.fact, "Unknown") != 0;
   return status;
 }

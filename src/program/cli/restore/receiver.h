@@ -19,7 +19,7 @@ typedef struct trilha_cli_receiver {
   trilha_cli *cli;
   const trilha_cli_args *args;
   trilha_outbox *outbox; /* the producer's */
-  const struct trilha_cli_receiver_way *way;
+  const struct trilha_cli_receiver_strategy *strategy;
   trilha_outbox *inbox;
   trilha *log;
   trilha_receiver_history history; /* empty unless it is an inbox or a log */
@@ -33,16 +33,16 @@ typedef struct trilha_cli_answer {
   char at[TRILHA_TIMESTAMP_SIZE]; /* "": unknown */
 } trilha_cli_answer;
 
-typedef struct trilha_cli_receiver_way {
+typedef struct trilha_cli_receiver_strategy {
   const char *option;
   trilha_status (*open)(trilha_cli_receiver *r, trilha_error *error);
   /* Adds what it received since a time, if it can tell. */
   trilha_status (*list)(trilha_cli_receiver *r, int64_t since_us, trilha_error *error);
   trilha_status (*ask)(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer, trilha_error *error);
-} trilha_cli_receiver_way;
+} trilha_cli_receiver_strategy;
 
 /* NULL unless exactly one of the options is given. */
-const trilha_cli_receiver_way *trilha_cli_receiver_way_of(const trilha_cli_args *args);
+const trilha_cli_receiver_strategy *trilha_cli_receiver_strategy_of(const trilha_cli_args *args);
 /* Fills and sorts `received`. */
 trilha_status trilha_cli_receiver_list(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) TRILHA_MUST_USE;
 /* The entry of `received`, or NULL. */

@@ -111,7 +111,7 @@ static trilha_status ask_unsettled(void *user, trilha_text id, trilha_error *err
     one.operand_count = 1;
     return trilha_cli_outbox_ask(receiver->cli, &one, receiver->outbox, error);
   }
-  status = receiver->way->ask(receiver, id, &answer, error);
+  status = receiver->strategy->ask(receiver, id, &answer, error);
   if (status != TRILHA_OK) return status;
   const trilha_outbox_receipt receipt = {.message_id = id,
                                          .destination = r->found.destination,
@@ -230,7 +230,8 @@ static void print_summary(const reconciler *r) {
 static trilha_status compare(reconciler *r, trilha_restore *restore, trilha_error *error) {
   trilha_restore_state state = {.size = sizeof state};
   trilha_status status = trilha_restore_status(restore, &state, error);
-  if (status == TRILHA_OK && r->receiver.way->open != NULL) status = r->receiver.way->open(&r->receiver, error);
+  if (status == TRILHA_OK && r->receiver.strategy->open != NULL)
+    status = r->receiver.strategy->open(&r->receiver, error);
   if (status == TRILHA_OK) status = choose_start(r, &state, error);
   if (status != TRILHA_OK) return status;
   status = trilha_cli_receiver_list(&r->receiver, r->missing_since_us != NEVER ? r->missing_since_us : r->lost_since_us,
@@ -247,11 +248,12 @@ static trilha_status reconcile(trilha_cli *cli, const trilha_cli_args *args, tri
                                trilha_error *error) {
   char user[256];
   trilha_restore *restore = NULL;
-  reconciler r = {.receiver = {.cli = cli, .args = args, .outbox = outbox, .way = trilha_cli_receiver_way_of(args)},
-                  .found = {.size = sizeof r.found,
-                            .destination = trilha_cli_text(args, "destination"),
-                            .user = trilha_cli_user(user, sizeof user),
-                            .missing = -1}};
+  reconciler r = {
+      .receiver = {.cli = cli, .args = args, .outbox = outbox, .strategy = trilha_cli_receiver_strategy_of(args)},
+      .found = {.size = sizeof r.found,
+                .destination = trilha_cli_text(args, "destination"),
+                .user = trilha_cli_user(user, sizeof user),
+                .missing = -1}};
   trilha_status status = trilha_restore_of_outbox(outbox, &restore, error);
   if (status == TRILHA_OK) status = compare(&r, restore, error);
   trilha_restore_free(restore);
@@ -262,7 +264,7 @@ static trilha_status reconcile(trilha_cli *cli, const trilha_cli_args *args, tri
 static int run_reconcile(trilha_cli *cli, const trilha_cli_args *args) {
   int64_t since_us = 0;
   if (!trilha_cli_has(args, "destination")) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  if (trilha_cli_receiver_way_of(args) == NULL) return trilha_cli_usage(cli, SAY_ONE_WAY);
+  if (trilha_cli_receiver_strategy_of(args) == NULL) return trilha_cli_usage(cli, SAY_ONE_WAY);
   if (trilha_cli_has(args, "since") && !trilha_timestamp_parse(trilha_cli_text(args, "since"), &since_us))
     return trilha_cli_usage(cli, SAY_BAD_SINCE);
   trilha_cli_interrupt_install();
