@@ -165,10 +165,11 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
     return status;
   }
   if (w->signer.count == 0)
-    trilha_emit(&w->diagnostics, TRILHA_WARNING, "webhook.unsigned",
-                "the webhook has no secret, so its messages are not signed: give it one (--secret-file, or secret_file "
-                "in trilha.yaml)",
-                NULL);
+    trilha_emit(
+        &w->diagnostics, TRILHA_WARNING, "webhook.unsigned",
+        "the webhook has no secret, so its messages are not signed: give it one (--secret-file for `worker run`, "
+        "secret_file for `serve`)",
+        NULL);
   *ret_webhook = w;
   return TRILHA_OK;
 }
