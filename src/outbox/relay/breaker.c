@@ -17,8 +17,8 @@ enum {
   ANSWERING_DOUBLINGS = 3, /* of the pause, while the destination answers: good messages may wait behind bad ones */
   CHOSEN_DOUBLINGS = 4,    /* of a pause that the transport chose */
   DOUBLINGS = 20,
-  PROBES_A_BURST = 25, /* without a pause between them */
-  HOLD_BACKOFFS = 4    /* a refused head waits up to this many backoffs for each held lane */
+  RETRIES_A_RUN = 25, /* probes of messages that failed before, in a relay that ends when nothing is due */
+  HOLD_BACKOFFS = 4   /* a refused head waits up to this many backoffs for each held lane */
 };
 
 static bool is_among(const char *code, const char *const *codes) {
@@ -85,15 +85,12 @@ static int64_t pause_ms(const trilha_stored_breaker *b, const trilha_failure *f,
   return pause < TRILHA_BREAKER_PAUSE_MS_MAX ? pause : TRILHA_BREAKER_PAUSE_MS_MAX;
 }
 
-/* Good messages may wait behind new ones that each cause an error, so those are probed in bursts.
- *
- * A relay that ends when nothing is due would leave one message to each later run. So while the destination answers, it
- * probes every new message without a pause, and one burst of those that failed before. Overtime ends a busy run. */
+/* A relay that ends when nothing is due would leave one message to each later run. So while the destination answers, it
+ * probes without a pause: every new message, and some of those that failed before. Overtime ends a busy run. */
 static int64_t gate_ms(const trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options) {
-  const bool is_new = f->failed_before_us == 0, in_burst = !f->probe || b->probes % PROBES_A_BURST != 0;
-  const bool goes_on = options->once ? f->answered && (is_new || in_burst) && !f->overtime
-                                     : f->kind == TRILHA_FAILURE_ERROR && is_new && in_burst;
-  return (goes_on && f->pause_ms == 0) || f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options);
+  const bool retried_enough = f->probe && f->failed_before_us != 0 && b->probes % RETRIES_A_RUN == 0;
+  const bool goes_on = options->once && f->answered && f->pause_ms == 0 && !retried_enough && !f->overtime;
+  return goes_on || f->retry_after_ms > 0 ? 0 : pause_ms(b, f, options);
 }
 
 int64_t trilha_stored_breaker_delay_ms(const trilha_stored_breaker *b, const trilha_failure *f,

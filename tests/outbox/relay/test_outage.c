@@ -299,37 +299,6 @@ static void a_run_reaches_the_good_messages_behind_those_that_cause_errors(void 
   close_scene(s);
 }
 
-static int64_t probes_before_a_pause(const scene *s) {
-  /* The pause is a minute, and the lease of a probe in flight is ten. */
-  return trilha_producer_count(
-      &s->p,
-      s->p.pg != NULL
-          ? "SELECT coalesce(max(probes), -1) FROM {p}outbox_breaker WHERE probe_at - now() BETWEEN '5 s' AND '2 min'"
-          : "SELECT coalesce(max(probes), -1) FROM {p}outbox_breaker WHERE probe_us / 1000000 - unixepoch() BETWEEN 5 "
-            "AND 120");
-}
-
-static void expect_burst(void **state, trilha_status status, int probes) {
-  scene *s = open_scene(*state, "bad", status);
-  s->options.lease_ms = 600000;
-  never_retry(s);
-  fill(s, "bad", 100, 1);
-  running r = start(s, 1);
-  WAIT_UNTIL(probes_before_a_pause(s) >= 0);
-  stop(&r);
-  assert_int_equal(probes_before_a_pause(s), probes);
-  assert_int_equal(dead(s), 0);
-  close_scene(s);
-}
-
-static void new_messages_that_cause_errors_are_probed_in_bursts(void **state) {
-  expect_burst(state, TRILHA_INTERNAL, 25);
-}
-
-static void a_destination_that_is_down_gets_no_burst(void **state) {
-  expect_burst(state, TRILHA_UNAVAILABLE, 0);
-}
-
 static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **state) {
   scene *s = open_scene(*state, "bad", TRILHA_INVALID);
   never_retry(s);
@@ -580,8 +549,6 @@ int main(void) {
       TEST(refusals_delay_no_other_message_and_die_once_one_is_accepted),
       TEST(a_run_reaches_the_good_messages_behind_those_that_cause_errors),
       TEST(a_run_tries_every_new_message_and_a_later_one_probes_a_few),
-      TEST(new_messages_that_cause_errors_are_probed_in_bursts),
-      TEST(a_destination_that_is_down_gets_no_burst),
       TEST(a_second_refusal_is_final_also_while_new_refusals_are_held),
       TEST(a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again),
       TEST(a_high_threshold_loses_no_last_attempt_to_an_outage),
