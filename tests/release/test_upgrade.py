@@ -138,21 +138,26 @@ def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgrade
     upgrade_and_use("0.2.0")
 
 
-def test_an_older_backup_gets_its_outbox_id_again_and_a_copy_elsewhere_does_not():
-    """The log detects reused aggregate sequences by this id."""
-    def upgraded_id(site):
-        site.load_fixture()
-        site.upgrade()
-        return site.query("SELECT outbox_id FROM {p}outbox_state")[0]["outbox_id"]
+def upgraded_outbox_id(site, release):
+    """Replaces the database. The log detects reused aggregate sequences by this id."""
+    if site.postgres:
+        site.execute("DROP OWNED BY CURRENT_USER CASCADE")
+    for path in site.path.glob("trilha.db*"):
+        path.unlink()
+    site.load_fixture(release)
+    site.upgrade()
+    return site.query("SELECT outbox_id FROM {p}outbox_state")[0]["outbox_id"]
 
+
+def test_a_backup_of_0_2_0_gets_its_outbox_id_again_and_a_copy_elsewhere_does_not():
     with Deployment(STORE, PROGRAM) as site, Deployment(STORE, PROGRAM) as elsewhere:
-        first = upgraded_id(site)
-        if site.postgres:
-            site.execute("DROP OWNED BY CURRENT_USER CASCADE")
-        for path in site.path.glob("trilha.db*"):
-            path.unlink()
-        assert upgraded_id(site) == first > 0
-        assert upgraded_id(elsewhere) != first
+        first, restored, copied = (upgraded_outbox_id(place, "0.2.0") for place in (site, site, elsewhere))
+        assert 0 < first == restored != copied, (first, restored, copied)
+
+
+def test_copies_of_a_template_of_0_1_0_get_their_own_outbox_ids_under_one_name():
+    with Deployment(STORE, PROGRAM) as site:
+        assert len({upgraded_outbox_id(site, "0.1.0") for _ in range(2)}) == 2
 
 
 @tap.only_if(STORE == "sqlite")

@@ -3,10 +3,10 @@
 -- Positive and random. A backup or a copy keeps it; an outbox that is installed again gets another.
 ALTER TABLE {{p}}outbox_state ADD COLUMN outbox_id bigint NOT NULL DEFAULT 1;
 UPDATE {{p}}outbox_state SET outbox_id = ('x' || pg_catalog.left(pg_catalog.replace(pg_catalog.gen_random_uuid()::text, '-', ''), 15))::bit(60)::bigint + 1;
--- An upgraded outbox derives its id, so that an older backup gets the same one when it is upgraded in its place.
+-- An upgraded outbox derives its id from when it got release 0.2.0, so that a backup of that release gets the same one when it is upgraded in its place.
 UPDATE {{p}}outbox_state SET outbox_id = ('x' || pg_catalog.left(pg_catalog.encode(pg_catalog.sha256(
         pg_catalog.convert_to(pg_catalog.current_database() || '{{p}}', 'UTF8')
-        || (SELECT pg_catalog.timestamptz_send(pg_catalog.min(m.applied_at)) FROM {{p}}outbox_migration m)), 'hex'), 15))::bit(60)::bigint + 1
+        || (SELECT pg_catalog.timestamptz_send(m.applied_at) FROM {{p}}outbox_migration m WHERE m.name = '20261225010000_outbox_duties')), 'hex'), 15))::bit(60)::bigint + 1
 WHERE EXISTS (SELECT FROM {{p}}outbox_destination);
 
 -- The numbers under which messages go to one destination, which had their own from before a restore. Other destinations may have accepted the same messages,

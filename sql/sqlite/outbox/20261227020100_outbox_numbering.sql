@@ -3,10 +3,11 @@
 -- Positive and random. A backup or a copy keeps it; an outbox that is installed again gets another.
 ALTER TABLE {{p}}outbox_state ADD COLUMN outbox_id INTEGER NOT NULL DEFAULT 1;
 UPDATE {{p}}outbox_state SET outbox_id = (random() & 0x0fffffffffffffff) + 1;
--- An upgraded outbox derives its id, so that an older backup gets the same one when it is upgraded in its place.
+-- An upgraded outbox derives its id from when it got release 0.2.0, so that a backup of that release gets the same one when it is upgraded in its place.
 -- SQLite has no hash function. The modulus is the prime 2^53 - 111, so no product overflows.
 UPDATE {{p}}outbox_state SET outbox_id = (WITH RECURSIVE hashed(rest, hash) AS (
-        SELECT d.file || ' {{p}}' || (SELECT min(m.applied_us) FROM {{p}}outbox_migration m), 0 FROM pragma_database_list d WHERE d.name = 'main'
+        SELECT d.file || ' {{p}}' || m.applied_us, 0 FROM pragma_database_list d, {{p}}outbox_migration m
+        WHERE d.name = 'main' AND m.name = '20261225020000_outbox_state'
         UNION ALL SELECT substr(rest, 2), (hash * 521 + unicode(rest)) % 9007199254740881 FROM hashed WHERE rest <> '')
     SELECT hash + 1 FROM hashed WHERE rest = '')
 WHERE EXISTS (SELECT 1 FROM {{p}}outbox_destination);
