@@ -6,29 +6,14 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "base/periodic.h"
 #include "base/uuid.h"
 #include "consumer/call.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
 enum { TRILHA_CURSOR_FLUSH_MS = 100 };  /* after a flushed cursor move, the next ones skip the flush for so long */
 enum { TRILHA_LONG_RUNNING_MS = 1000 }; /* from which a running handler is shown to operators */
-
-/* heartbeat.c: calls renew every so often on a thread of its own, until it says false or the heartbeat is stopped,
- * which waits for a call that is under way. */
-typedef struct trilha_heartbeat {
-  int64_t every_ms;
-  bool (*renew)(void *user);
-  void *user;
-  pthread_t thread;
-  bool running;
-  pthread_mutex_t mutex;
-  pthread_cond_t wake;
-  bool end;
-} trilha_heartbeat;
-trilha_status trilha_heartbeat_start(trilha_heartbeat *h, int64_t every_ms, bool (*renew)(void *user), void *user,
-                                     trilha_error *err);
-/* Nothing when it is not running. */
-void trilha_heartbeat_stop(trilha_heartbeat *h);
+#define TRILHA_NO_HEARTBEAT "the lease's heartbeat thread could not be started"
 
 /* The events that may have ended the previous holder's process (crash.c). */
 typedef struct trilha_suspects {
@@ -83,7 +68,6 @@ struct trilha_consumer {
   _Atomic bool paused;               /* an operator paused the colony: the turn ends, and what succeeded is stored */
   bool (*stalled_until)(void *user); /* not NULL: its handlers cannot start, so the turn ends */
   trilha_lease lease;
-  trilha_heartbeat heartbeat;
   trilha_current_call current;
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */

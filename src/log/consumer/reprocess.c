@@ -29,12 +29,12 @@ static trilha_deadline soon(void) {
 typedef struct holding {
   const trilha_reprocessor *r;
   int64_t lease_ms;
-  trilha_heartbeat heartbeat;
+  trilha_periodic heartbeat;
   pthread_mutex_t mutex; /* guards id and token */
   int64_t id, token;     /* id 0: none now */
 } holding;
 
-static bool renew(void *user) {
+static trilha_interval renew(void *user) {
   holding *h = user;
   trilha_error ignored = {
       0}; /* a store that does not answer; or it was settled meanwhile, or is lost: settling tells */
@@ -44,7 +44,7 @@ static bool renew(void *user) {
   if (id != 0)
     (void)!h->r->store->delivery->dead_letter_extend(h->r->store, id, token, h->lease_ms,
                                                      trilha_deadline_in_ms(h->lease_ms / 3), &ignored);
-  return true;
+  return (trilha_interval){.ms = h->lease_ms / 3};
 }
 
 static void hold(holding *h, int64_t id, int64_t token) {
@@ -54,17 +54,18 @@ static void hold(holding *h, int64_t id, int64_t token) {
   pthread_mutex_unlock(&h->mutex);
 }
 
+static void holding_end(holding *h) {
+  trilha_periodic_done(&h->heartbeat);
+  pthread_mutex_destroy(&h->mutex);
+}
+
 static trilha_status holding_begin(holding *h, const trilha_reprocessor *r, int64_t lease_ms, trilha_error *err) {
   *h = (holding){.r = r, .lease_ms = lease_ms == 0 ? TAKE_LEASE_MS : lease_ms};
   pthread_mutex_init(&h->mutex, NULL);
-  trilha_status status = trilha_heartbeat_start(&h->heartbeat, h->lease_ms / 3, renew, h, err);
-  if (status != TRILHA_OK) pthread_mutex_destroy(&h->mutex);
+  trilha_periodic_init(&h->heartbeat, renew, h);
+  trilha_status status = trilha_periodic_start(&h->heartbeat, h->lease_ms / 3, TRILHA_NO_HEARTBEAT, err);
+  if (status != TRILHA_OK) holding_end(h);
   return status;
-}
-
-static void holding_end(holding *h) {
-  trilha_heartbeat_stop(&h->heartbeat);
-  pthread_mutex_destroy(&h->mutex);
 }
 
 /* --- the dead-letter queue as a feed ---------------------------------------------------------------------------- */

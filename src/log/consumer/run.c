@@ -140,7 +140,7 @@ trilha_status trilha_consumer_lease_lost(trilha_error *err) {
                           "the lease was taken over, or the database lacks an earlier write of this consumer");
 }
 
-static bool renew(void *user);
+static trilha_interval renew(void *user);
 
 /* True: the next attempt is not due yet, or the turn is over. */
 static bool wait_to_retry(trilha_consumer *c) {
@@ -148,7 +148,7 @@ static bool wait_to_retry(trilha_consumer *c) {
   const int64_t wait_ms = trilha_consumer_retry_wait_ms(c, TRILHA_CONSUMER_WAIT_MS);
   if (wait_ms > 0) trilha_consumer_pause(c, wait_ms);
   /* An operator may have moved the cursor past the event meanwhile, which voids the token. */
-  return wait_ms > 0 || !renew(c);
+  return wait_ms > 0 || renew(c).never;
 }
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
@@ -268,20 +268,21 @@ trilha_running trilha_consumer_running(const trilha_consumer *c) {
   return (trilha_running){ms >= TRILHA_LONG_RUNNING_MS ? sequence_number : 0, ms};
 }
 
-static bool renew(void *user) {
+static trilha_interval renew(void *user) {
   trilha_consumer *c = user;
   trilha_error error = {0};
   int64_t lease_ms = c->options.lease_ms;
   trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, trilha_consumer_running(c),
                                                          trilha_deadline_in_ms(lease_ms / 3), &error);
   /* A paused colony's lease is not renewed, but its token stays valid. */
-  if (status == TRILHA_CONFLICT && trilha_consumer_check_pause(c, NULL) != TRILHA_OK) return true;
+  if (status == TRILHA_CONFLICT && trilha_consumer_check_pause(c, NULL) != TRILHA_OK)
+    return (trilha_interval){.ms = lease_ms / 3};
   /* A store that does not answer is not a lost lease: the next cursor move tells. */
   if (status == TRILHA_CONFLICT && !atomic_load(&c->paused)) {
     atomic_store(&c->lost, true);
     say_lost(c, &error);
   }
-  return !atomic_load(&c->lost);
+  return (trilha_interval){.ms = lease_ms / 3, .never = atomic_load(&c->lost)};
 }
 
 /* A cursor table that is dropped under a running consumer first shows as some error of the store. */
@@ -296,14 +297,16 @@ static void prefer_cursor_problem(trilha_consumer *c, trilha_error *error) {
 /* One turn as the holder. */
 static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_error own = {0};
-  trilha_status status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, &own);
+  trilha_periodic heartbeat;
+  trilha_periodic_init(&heartbeat, renew, c);
+  trilha_status status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, &own);
   /* Again for each turn: a failover may have lost the colony's registration. */
   if (status == TRILHA_OK) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
   if (status == TRILHA_OK) status = c->forwarder != NULL ? trilha_kafka_forward(c, &own) : follow(c, p, &own);
   trilha_error ignored = {0};
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);
-  trilha_heartbeat_stop(&c->heartbeat);
+  trilha_periodic_done(&heartbeat);
   prefer_cursor_problem(c, &own);
   let_go(c);
   return trilha_error_copy(err, &own);

@@ -3,13 +3,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/error.h"
-#include "base/wait.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
-#include "os/os.h"
 
 enum { LOOK_MS = 1000, LEASE_MS = 30000, RENEW_MS = 10000, STORE_MS = 10000 };
 
@@ -25,12 +22,9 @@ typedef struct watched {
 struct trilha_service {
   trilha_reprocessor r;
   char grupo[128]; /* "live HOLDER": of this handle alone */
-  pthread_t thread;
+  trilha_periodic task;
   pthread_mutex_t mutex; /* guards what follows; never held across the store or a handler */
-  pthread_cond_t wake;
-  watched *first; /* only grows: a colony is watched as long as the handle lives */
-  bool running, news;
-  _Atomic bool end;
+  watched *first;        /* only grows: a colony is watched as long as the handle lives */
 };
 
 static trilha_deadline soon(void) {
@@ -93,7 +87,7 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
                               .types = types,
                               .type_count = type_count,
                               .until_drain = true,
-                              .stop = &s->end};
+                              .stop = &s->task.stopping};
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&s->r, &w->lease, &how, &done, err);
   /* An answer would say that every row was tried. */
@@ -120,29 +114,16 @@ static void look_after(trilha_service *s, watched *w) {
 
 /* --- the thread ------------------------------------------------------------------------------------------------ */
 
-static void sleep_until_news(trilha_service *s) {
-  trilha_deadline next = trilha_deadline_in_ms(LOOK_MS);
-  pthread_mutex_lock(&s->mutex);
-  while (!atomic_load(&s->end) && !s->news && trilha_cond_wait(&s->wake, &s->mutex, next)) continue;
-  s->news = false;
-  pthread_mutex_unlock(&s->mutex);
-}
-
-static void *work(void *user) {
+static trilha_interval work(void *user) {
   trilha_service *s = user;
-  while (!atomic_load(&s->end)) {
-    pthread_mutex_lock(&s->mutex);
-    watched *w = s->first; /* new ones come in front; none ever goes */
-    pthread_mutex_unlock(&s->mutex);
-    for (; w != NULL && !atomic_load(&s->end); w = w->next) look_after(s, w);
-    sleep_until_news(s);
-  }
-  for (watched *w = s->first; w != NULL; w = w->next) give_lease_back(s, w);
-  return NULL;
+  pthread_mutex_lock(&s->mutex);
+  watched *w = s->first; /* new ones come in front; none ever goes */
+  pthread_mutex_unlock(&s->mutex);
+  for (; w != NULL && !atomic_load(&s->task.stopping); w = w->next) look_after(s, w);
+  return (trilha_interval){.ms = LOOK_MS};
 }
 
 trilha_status trilha_service_watch(trilha_service *s, trilha_text colonia, trilha_error *err) {
-  int failed = 0;
   watched *fresh = calloc(1, sizeof *fresh);
   char *name = calloc(colonia.size + 1, 1);
   if (fresh == NULL || name == NULL) {
@@ -158,18 +139,15 @@ trilha_status trilha_service_watch(trilha_service *s, trilha_text colonia, trilh
   if (w == NULL) {
     fresh->next = s->first;
     s->first = fresh;
-    s->news = true;
-    pthread_cond_signal(&s->wake);
+    trilha_periodic_wake(&s->task, true);
   }
-  if (!s->running) failed = trilha_os_thread_start(&s->thread, work, s); /* also where an earlier call was refused it */
-  s->running = s->running || failed == 0;
+  const trilha_status status = trilha_periodic_start(&s->task, 0, "a thread could not be started", err);
   pthread_mutex_unlock(&s->mutex);
   if (w != NULL) {
     free(name);
     free(fresh);
   }
-  if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a thread could not be started");
+  return status;
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------ */
@@ -181,7 +159,7 @@ trilha_status trilha_service_new(const trilha_reprocessor *r, trilha_service **r
   s->r = *r;
   trilha_consumer_name_holder(holder, sizeof holder);
   snprintf(s->grupo, sizeof s->grupo, "live %s", holder);
-  trilha_cond_init(&s->wake);
+  trilha_periodic_init(&s->task, work, s);
   pthread_mutex_init(&s->mutex, NULL);
   *ret_service = s;
   return TRILHA_OK;
@@ -189,17 +167,14 @@ trilha_status trilha_service_new(const trilha_reprocessor *r, trilha_service **r
 
 void trilha_service_free(trilha_service *s) {
   if (s == NULL) return;
-  pthread_mutex_lock(&s->mutex);
-  atomic_store(&s->end, true);
-  pthread_cond_signal(&s->wake);
-  pthread_mutex_unlock(&s->mutex);
-  if (s->running) pthread_join(s->thread, NULL);
+  const bool was_running = trilha_periodic_stop(&s->task);
   for (watched *w = s->first, *next; w != NULL; w = next) {
     next = w->next;
+    if (was_running) give_lease_back(s, w);
     free(w->colonia);
     free(w);
   }
-  pthread_cond_destroy(&s->wake);
+  trilha_periodic_done(&s->task);
   pthread_mutex_destroy(&s->mutex);
   free(s);
 }

@@ -12,13 +12,14 @@ struct trilha_dead_letter_watch {
   trilha_diagnostics diagnostics;
   trilha_dead_letters_callback callback;
   void *user;
-  trilha_heartbeat thread;
+  trilha_periodic task;
+  trilha_interval interval;
   int64_t count, id_sum; /* of the rows that the callback has acknowledged */
   bool failing;          /* the last poll failed, and that was logged */
   char colonia[];
 };
 
-static bool poll_once(void *user) {
+static trilha_interval poll_once(void *user) {
   trilha_dead_letter_watch *w = user;
   trilha_error error = {0};
   int64_t count = 0, id_sum = 0;
@@ -32,12 +33,12 @@ static bool poll_once(void *user) {
                 "pending dead letters cannot be counted; the watch keeps trying", &fields);
   }
   w->failing = status != TRILHA_OK;
-  if (w->failing || (count == w->count && id_sum == w->id_sum)) return true;
+  if (w->failing || (count == w->count && id_sum == w->id_sum)) return w->interval;
   if (count == 0 || w->callback(w->user, w->colonia, count) == TRILHA_OK) {
     w->count = count;
     w->id_sum = id_sum;
   }
-  return true;
+  return w->interval;
 }
 
 trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
@@ -52,16 +53,18 @@ trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text coloni
   w->callback = callback;
   w->user = user;
   memcpy(w->colonia, colonia.data, colonia.size);
-  status = trilha_heartbeat_start(&w->thread, interval_ms == 0 ? INTERVAL_MS : interval_ms, poll_once, w, err);
+  w->interval.ms = interval_ms == 0 ? INTERVAL_MS : interval_ms;
+  trilha_periodic_init(&w->task, poll_once, w);
+  status = trilha_periodic_start(&w->task, w->interval.ms, "dead letters cannot be watched", err);
   if (status == TRILHA_OK)
     *ret_watch = w;
   else
-    free(w);
+    trilha_watch_stop(w);
   return status;
 }
 
 void trilha_watch_stop(trilha_dead_letter_watch *take_watch) {
   if (take_watch == NULL) return;
-  trilha_heartbeat_stop(&take_watch->thread);
+  trilha_periodic_done(&take_watch->task);
   free(take_watch);
 }

@@ -16,7 +16,6 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
-#include "base/wait.h"
 #include "os/os.h"
 #include "serve/serve_internal.h"
 
@@ -46,10 +45,7 @@ struct trilha_alerts {
   pid_t child;       /* 0: none */
   size_t about;      /* what it tells */
   int64_t child_until_ns;
-  pthread_t thread;
-  pthread_mutex_t mutex; /* ended */
-  pthread_cond_t changed;
-  bool ended;
+  trilha_periodic task;
 };
 
 static const char *const NAMES[ALERTS] = {"dead_letters", "cursor",       "store",         "outbox",
@@ -226,29 +222,17 @@ static bool attend(trilha_alerts *a) {
   return false;
 }
 
-static void tick(trilha_alerts *a) {
+static trilha_interval tick(void *user) {
+  trilha_alerts *a = user;
   look(a);
-  if (attend(a)) return;
-  for (size_t i = 0; i < ALERTS; i++) {
+  const bool is_busy = attend(a);
+  for (size_t i = 0; i < ALERTS && !is_busy; i++) {
     alert *changed = &a->alerts[i];
     if (changed->firing == changed->told || trilha_clock_monotonic_ns() < changed->again_ns) continue;
     begin(a, i);
-    return;
+    break;
   }
-}
-
-static void *alert_loop(void *user) {
-  trilha_alerts *a = user;
-  pthread_mutex_lock(&a->mutex);
-  while (!a->ended) {
-    pthread_mutex_unlock(&a->mutex);
-    tick(a);
-    int64_t at_ns = trilha_clock_monotonic_ns() + TICK_MS * INT64_C(1000000);
-    pthread_mutex_lock(&a->mutex);
-    if (!a->ended) trilha_cond_wait(&a->changed, &a->mutex, (trilha_deadline){at_ns});
-  }
-  pthread_mutex_unlock(&a->mutex);
-  return NULL;
+  return (trilha_interval){.ms = TICK_MS};
 }
 
 static char **words_of(const trilha_text *words, size_t count) {
@@ -263,14 +247,6 @@ static char **words_of(const trilha_text *words, size_t count) {
   return argv;
 }
 
-static void alerts_free(trilha_alerts *a) {
-  for (size_t i = 0; a->argv != NULL && a->argv[i] != NULL; i++) free(a->argv[i]);
-  free(a->argv);
-  pthread_cond_destroy(&a->changed);
-  pthread_mutex_destroy(&a->mutex);
-  free(a);
-}
-
 trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outboxes, const trilha_config *config,
                                   const trilha_diagnostics *diagnostics, trilha_alerts **ret_alerts,
                                   trilha_error *err) {
@@ -279,8 +255,7 @@ trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outb
   if (count == 0) return TRILHA_OK;
   trilha_alerts *a = calloc(1, sizeof *a);
   if (a == NULL) return trilha_error_no_memory(err);
-  trilha_cond_init(&a->changed);
-  pthread_mutex_init(&a->mutex, NULL);
+  trilha_periodic_init(&a->task, tick, a);
   a->monitor = monitor;
   a->health_ms = trilha_config_number(config, TRILHA_SETTING_ALERTS_HEALTH_MS);
   a->outboxes = outboxes;
@@ -288,25 +263,23 @@ trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outb
   a->diagnostics = diagnostics;
   a->alert_at = trilha_config_number(config, TRILHA_SETTING_DEAD_LETTERS_ALERT_AT);
   a->argv = words_of(words, count);
-  int code = a->argv == NULL ? ENOMEM : trilha_os_thread_start(&a->thread, alert_loop, a);
-  if (code != 0) {
-    alerts_free(a);
-    return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", code, "the alert command cannot be run");
-  }
-  *ret_alerts = a;
-  return TRILHA_OK;
+  trilha_status status = a->argv == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_periodic_start(&a->task, 0, "the alert command cannot be run", err);
+  if (status == TRILHA_OK)
+    *ret_alerts = a;
+  else
+    trilha_alerts_stop(a);
+  return status;
 }
 
 void trilha_alerts_stop(trilha_alerts *a) {
   if (a == NULL) return;
-  pthread_mutex_lock(&a->mutex);
-  a->ended = true;
-  pthread_cond_signal(&a->changed);
-  pthread_mutex_unlock(&a->mutex);
-  pthread_join(a->thread, NULL);
+  trilha_periodic_done(&a->task);
   if (a->child != 0) {
     kill(-a->child, SIGKILL);
     (void)!waitpid(a->child, NULL, 0);
   }
-  alerts_free(a);
+  for (size_t i = 0; a->argv != NULL && a->argv[i] != NULL; i++) free(a->argv[i]);
+  free(a->argv);
+  free(a);
 }

@@ -10,21 +10,17 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
-#include "base/wait.h"
+#include "base/periodic.h"
 #include "fetch/fetch.h"
-#include "os/os.h"
 
 enum { FETCH_MS = 10000, LEAST_S = 60, REFRESH_S = 300 };
+static const trilha_interval INTERVAL = {.ms = REFRESH_S * INT64_C(1000), .woken_ms = LEAST_S * INT64_C(1000)};
 
 struct trilha_jwks {
   char *url, *ca_file, *proxy, *proxy_ca_file;
   const trilha_diagnostics *diagnostics;
   atomic_uint algorithms; /* allowed for tokens; only for warnings */
-  pthread_t thread;
-  atomic_bool ended; /* also ends a fetch under way */
-  pthread_mutex_t mutex;
-  pthread_cond_t changed;
-  bool wanted, urgent;
+  trilha_periodic task;
   atomic_int_fast64_t fetched_s; /* Unix time of the last set that was taken over; 0: none yet */
   pthread_rwlock_t lock;
   trilha_keys *keys; /* under lock; NULL: none yet */
@@ -61,7 +57,8 @@ void trilha_keys_report(const trilha_keys *keys, unsigned algorithms, const tril
               &fields);
 }
 
-static void fetch_once(trilha_jwks *j) {
+static trilha_interval fetch_once(void *user) {
+  trilha_jwks *j = user;
   TRILHA_BUFFER_SCOPED body;
   trilha_buffer_init(&body, 0);
   trilha_error error = {0};
@@ -72,14 +69,14 @@ static void fetch_once(trilha_jwks *j) {
                                         .proxy = {j->proxy, j->proxy_ca_file},
                                         .answer_bytes_max = TRILHA_KEY_FILE_MAX,
                                         .timeout_ms = FETCH_MS,
-                                        .stop = &j->ended};
+                                        .stop = &j->task.stopping};
   trilha_status status = trilha_fetch(&request, &body, &error);
   if (status == TRILHA_OK) status = trilha_keys_new(&keys, &error);
   if (status == TRILHA_OK)
     status = trilha_keys_add_set(keys, trilha_buffer_text(&body), "serve.access.jwks_url", &error);
-  if (atomic_load(&j->ended)) {
+  if (atomic_load(&j->task.stopping)) {
     trilha_keys_free(keys);
-    return;
+    return INTERVAL;
   }
   if (status == TRILHA_OK) trilha_keys_report(keys, atomic_load(&j->algorithms), j->diagnostics);
   say(j, status, keys == NULL ? 0 : trilha_keys_count(keys), &error);
@@ -92,31 +89,7 @@ static void fetch_once(trilha_jwks *j) {
     atomic_store(&j->fetched_s, trilha_clock_wall_us() / 1000000);
   }
   trilha_keys_free(keys);
-}
-
-/* Until the next fetch is due: regularly; when it is wanted, not before LEAST_S have passed; when it is urgent, at
- * once. */
-static bool wait_for_turn(trilha_jwks *j) {
-  const int64_t began_s = trilha_clock_monotonic_ns() / 1000000000;
-  pthread_mutex_lock(&j->mutex);
-  int timed_out = 0;
-  while (!atomic_load(&j->ended) && !j->urgent && timed_out == 0) {
-    bool wanted = j->wanted;
-    timed_out =
-        !trilha_cond_wait(&j->changed, &j->mutex,
-                          (trilha_deadline){(began_s + 1 + (j->wanted ? LEAST_S : REFRESH_S)) * INT64_C(1000000000)});
-    if (wanted != j->wanted) timed_out = 0;
-  }
-  j->wanted = j->urgent = false;
-  pthread_mutex_unlock(&j->mutex);
-  return !atomic_load(&j->ended);
-}
-
-static void *fetch_loop(void *user) {
-  trilha_jwks *j = user;
-  do fetch_once(j);
-  while (wait_for_turn(j));
-  return NULL;
+  return INTERVAL;
 }
 
 static char *copy_of(trilha_text text) {
@@ -127,8 +100,7 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, trilha_pro
                                 const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks, trilha_error *err) {
   trilha_jwks *j = calloc(1, sizeof *j);
   if (j == NULL) return trilha_error_no_memory(err);
-  trilha_cond_init(&j->changed);
-  pthread_mutex_init(&j->mutex, NULL);
+  trilha_periodic_init(&j->task, fetch_once, j);
   pthread_rwlock_init(&j->lock, NULL);
   j->diagnostics = diagnostics;
   atomic_init(&j->algorithms, algorithms);
@@ -139,32 +111,18 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, trilha_pro
   const bool copied = j->url != NULL && (ca_file.data == NULL || j->ca_file != NULL) &&
                       (proxy.url == NULL || j->proxy != NULL) && (proxy.ca_file == NULL || j->proxy_ca_file != NULL);
   trilha_status status = copied ? TRILHA_OK : trilha_error_no_memory(err);
-  int failed = status == TRILHA_OK ? trilha_os_thread_start(&j->thread, fetch_loop, j) : 0;
-  if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "keys cannot be fetched");
-  if (status == TRILHA_OK) {
+  if (status == TRILHA_OK) status = trilha_periodic_start(&j->task, 0, "keys cannot be fetched", err);
+  if (status == TRILHA_OK)
     *ret_jwks = j;
-    return status;
-  }
-  free(j->url);
-  free(j->ca_file);
-  free(j->proxy);
-  free(j->proxy_ca_file);
-  free(j);
+  else
+    trilha_jwks_stop(j);
   return status;
-}
-
-static void wake(trilha_jwks *j, bool urgent) {
-  pthread_mutex_lock(&j->mutex);
-  j->wanted = true;
-  j->urgent = j->urgent || urgent;
-  pthread_cond_signal(&j->changed);
-  pthread_mutex_unlock(&j->mutex);
 }
 
 void trilha_jwks_refresh(trilha_jwks *jwks, unsigned algorithms) {
   if (jwks == NULL) return;
   atomic_store(&jwks->algorithms, algorithms);
-  wake(jwks, true);
+  trilha_periodic_wake(&jwks->task, true);
 }
 
 trilha_token_verdict trilha_jwks_verify(trilha_jwks *j, const trilha_token_rules *rules, trilha_text token,
@@ -173,7 +131,7 @@ trilha_token_verdict trilha_jwks_verify(trilha_jwks *j, const trilha_token_rules
   trilha_token_verdict verdict =
       j->keys == NULL ? TRILHA_TOKEN_KEY : trilha_token_verify(j->keys, rules, token, now_us, ret_identity);
   pthread_rwlock_unlock(&j->lock);
-  if (verdict == TRILHA_TOKEN_KEY) wake(j, false);
+  if (verdict == TRILHA_TOKEN_KEY) trilha_periodic_wake(&j->task, false);
   return verdict;
 }
 
@@ -183,13 +141,9 @@ int64_t trilha_jwks_fetched_s(const trilha_jwks *jwks) {
 
 void trilha_jwks_stop(trilha_jwks *j) {
   if (j == NULL) return;
-  atomic_store(&j->ended, true);
-  wake(j, true);
-  pthread_join(j->thread, NULL);
+  trilha_periodic_done(&j->task);
   trilha_keys_free(j->keys);
   pthread_rwlock_destroy(&j->lock);
-  pthread_mutex_destroy(&j->mutex);
-  pthread_cond_destroy(&j->changed);
   free(j->url);
   free(j->ca_file);
   free(j->proxy);

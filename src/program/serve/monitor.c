@@ -6,9 +6,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/wait.h"
 #include "config/node.h"
-#include "os/os.h"
 #include "serve/serve_internal.h"
 
 enum { REST = 20, REST_WHEN_WOKEN = 2, STALE_MS = 90000, AWAIT_MS = 2000, AWAIT_POLL_MS = 10, WATCHED_MS = 60000 };
@@ -16,12 +14,9 @@ enum { REST = 20, REST_WHEN_WOKEN = 2, STALE_MS = 90000, AWAIT_MS = 2000, AWAIT_
 
 struct trilha_monitor {
   trilha_serve *serve;
-  pthread_t thread;
-  bool runs;
+  trilha_periodic task;
   int64_t database_ns;   /* the thread's own */
   pthread_mutex_t mutex; /* what follows */
-  pthread_cond_t changed;
-  bool ended, woken;
   trilha_picture log, database;
   trilha_buffer others;          /* the other instances, as JSON */
   int64_t began_ns, finished_ns; /* of the last round that finished; 0: none has */
@@ -76,11 +71,12 @@ bool trilha_monitor_database_due(trilha_monitor *m, int64_t checked_ns) {
   return checked_ns == 0 || trilha_clock_monotonic_ns() - checked_ns >= ms * NS_PER_MS;
 }
 
-int64_t trilha_monitor_pause_ms(int64_t took_ns, bool woken) {
-  const int64_t ms = (woken ? REST_WHEN_WOKEN : REST) * took_ns / NS_PER_MS;
-  const int64_t longest_ms = woken ? TRILHA_MONITOR_INTERVAL_MS : TRILHA_MONITOR_INTERVAL_MS_MAX;
-  if (ms > longest_ms) return longest_ms;
-  return woken || ms > TRILHA_MONITOR_INTERVAL_MS ? ms : TRILHA_MONITOR_INTERVAL_MS;
+trilha_interval trilha_monitor_interval(int64_t took_ns) {
+  trilha_interval next = {.ms = REST * took_ns / NS_PER_MS, .woken_ms = REST_WHEN_WOKEN * took_ns / NS_PER_MS};
+  if (next.ms < TRILHA_MONITOR_INTERVAL_MS) next.ms = TRILHA_MONITOR_INTERVAL_MS;
+  if (next.ms > TRILHA_MONITOR_INTERVAL_MS_MAX) next.ms = TRILHA_MONITOR_INTERVAL_MS_MAX;
+  if (next.woken_ms > TRILHA_MONITOR_INTERVAL_MS) next.woken_ms = TRILHA_MONITOR_INTERVAL_MS;
+  return next;
 }
 
 /* --- the log's thread ----------------------------------------------------------------------------------------- */
@@ -103,7 +99,8 @@ static void swap(trilha_picture *a, trilha_picture *b) {
   *b = held;
 }
 
-static void check_log(trilha_monitor *m) {
+static trilha_interval check_log(void *user) {
+  trilha_monitor *m = user;
   trilha_picture log = {0}, database = {0};
   trilha_round round;
   const int64_t began_ns = trilha_clock_monotonic_ns();
@@ -126,28 +123,7 @@ static void check_log(trilha_monitor *m) {
   trilha_round_done(&round);
   trilha_picture_done(&log);
   trilha_picture_done(&database);
-}
-
-/* False: the end was asked for. */
-static bool rest(trilha_monitor *m, int64_t took_ns) {
-  const trilha_deadline due = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, false)),
-                        earliest = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, true));
-  pthread_mutex_lock(&m->mutex);
-  while (!m->ended && !trilha_deadline_passed(m->woken ? earliest : due))
-    trilha_cond_wait(&m->changed, &m->mutex, m->woken ? earliest : due);
-  m->woken = false;
-  const bool goes_on = !m->ended;
-  pthread_mutex_unlock(&m->mutex);
-  return goes_on;
-}
-
-static void *watch(void *user) {
-  int64_t began_ns;
-  do {
-    began_ns = trilha_clock_monotonic_ns();
-    check_log(user);
-  } while (rest(user, trilha_clock_monotonic_ns() - began_ns));
-  return NULL;
+  return trilha_monitor_interval(trilha_clock_monotonic_ns() - began_ns);
 }
 
 trilha_status trilha_monitor_new(trilha_serve *serve, trilha_monitor **ret_monitor, trilha_error *err) {
@@ -156,30 +132,22 @@ trilha_status trilha_monitor_new(trilha_serve *serve, trilha_monitor **ret_monit
   m->serve = serve;
   m->outdated_ns = trilha_clock_monotonic_ns();
   pthread_mutex_init(&m->mutex, NULL);
-  trilha_cond_init(&m->changed);
+  trilha_periodic_init(&m->task, check_log, m);
   (void)read_others(m); /* the first check of an outbox needs them */
   *ret_monitor = m;
   return TRILHA_OK;
 }
 
 trilha_status trilha_monitor_start(trilha_monitor *m, trilha_error *err) {
-  const int failed = trilha_os_thread_start(&m->thread, watch, m);
-  m->runs = failed == 0;
-  return m->runs ? TRILHA_OK
-                 : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the log cannot be checked");
+  return trilha_periodic_start(&m->task, 0, "the log cannot be checked", err);
 }
 
 void trilha_monitor_free(trilha_monitor *m) {
   if (m == NULL) return;
-  pthread_mutex_lock(&m->mutex);
-  m->ended = true;
-  pthread_cond_broadcast(&m->changed);
-  pthread_mutex_unlock(&m->mutex);
-  if (m->runs) pthread_join(m->thread, NULL);
+  trilha_periodic_done(&m->task);
   trilha_picture_done(&m->log);
   trilha_picture_done(&m->database);
   trilha_buffer_done(&m->others);
-  pthread_cond_destroy(&m->changed);
   pthread_mutex_destroy(&m->mutex);
   free(m);
 }
@@ -187,10 +155,7 @@ void trilha_monitor_free(trilha_monitor *m) {
 /* --- reading -------------------------------------------------------------------------------------------------- */
 
 static void wake(trilha_monitor *m) {
-  pthread_mutex_lock(&m->mutex);
-  m->woken = true;
-  pthread_cond_broadcast(&m->changed);
-  pthread_mutex_unlock(&m->mutex);
+  trilha_periodic_wake(&m->task, false);
   trilha_outboxes_wake(m->serve->outboxes);
 }
 

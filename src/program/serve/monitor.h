@@ -3,6 +3,7 @@
 #ifndef TRILHA_SERVE_MONITOR_H
 #define TRILHA_SERVE_MONITOR_H
 
+#include "base/periodic.h"
 #include "doctor/instances.h"
 #include "serve/serve.h"
 #include "sources/declaration.h"
@@ -40,8 +41,8 @@ void trilha_round_done(trilha_round *round);
 /* Whether a server that was last checked at `checked_ns` (0: never) is due. Sooner while an overview is open. */
 bool trilha_monitor_database_due(trilha_monitor *monitor, int64_t checked_ns);
 
-/* The pause of a checking thread after work that took this long, or with `woken` the shortest one. */
-int64_t trilha_monitor_pause_ms(int64_t took_ns, bool woken);
+/* The pause of a checking thread after work that took this long. */
+trilha_interval trilha_monitor_interval(int64_t took_ns);
 
 /* Notes that something may have changed. With `at_once` the next round starts now, and otherwise when it is awaited. */
 void trilha_monitor_outdate(trilha_monitor *monitor, bool at_once);

@@ -1,16 +1,12 @@
 /* serve/outboxes: the gauges and health checks of the registered outboxes, read on a thread of its own, so that a
  * scrape costs them nothing and an unreachable database delays no request. Their cost grows with the lanes that have
  * work, and so does the pause between two rounds. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/wait.h"
 #include "json/json.h"
-#include "os/os.h"
 #include "serve/serve_internal.h"
 #include "view/object.h"
 
@@ -43,12 +39,11 @@ typedef struct watched {
 struct trilha_outboxes {
   watched *sources;
   size_t count;
-  pthread_mutex_t mutex; /* what the sources say so, and ended */
-  pthread_cond_t changed;
-  bool ended, woken, runs, tenants;
+  pthread_mutex_t mutex; /* what the sources say so */
+  bool tenants;
   int64_t checked_ns; /* when the last round that finished began */
   trilha_monitor *monitor;
-  pthread_t thread;
+  trilha_periodic task;
 };
 
 /* --- looking ----------------------------------------------------------------------------------------------------- */
@@ -157,13 +152,6 @@ static bool look_once(trilha_outboxes *all, trilha_round *round, watched *w) {
   return reachable;
 }
 
-static bool has_ended(trilha_outboxes *all) {
-  pthread_mutex_lock(&all->mutex);
-  const bool ended = all->ended;
-  pthread_mutex_unlock(&all->mutex);
-  return ended;
-}
-
 /* Returns the time that it worked. Waiting for an unreachable outbox is none, or the others would go stale. */
 static int64_t check_timed(trilha_outboxes *all, trilha_round *round, watched *w) {
   const int64_t began_ns = trilha_clock_monotonic_ns();
@@ -182,47 +170,27 @@ static watched *next_hanging(const trilha_outboxes *all, const trilha_round *rou
 }
 
 /* Outboxes that are known to hang take turns, so that together they cost a round one timeout. */
-static int64_t look_at_all(trilha_outboxes *all) {
+static trilha_interval look_at_all(void *user) {
+  trilha_outboxes *all = user;
   trilha_round round;
   int64_t took_ns = 0;
   const bool ready = trilha_round_init(&round, all->monitor, NULL) == TRILHA_OK;
-  for (size_t i = 0; ready && i < all->count && !has_ended(all); i++)
+  for (size_t i = 0; ready && i < all->count && !atomic_load(&all->task.stopping); i++)
     if (!all->sources[i].hangs) took_ns += check_timed(all, &round, &all->sources[i]);
-  while (ready && !has_ended(all)) {
+  while (ready && !atomic_load(&all->task.stopping)) {
     watched *w = next_hanging(all, &round);
     if (w != NULL) took_ns += check_timed(all, &round, w);
     if (w == NULL || w->hangs) break;
   }
   pthread_mutex_lock(&all->mutex);
-  if (ready && !all->ended) all->checked_ns = round.began_ns;
+  if (ready && !atomic_load(&all->task.stopping)) all->checked_ns = round.began_ns;
   pthread_mutex_unlock(&all->mutex);
   trilha_round_done(&round);
-  return took_ns;
-}
-
-/* False: the end was asked for. */
-static bool rest(trilha_outboxes *all, int64_t took_ns) {
-  const trilha_deadline due = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, false)),
-                        earliest = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, true));
-  pthread_mutex_lock(&all->mutex);
-  while (!all->ended && !trilha_deadline_passed(all->woken ? earliest : due))
-    trilha_cond_wait(&all->changed, &all->mutex, all->woken ? earliest : due);
-  all->woken = false;
-  bool goes_on = !all->ended;
-  pthread_mutex_unlock(&all->mutex);
-  return goes_on;
-}
-
-static void *watch(void *user) {
-  while (rest(user, look_at_all(user))) continue;
-  return NULL;
+  return trilha_monitor_interval(took_ns);
 }
 
 void trilha_outboxes_wake(trilha_outboxes *all) {
-  pthread_mutex_lock(&all->mutex);
-  all->woken = true;
-  pthread_cond_broadcast(&all->changed);
-  pthread_mutex_unlock(&all->mutex);
+  trilha_periodic_wake(&all->task, false);
 }
 
 bool trilha_outboxes_checked_since(trilha_outboxes *all, int64_t since_ns) {
@@ -246,6 +214,10 @@ static bool copy_sources(trilha_outboxes *all, const trilha_config_source *sourc
   return true;
 }
 
+static trilha_status start_task(trilha_outboxes *all, trilha_error *err) {
+  return trilha_periodic_start(&all->task, 0, "the outboxes cannot be monitored", err);
+}
+
 trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor *monitor,
                                     trilha_outboxes **ret_outboxes, trilha_error *err) {
   size_t count = 0;
@@ -253,25 +225,15 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor 
   trilha_outboxes *all = calloc(1, sizeof *all);
   if (all == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&all->mutex, NULL);
-  trilha_cond_init(&all->changed);
+  trilha_periodic_init(&all->task, look_at_all, all);
   all->monitor = monitor;
   all->tenants = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_STATUS_TENANT_METRICS), "true");
-  int failed = copy_sources(all, sources, count) ? trilha_os_thread_start(&all->thread, watch, all) : ENOMEM;
-  all->runs = failed == 0;
-  if (failed == 0) {
+  const trilha_status status = copy_sources(all, sources, count) ? start_task(all, err) : trilha_error_no_memory(err);
+  if (status == TRILHA_OK)
     *ret_outboxes = all;
-    return TRILHA_OK;
-  }
-  trilha_outboxes_stop(all);
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be monitored");
-}
-
-static void end_thread(trilha_outboxes *all) {
-  pthread_mutex_lock(&all->mutex);
-  all->ended = true;
-  pthread_cond_broadcast(&all->changed);
-  pthread_mutex_unlock(&all->mutex);
-  if (all->runs) pthread_join(all->thread, NULL);
+  else
+    trilha_outboxes_stop(all);
+  return status;
 }
 
 static void free_sources(trilha_outboxes *all) {
@@ -291,36 +253,31 @@ static void free_sources(trilha_outboxes *all) {
 trilha_status trilha_outboxes_replace(trilha_outboxes *all, const trilha_config *config, trilha_error *err) {
   size_t count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
-  bool same = count == all->count && all->runs;
+  bool same = count == all->count;
   for (size_t i = 0; same && i < count; i++)
     same = trilha_text_is(sources[i].name, all->sources[i].name) &&
            trilha_text_is(sources[i].store, all->sources[i].url) &&
            trilha_text_equal(sources[i].schema, trilha_text_of(all->sources[i].schema));
-  if (same) return TRILHA_OK;
+  if (same) return start_task(all, err); /* the last reload may have failed to start it */
   trilha_outboxes fresh = {0};
   if (!copy_sources(&fresh, sources, count)) {
     free_sources(&fresh);
     return trilha_error_no_memory(err);
   }
-  end_thread(all);
+  trilha_periodic_stop(&all->task);
   pthread_mutex_lock(&all->mutex);
   trilha_outboxes old = {.sources = all->sources, .count = all->count};
   all->sources = fresh.sources;
   all->count = count;
-  all->ended = false;
   pthread_mutex_unlock(&all->mutex);
   free_sources(&old);
-  int failed = trilha_os_thread_start(&all->thread, watch, all);
-  all->runs = failed == 0;
-  if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be monitored");
+  return start_task(all, err);
 }
 
 void trilha_outboxes_stop(trilha_outboxes *all) {
   if (all == NULL) return;
-  end_thread(all);
+  trilha_periodic_done(&all->task);
   free_sources(all);
-  pthread_cond_destroy(&all->changed);
   pthread_mutex_destroy(&all->mutex);
   free(all);
 }

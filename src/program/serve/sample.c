@@ -1,12 +1,9 @@
 /* serve: a look at the store every second, on a thread of its own, so that health and metrics answer at once whatever
  * the store does, and a scrape costs it nothing. */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/wait.h"
-#include "os/os.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
@@ -121,7 +118,8 @@ static void try_trail(trilha_sample *sample) {
   pthread_mutex_unlock(&sample->mutex);
 }
 
-static void look_once(trilha_sample *sample) {
+static trilha_interval look_once(void *user) {
+  trilha_sample *sample = user;
   look l = {0};
   trilha_error error = {0};
   trilha_status status = look_at(sample->handle, &l, &error);
@@ -140,50 +138,25 @@ static void look_once(trilha_sample *sample) {
   pthread_mutex_unlock(&sample->mutex);
   trilha_dead_letter_statistics_free(l.letters);
   trilha_consumer_states_free(l.consumers);
-}
-
-/* False: the end was asked for. */
-static bool wait_for_next(trilha_sample *sample) {
-  int64_t at_ns = trilha_clock_monotonic_ns() + LOOK_MS * INT64_C(1000000);
-  pthread_mutex_lock(&sample->mutex);
-  while (!sample->ended && trilha_clock_monotonic_ns() < at_ns)
-    trilha_cond_wait(&sample->ended_changed, &sample->mutex, (trilha_deadline){at_ns});
-  bool goes_on = !sample->ended;
-  pthread_mutex_unlock(&sample->mutex);
-  return goes_on;
-}
-
-static void *sample_loop(void *user) {
-  trilha_sample *sample = user;
-  do look_once(sample);
-  while (wait_for_next(sample));
-  return NULL;
+  return (trilha_interval){.ms = LOOK_MS};
 }
 
 trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_error *err) {
   pthread_mutex_init(&sample->mutex, NULL);
-  trilha_cond_init(&sample->ended_changed);
+  trilha_periodic_init(&sample->task, look_once, sample);
   sample->handle = handle;
   sample->colonies = calloc(TRILHA_SERVE_COLONIES_MAX, sizeof *sample->colonies);
   if (sample->colonies == NULL) return trilha_error_no_memory(err);
-  int failed = trilha_os_thread_start(&sample->thread, sample_loop, sample);
-  sample->runs = failed == 0;
-  return failed == 0 ? TRILHA_OK
-                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the store cannot be monitored");
+  return trilha_periodic_start(&sample->task, 0, "the store cannot be monitored", err);
 }
 
 void trilha_sample_stop(trilha_sample *sample) {
   if (sample->handle == NULL) return;
-  pthread_mutex_lock(&sample->mutex);
-  sample->ended = true;
-  pthread_cond_broadcast(&sample->ended_changed);
-  pthread_mutex_unlock(&sample->mutex);
-  if (sample->runs) pthread_join(sample->thread, NULL);
+  trilha_periodic_done(&sample->task);
   for (size_t i = 0; i < sample->colony_count; i++) free(sample->colonies[i].name);
   free(sample->colonies);
   trilha_history_done(&sample->history);
   trilha_consumer_states_free(sample->consumers);
-  pthread_cond_destroy(&sample->ended_changed);
   pthread_mutex_destroy(&sample->mutex);
 }
 

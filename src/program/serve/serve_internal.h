@@ -8,6 +8,7 @@
 #include "access/access.h"
 #include "access/token.h"
 #include "base/clock.h"
+#include "base/periodic.h"
 #include "base/uuid.h"
 #include "console/console.h"
 #include "http/http.h"
@@ -104,11 +105,9 @@ typedef struct trilha_sample_colony {
 
 typedef struct trilha_sample {
   pthread_mutex_t mutex; /* what follows */
-  pthread_cond_t ended_changed;
-  bool ended;
-  bool up;            /* the last look at the store succeeded */
-  int64_t looked_ns;  /* when it was, by the monotonic clock; 0: never yet */
-  trilha_error error; /* why not */
+  bool up;               /* the last look at the store succeeded */
+  int64_t looked_ns;     /* when it was, by the monotonic clock; 0: never yet */
+  trilha_error error;    /* why not */
   /* Why the audit trail could not be written last; empty: it could. Nothing privileged is done meanwhile. */
   char trail_code[TRILHA_ERROR_CODE_MAX];
   int64_t probe_ns; /* from when on the trail may be probed again */
@@ -120,8 +119,7 @@ typedef struct trilha_sample {
   size_t colony_count;
   trilha_consumer_states *consumers; /* NULL: none */
   trilha_history history;
-  pthread_t thread;
-  bool runs;
+  trilha_periodic task;
   trilha *handle;
 } trilha_sample;
 

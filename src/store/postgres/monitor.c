@@ -13,12 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/error.h"
-#include "base/wait.h"
-#include "os/os.h"
+#include "base/periodic.h"
 #include "postgres_internal.h"
 
 enum {
@@ -31,12 +29,9 @@ struct trilha_pg_monitor {
   trilha_pg_target *target;
   const char *store;
   const trilha_diagnostics *diagnostics;
-  pthread_t thread;
+  trilha_periodic task;
 
   pthread_mutex_t lock; /* guards what follows and the list's entries; never held across I/O that can block */
-  pthread_cond_t stopped;
-  pid_t running_in; /* the process that has the thread; 0: not started */
-  bool stopping;
   trilha_pg_connection *first;
   trilha_pg_server primary; /* of the newest writable connection; started_us 0: none yet */
   int idle_ticks, fallback_ticks;
@@ -141,26 +136,15 @@ static plan make_plan(trilha_pg_monitor *m) {
   return p;
 }
 
-/* False: the store closes. */
-static bool next_plan(trilha_pg_monitor *m, plan *ret_plan) {
-  int64_t until_ns = trilha_deadline_in_ms(TRILHA_PG_MONITOR_TICK_MS).monotonic_ns;
-  pthread_mutex_lock(&m->lock);
-  while (!m->stopping && trilha_cond_wait(&m->stopped, &m->lock, (trilha_deadline){until_ns})) continue;
-  bool goes_on = !m->stopping;
-  if (goes_on) *ret_plan = make_plan(m);
-  pthread_mutex_unlock(&m->lock);
-  return goes_on;
-}
-
-static void *monitor_thread(void *user) {
+static trilha_interval tick(void *user) {
   trilha_pg_monitor *m = user;
-  plan p = {0};
-  while (next_plan(m, &p)) {
-    finding found = p.probes ? probe(m->target, &p.server) : HEALTHY;
-    if (found != HEALTHY) retire_server(m, &p.server, found);
-    if (p.searches) look_for_primary(m);
-  }
-  return NULL;
+  pthread_mutex_lock(&m->lock);
+  plan p = make_plan(m);
+  pthread_mutex_unlock(&m->lock);
+  finding found = p.probes ? probe(m->target, &p.server) : HEALTHY;
+  if (found != HEALTHY) retire_server(m, &p.server, found);
+  if (p.searches) look_for_primary(m);
+  return (trilha_interval){.ms = TRILHA_PG_MONITOR_TICK_MS};
 }
 
 /* --- what connections call ---------------------------------------------------------------------------------------- */
@@ -172,7 +156,7 @@ trilha_status trilha_pg_monitor_new(trilha_pg_target *target, const char *store,
   m->target = target;
   m->store = store;
   m->diagnostics = diagnostics;
-  trilha_cond_init(&m->stopped);
+  trilha_periodic_init(&m->task, tick, m);
   pthread_mutex_init(&m->lock, NULL);
   target->monitor = m;
   return TRILHA_OK;
@@ -181,17 +165,8 @@ trilha_status trilha_pg_monitor_new(trilha_pg_target *target, const char *store,
 void trilha_pg_monitor_free(trilha_pg_monitor *take_monitor) {
   trilha_pg_monitor *m = take_monitor;
   if (m == NULL) return;
-  if (m->running_in == getpid()) {
-    pthread_mutex_lock(&m->lock);
-    m->stopping = true;
-    pthread_cond_signal(&m->stopped);
-    pthread_mutex_unlock(&m->lock);
-    pthread_join(m->thread, NULL);
-  }
-  if (m->running_in == 0 || m->stopping) { /* after fork() the condition has a waiter that never leaves */
-    pthread_cond_destroy(&m->stopped);
-    pthread_mutex_destroy(&m->lock);
-  }
+  trilha_periodic_done(&m->task);
+  pthread_mutex_destroy(&m->lock);
   free(m);
 }
 
@@ -234,10 +209,10 @@ trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", errno,
                                   "no file descriptor is left: raise the limit on open files");
   pthread_mutex_lock(&m->lock);
-  int failed = m->running_in != 0 ? 0 : trilha_os_thread_start(&m->thread, monitor_thread, m);
+  static const char failure[] = "the thread that watches for a failover cannot be started";
+  trilha_error own = {0};
   bool moved = false;
-  if (failed == 0) {
-    m->running_in = getpid();
+  if (trilha_periodic_start(&m->task, TRILHA_PG_MONITOR_TICK_MS, failure, &own) == TRILHA_OK) {
     moved = note_primary(m, &c->server);
     c->watch.monitor = m;
     c->watch.socket = socket;
@@ -248,10 +223,9 @@ trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *
   }
   pthread_mutex_unlock(&m->lock);
   if (moved) report_new_primary(m, c->server.endpoint.host);
-  if (failed == 0) return TRILHA_OK;
+  if (own.status == TRILHA_OK) return TRILHA_OK;
   close(socket);
-  return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", failed,
-                                "the thread that watches for a failover cannot be started");
+  return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", own.os_errno, "%s", failure);
 }
 
 void trilha_pg_monitor_remove(trilha_pg_connection *c) {

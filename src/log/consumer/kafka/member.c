@@ -22,7 +22,7 @@ static trilha_deadline soon(void) {
 
 /* --- the lease -------------------------------------------------------------------------------------------------- */
 
-static bool renew(void *user) {
+static trilha_interval renew(void *user) {
   trilha_consumer *c = user;
   const int64_t lease_ms = c->options.lease_ms;
   trilha_running running = trilha_consumer_running(c);
@@ -30,7 +30,7 @@ static bool renew(void *user) {
   if (c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, running, trilha_deadline_in_ms(lease_ms / 3),
                                       NULL) == TRILHA_CONFLICT)
     atomic_store(&c->lost, true);
-  return !atomic_load(&c->lost);
+  return (trilha_interval){.ms = lease_ms / 3, .never = atomic_load(&c->lost)};
 }
 
 /* --- the group -------------------------------------------------------------------------------------------------- */
@@ -335,9 +335,11 @@ trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err) {
   atomic_store(&c->lost, false);
   trilha_status status = trilha_kafka_stand_by(c->feed, err);
   if (status == TRILHA_OK && c->lease.token != 0) {
-    status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, err);
+    trilha_periodic heartbeat;
+    trilha_periodic_init(&heartbeat, renew, c);
+    status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, err);
     if (status == TRILHA_OK) status = follow(c->feed, err);
-    trilha_heartbeat_stop(&c->heartbeat);
+    trilha_periodic_done(&heartbeat);
     trilha_kafka_release_lease(c);
   }
   trilha_kafka_client_close(&c->feed->client);

@@ -1,7 +1,7 @@
 /* transport/kafka/token: reads a token from its file or program, and renews it before it expires.
  *
- * Each Kafka client has a renewer with one thread, which owns the renewer's token and times; its mutex only serves the
- * wait for the stop. Clients with the same settings share a cache, whose mutex is never held while a token is read. */
+ * Each Kafka client has a renewer with one thread, which owns the renewer's token and times. Clients with the same
+ * settings share a cache, whose mutex is never held while a token is read. */
 #include "transport/kafka/token.h"
 
 #include <errno.h>
@@ -15,7 +15,7 @@
 #include "base/child.h"
 #include "base/error.h"
 #include "base/hash.h"
-#include "base/wait.h"
+#include "base/periodic.h"
 #include "json/json.h"
 #include "os/os.h"
 
@@ -38,10 +38,8 @@ struct trilha_kafka_renewer {
   const trilha_kafka_settings *settings;
   const trilha_diagnostics *diagnostics;
   rd_kafka_t *rk;
-  pthread_t thread;
-  pthread_mutex_t mutex;
-  pthread_cond_t stopped;
-  _Atomic bool stopping;
+  trilha_periodic task;
+  bool failing;
   int64_t expires_ms, renew_ms; /* of the client's token */
   token next;
 };
@@ -99,7 +97,7 @@ static trilha_status run_program(trilha_kafka_renewer *r, trilha_buffer *out, tr
   trilha_cli_child_init(&child, -1);
   if (trilha_cli_child_start(&child, r->settings->token_command, true, &cause) == TRILHA_OK) {
     trilha_cli_news news = TRILHA_CHILD_LATE;
-    while (news == TRILHA_CHILD_LATE && !trilha_deadline_passed(end) && !atomic_load(&r->stopping))
+    while (news == TRILHA_CHILD_LATE && !trilha_deadline_passed(end) && !atomic_load(&r->task.stopping))
       news = trilha_cli_child_feed(&child, TRILHA_TEXT(""), trilha_deadline_in_ms(STOP_CHECK_MS));
     trilha_buffer_add_text(out, trilha_buffer_text(&child.said));
     const int status = trilha_cli_child_end(&child, 0); /* -1 in a process that ignores SIGCHLD */
@@ -222,35 +220,26 @@ static void report(const trilha_kafka_renewer *r, const trilha_error *error) {
                 "the Kafka token could not be renewed; the current one is used until it expires", &fields);
 }
 
-/* Wakes every second, because the wall clock can jump. Retries come faster as the expiry nears. */
-static void *keep_renewing(void *user) {
-  trilha_kafka_renewer *r = user;
-  for (bool failing = false;;) {
-    pthread_mutex_lock(&r->mutex);
-    while (!atomic_load(&r->stopping) && now_ms() < r->renew_ms) {
-      const int64_t left_ms = r->renew_ms - now_ms();
-      trilha_cond_wait(&r->stopped, &r->mutex,
-                       trilha_deadline_in_ms(left_ms < FILE_EVERY_MS ? left_ms : FILE_EVERY_MS));
-    }
-    pthread_mutex_unlock(&r->mutex);
-    trilha_error error = {0};
-    if (!atomic_load(&r->stopping) && obtain(r, &error) == TRILHA_OK) install(r, &error);
-    if (atomic_load(&r->stopping)) return NULL;
-    if (error.status != TRILHA_OK && !failing) report(r, &error);
-    failing = error.status != TRILHA_OK;
-    if (!failing) continue;
-    const int64_t left_ms = r->expires_ms - now_ms();
-    const int64_t pause_ms = left_ms <= 0 ? FILE_EVERY_MS : left_ms / 4 + RETRY_LEAST_MS;
-    if (left_ms <= 0) rd_kafka_oauthbearer_set_token_failure(r->rk, error.text);
-    r->renew_ms = now_ms() + (pause_ms < RETRY_MOST_MS ? pause_ms : RETRY_MOST_MS);
-  }
+/* Retries come faster as the expiry nears. */
+static void renew(trilha_kafka_renewer *r) {
+  trilha_error error = {0};
+  if (obtain(r, &error) == TRILHA_OK) install(r, &error);
+  if (atomic_load(&r->task.stopping)) return;
+  if (error.status != TRILHA_OK && !r->failing) report(r, &error);
+  r->failing = error.status != TRILHA_OK;
+  if (!r->failing) return;
+  const int64_t left_ms = r->expires_ms - now_ms();
+  const int64_t pause_ms = left_ms <= 0 ? FILE_EVERY_MS : left_ms / 4 + RETRY_LEAST_MS;
+  if (left_ms <= 0) rd_kafka_oauthbearer_set_token_failure(r->rk, error.text);
+  r->renew_ms = now_ms() + (pause_ms < RETRY_MOST_MS ? pause_ms : RETRY_MOST_MS);
 }
 
-static void free_renewer(trilha_kafka_renewer *take_renewer) {
-  pthread_cond_destroy(&take_renewer->stopped);
-  pthread_mutex_destroy(&take_renewer->mutex);
-  explicit_bzero(&take_renewer->next, sizeof take_renewer->next);
-  free(take_renewer);
+/* Runs every second, because the wall clock can jump. */
+static trilha_interval renew_when_due(void *user) {
+  trilha_kafka_renewer *r = user;
+  if (now_ms() >= r->renew_ms) renew(r);
+  const int64_t left_ms = r->renew_ms - now_ms();
+  return (trilha_interval){.ms = left_ms < FILE_EVERY_MS ? left_ms : FILE_EVERY_MS};
 }
 
 /* The thread takes no signal: they belong to the application. */
@@ -258,21 +247,17 @@ static trilha_status start_thread(trilha_kafka_renewer *r, trilha_error *err) {
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &before);
-  const int failed = trilha_os_thread_start(&r->thread, keep_renewing, r);
+  const trilha_status status = trilha_periodic_start(&r->task, 0, "a thread could not be started", err);
   pthread_sigmask(SIG_SETMASK, &before, NULL);
-  if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a thread could not be started");
+  return status;
 }
 
 trilha_status trilha_kafka_renewer_start(const trilha_kafka_settings *settings, rd_kafka_t *rk,
                                          const trilha_diagnostics *diagnostics, trilha_kafka_renewer **ret_renewer,
                                          trilha_error *err) {
   trilha_kafka_renewer *r = calloc(1, sizeof *r);
-  if (r == NULL || trilha_cond_init(&r->stopped) != 0) {
-    free(r);
-    return trilha_error_no_memory(err);
-  }
-  pthread_mutex_init(&r->mutex, NULL);
+  if (r == NULL) return trilha_error_no_memory(err);
+  trilha_periodic_init(&r->task, renew_when_due, r);
   r->settings = settings;
   r->diagnostics = diagnostics;
   r->rk = rk;
@@ -283,16 +268,13 @@ trilha_status trilha_kafka_renewer_start(const trilha_kafka_settings *settings, 
   if (own.status == TRILHA_OK)
     *ret_renewer = r;
   else
-    free_renewer(r);
+    trilha_kafka_renewer_stop(r);
   return trilha_error_copy(err, &own);
 }
 
 void trilha_kafka_renewer_stop(trilha_kafka_renewer *take_renewer) {
   if (take_renewer == NULL) return;
-  pthread_mutex_lock(&take_renewer->mutex);
-  atomic_store(&take_renewer->stopping, true);
-  pthread_cond_signal(&take_renewer->stopped);
-  pthread_mutex_unlock(&take_renewer->mutex);
-  pthread_join(take_renewer->thread, NULL);
-  free_renewer(take_renewer);
+  trilha_periodic_done(&take_renewer->task);
+  explicit_bzero(&take_renewer->next, sizeof take_renewer->next);
+  free(take_renewer);
 }

@@ -10,11 +10,10 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/periodic.h"
 #include "base/uuid.h"
-#include "base/wait.h"
 #include "cli/service/check.h"
 #include "doctor/instances.h"
-#include "os/os.h"
 #include "trilha/instances.h"
 #include "view/object.h"
 
@@ -36,11 +35,10 @@ struct trilha_reporter {
   char name[NAME_SIZE], host[HOST_SIZE], started_at[TRILHA_TIMESTAMP_SIZE];
   trilha *log;
   trilha_serve *server;
-  pthread_t thread;
-  bool runs, failing;    /* `failing` is the thread's own */
+  trilha_periodic task;
+  bool failing;          /* the thread's own */
   pthread_mutex_t mutex; /* what follows */
-  pthread_cond_t changed;
-  bool ended, outdated;
+  bool outdated;
   reload_state reload;
   trilha_buffer files; /* of the running configuration: a setting and its path, each terminated */
 };
@@ -65,7 +63,7 @@ static reload_state reload_of(trilha_reporter *r) {
 /* Unlocks the mutex. */
 static void announce_and_unlock(trilha_reporter *r) {
   r->outdated = true;
-  pthread_cond_signal(&r->changed);
+  trilha_periodic_wake(&r->task, false);
   pthread_mutex_unlock(&r->mutex);
 }
 
@@ -224,32 +222,16 @@ static int64_t report(trilha_reporter *r) {
   return waits && !r->failing ? TRILHA_REPORT_WAITING_MS : TRILHA_REPORT_MS;
 }
 
-/* Returns at `until`, at the end, or with `on_change` when the report is outdated. The caller holds the mutex. */
-static void wait_for(trilha_reporter *r, trilha_deadline until, bool on_change) {
-  while (!r->ended && !(on_change && r->outdated) && !trilha_deadline_passed(until))
-    trilha_cond_wait(&r->changed, &r->mutex, until);
-}
-
-static void *report_loop(void *user) {
+static trilha_interval check_and_report(void *user) {
   trilha_reporter *r = user;
-  for (bool ended = false; !ended;) {
-    compare_file(r);
-    find_missing_file(r);
-    pthread_mutex_lock(&r->mutex);
-    const bool outdated = r->outdated;
-    r->outdated = false;
-    pthread_mutex_unlock(&r->mutex);
-    if (outdated) trilha_serve_check_again(r->server);
-    const trilha_deadline due = trilha_deadline_in_ms(report(r));
-    pthread_mutex_lock(&r->mutex);
-    wait_for(r, trilha_deadline_in_ms(SPACING_MS), false);
-    wait_for(r, due, true);
-    ended = r->ended;
-    pthread_mutex_unlock(&r->mutex);
-  }
-  /* A store that fails would only delay the exit. */
-  if (!r->failing) (void)!trilha_instance_report(r->log, trilha_text_of(r->name), (trilha_text){0}, NULL, NULL, NULL);
-  return NULL;
+  compare_file(r);
+  find_missing_file(r);
+  pthread_mutex_lock(&r->mutex);
+  const bool outdated = r->outdated;
+  r->outdated = false;
+  pthread_mutex_unlock(&r->mutex);
+  if (outdated) trilha_serve_check_again(r->server);
+  return (trilha_interval){.ms = report(r), .woken_ms = SPACING_MS};
 }
 
 trilha_status trilha_reporter_new(trilha_supervisor *supervisor, const char *path, trilha_file_digest loaded,
@@ -265,7 +247,7 @@ trilha_status trilha_reporter_new(trilha_supervisor *supervisor, const char *pat
   snprintf(r->name, sizeof r->name, "%s:%ld:%08x", r->host, (long)getpid(), (unsigned)random);
   trilha_timestamp_format(trilha_clock_wall_us(), r->started_at);
   pthread_mutex_init(&r->mutex, NULL);
-  trilha_cond_init(&r->changed);
+  trilha_periodic_init(&r->task, check_and_report, r);
   trilha_supervisor_watch(supervisor, on_parts_changed, r);
   *ret_reporter = r;
   return TRILHA_OK;
@@ -274,26 +256,19 @@ trilha_status trilha_reporter_new(trilha_supervisor *supervisor, const char *pat
 trilha_status trilha_reporter_start(trilha_reporter *r, trilha *log, trilha_serve *server, trilha_error *error) {
   r->log = log;
   r->server = server;
-  const int failed = trilha_os_thread_start(&r->thread, report_loop, r);
-  r->runs = failed == 0;
-  return r->runs ? TRILHA_OK
-                 : trilha_error_set_errno(error, TRILHA_IO, "THREAD_FAILED", failed,
-                                          "the instance cannot report its state");
+  return trilha_periodic_start(&r->task, 0, "the instance cannot report its state", error);
 }
 
 void trilha_reporter_stop(trilha_reporter *r) {
-  if (r == NULL || !r->runs) return;
-  pthread_mutex_lock(&r->mutex);
-  r->ended = true;
-  announce_and_unlock(r);
-  pthread_join(r->thread, NULL);
-  r->runs = false;
+  if (r == NULL || !trilha_periodic_stop(&r->task)) return;
+  /* A store that fails would only delay the exit. */
+  if (!r->failing) (void)!trilha_instance_report(r->log, trilha_text_of(r->name), (trilha_text){0}, NULL, NULL, NULL);
 }
 
 void trilha_reporter_free(trilha_reporter *r) {
   if (r == NULL) return;
+  trilha_periodic_done(&r->task);
   trilha_buffer_done(&r->files);
-  pthread_cond_destroy(&r->changed);
   pthread_mutex_destroy(&r->mutex);
   free(r);
 }
