@@ -53,17 +53,17 @@ void trilha_instance_view(trilha_buffer *out, const trilha_instance_state *insta
 
 static void view_with_parts(trilha_buffer *out, const trilha_instance_state *instance, trilha_causes causes) {
   trilha_instance_view(out, instance, causes);
-  trilha_buffer_add_string(out, ",\"parts\":[");
+  trilha_view_open_array(out, "parts");
   for (size_t i = 0; i < instance->part_count; i++)
     TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &instance->parts[i], causes);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_instances_view(trilha_buffer *out, const trilha_instances *instances, trilha_causes causes) {
   trilha_buffer_add_char(out, '[');
   for (size_t i = 0; instances != NULL && i < instances->count; i++)
     TRILHA_VIEW_OBJECT(out, view_with_parts, instances->items[i], causes);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 /* --- reading -------------------------------------------------------------------------------------------------- */

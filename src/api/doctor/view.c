@@ -90,10 +90,10 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
     trilha_view_number(out, "count", about->count);
   else
     trilha_view_string(out, "count", NULL);
-  trilha_buffer_add_string(out, ",\"actions\":[");
+  trilha_view_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)
     if ((about->actions & (1U << i)) != 0) TRILHA_VIEW_OBJECT(out, view_action, about, i);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_tally_view(trilha_buffer *out, const trilha_tally *tally) {
@@ -108,9 +108,9 @@ void trilha_picture_view(trilha_buffer *out, const trilha_picture *picture, tril
   static const trilha_finding_level order[] = {TRILHA_FINDING_PROBLEM, TRILHA_FINDING_SKIPPED, TRILHA_FINDING_WARNING};
   const trilha_finding *finding;
   trilha_tally_view(out, &picture->tally);
-  trilha_buffer_add_string(out, ",\"findings\":[");
+  trilha_view_open_array(out, "findings");
   for (size_t k = 0; k < sizeof order / sizeof order[0]; k++)
     for (size_t i = 0; (finding = trilha_picture_at(picture, i)) != NULL; i++)
       if (finding->level == order[k]) TRILHA_VIEW_OBJECT(out, trilha_doctor_view_finding, finding, style);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }

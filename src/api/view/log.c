@@ -1,6 +1,29 @@
 /* view/log: JSON members of the records of the event log and its consumers. */
 #include "view/log.h"
 
+trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_error *error) {
+  trilha_buffer *buffer = out;
+  char *json = NULL;
+  size_t size = 0;
+  const trilha_status status = trilha_event_to_json(event, &json, &size, error);
+  if (status != TRILHA_OK) buffer->failed = status;
+  trilha_view_json_item(buffer, (trilha_text){json, size});
+  trilha_free(json);
+  return status;
+}
+
+void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page, bool keyset) {
+  trilha_view_open_array(out, "linhas");
+  for (size_t i = 0; i < page->count; i++) trilha_view_event(out, &page->linhas[i], NULL);
+  trilha_view_close_array(out);
+  if (!keyset) trilha_view_number(out, "total", page->total);
+  trilha_view_number(out, "limite", page->limite);
+  if (keyset)
+    trilha_view_next(out, page->more ? page->linhas[page->count - 1].sequence_number : 0);
+  else
+    trilha_view_number(out, "deslocamento", page->deslocamento);
+}
+
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
   trilha_view_string(out, "tipo", type->tipo);
   trilha_view_string(out, "versao", type->versao);

@@ -9,6 +9,11 @@
 #include "trilha/trilha.h"
 #include "view/object.h"
 
+/* Writes a whole event, as a value or an array item, to the trilha_buffer `out`. It has the form of a visitor, and a
+ * failure also fails the buffer. */
+trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_error *error);
+/* A page by offset has a total. A keyset page has a cursor instead, and counts nothing. */
+void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page, bool keyset);
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type);
 /* A negative lag is unknown: null. */
 void trilha_view_lag(trilha_buffer *out, const char *name, int64_t lag);

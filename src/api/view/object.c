@@ -27,6 +27,25 @@ void trilha_view_name(trilha_buffer *out, const char *name) {
   trilha_buffer_add_string(out, "\":");
 }
 
+void trilha_view_open_array(trilha_buffer *out, const char *name) {
+  trilha_view_name(out, name);
+  trilha_buffer_add_char(out, '[');
+}
+
+void trilha_view_close_array(trilha_buffer *out) {
+  trilha_buffer_add_char(out, ']');
+}
+
+trilha_buffer *trilha_view_open_list(trilha_buffer *out) {
+  trilha_view_open(out);
+  trilha_view_open_array(out, "linhas");
+  return out;
+}
+
+void trilha_view_close_list(trilha_buffer *out) {
+  trilha_buffer_add_string(out, "]}");
+}
+
 /* Returns the size of the UTF-8 character at `at`, or 0 if there is none. */
 static size_t character_size(trilha_text text, size_t at) {
   for (size_t size = 1; size <= UTF8_BYTES_MOST && at + size <= text.size; size++)
@@ -84,7 +103,19 @@ void trilha_view_sequence(trilha_buffer *out, const char *name, int64_t number) 
   trilha_buffer_add_format(out, "\"%lld\"", (long long)number);
 }
 
+void trilha_view_next(trilha_buffer *out, int64_t next) {
+  if (next == 0)
+    trilha_view_string(out, "proximo", NULL);
+  else
+    trilha_view_sequence(out, "proximo", next);
+}
+
 void trilha_view_json(trilha_buffer *out, const char *name, trilha_text json) {
   trilha_view_name(out, name);
+  trilha_view_json_item(out, json);
+}
+
+void trilha_view_json_item(trilha_buffer *out, trilha_text json) {
+  separate(out);
   trilha_buffer_add_text(out, json.data == NULL ? TRILHA_TEXT("null") : json);
 }

@@ -18,6 +18,13 @@ void trilha_view_close(trilha_buffer *out);
 
 /* Starts a member whose value the caller writes next. */
 void trilha_view_name(trilha_buffer *out, const char *name);
+/* Starts a member whose value is an array. */
+void trilha_view_open_array(trilha_buffer *out, const char *name);
+void trilha_view_close_array(trilha_buffer *out);
+/* A list is an object that begins with the array `linhas`. Returns `out`, for the rows. */
+trilha_buffer *trilha_view_open_list(trilha_buffer *out);
+/* Closes an array and the object that it ends. */
+void trilha_view_close_list(trilha_buffer *out);
 /* Writes a string value or array item. An absent text is null; a byte that is not UTF-8 becomes the text \xNN. */
 void trilha_view_item(trilha_buffer *out, trilha_text text);
 
@@ -28,7 +35,10 @@ void trilha_view_bool(trilha_buffer *out, const char *name, bool value);
 void trilha_view_number(trilha_buffer *out, const char *name, int64_t number);
 /* For ids and sequence numbers: written as a string, because JavaScript numbers lose digits above 2^53. */
 void trilha_view_sequence(trilha_buffer *out, const char *name, int64_t number);
+/* The pagination cursor `proximo`; 0 is null. */
+void trilha_view_next(trilha_buffer *out, int64_t next);
 /* `json` must be valid JSON; it is copied unchanged. */
 void trilha_view_json(trilha_buffer *out, const char *name, trilha_text json);
+void trilha_view_json_item(trilha_buffer *out, trilha_text json);
 
 #endif

@@ -101,15 +101,14 @@ void trilha_view_message_summary(trilha_buffer *out, const trilha_outbox_message
   trilha_view_text(out, "message_type", message->message_type);
   trilha_view_text(out, "correlation_id", message->correlation_id);
   trilha_view_text(out, "created_at", message->created_at);
-  trilha_view_name(out, "deliveries");
-  trilha_buffer_add_char(out, '[');
+  trilha_view_open_array(out, "deliveries");
   for (size_t i = 0; i < message->delivery_count; i++) {
     trilha_view_open(out);
     trilha_view_text(out, "destination", message->deliveries[i].destination);
     trilha_view_text(out, "status", message->deliveries[i].status);
     trilha_view_close(out);
   }
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_view_trail_entry(trilha_buffer *out, const trilha_outbox_trail_entry *entry) {

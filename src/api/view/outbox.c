@@ -17,12 +17,11 @@ void trilha_view_standing(trilha_buffer *out, const trilha_outbox_standing *stan
   trilha_view_number(out, "dead", standing->dead);
   trilha_view_text(out, "held_because", standing->held_because);
   trilha_view_text(out, "head_at", standing->head_at);
-  trilha_view_name(out, "at_quota");
-  trilha_buffer_add_char(out, '[');
+  trilha_view_open_array(out, "at_quota");
   for (size_t i = 0; i < holders->count; i++)
     if (trilha_text_equal(holders->all[i].destination, standing->destination))
       TRILHA_VIEW_OBJECT(out, quota_holder, &holders->all[i]);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_view_lane(trilha_buffer *out, const trilha_outbox_lane *lane) {

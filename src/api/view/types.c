@@ -29,10 +29,10 @@ trilha_status trilha_view_explained_types(trilha_buffer *out, trilha *handle, co
   if (status == TRILHA_OK) status = trilha_json_parse(trilha_text_of(json), &limits, &document, NULL, err);
   if (status == TRILHA_OK) {
     const trilha_json_value *explanation = document->values + 1;
-    trilha_buffer_add_string(out, "{\"linhas\":[");
+    trilha_view_open_list(out);
     for (size_t i = 0; i < types->count; i++, explanation = trilha_json_next(explanation))
       TRILHA_VIEW_OBJECT(out, view_explained, &types->items[i], explanation);
-    trilha_buffer_add_string(out, "]}");
+    trilha_view_close_list(out);
   }
   trilha_json_document_free(document);
   trilha_free(json);

@@ -38,16 +38,11 @@ void trilha_answer_json(trilha_call *call) {
   call->answer->content_type = "application/json";
 }
 
-void trilha_add_member_text(trilha_buffer *out, bool first, const char *name, trilha_text text) {
-  trilha_buffer_add_format(out, "%s\"%s\":", first ? "" : ",", name);
-  if (text.data == NULL)
-    trilha_buffer_add_string(out, "null");
+void trilha_answer_result(trilha_call *call, trilha_status status, const trilha_error *error) {
+  if (status != TRILHA_OK)
+    trilha_answer_error(call, error);
   else
-    trilha_json_write_string(out, text);
-}
-
-void trilha_add_member(trilha_buffer *out, bool first, const char *name, const char *text) {
-  trilha_add_member_text(out, first, name, text == NULL ? (trilha_text){NULL, 0} : trilha_text_of(text));
+    trilha_answer_json(call);
 }
 
 void trilha_answer_as_data(trilha_http_answer *answer) {
@@ -60,10 +55,12 @@ void trilha_answer_problem(trilha_http_answer *answer, unsigned status, const ch
   answer->status = status;
   answer->content_type = "application/problem+json";
   trilha_buffer_clear(&answer->body);
-  trilha_buffer_add_format(&answer->body, "{\"type\":\"about:blank\",\"title\":\"%s\",\"status\":%u", title_of(status),
-                           status);
-  if (code != NULL) trilha_add_member(&answer->body, false, "code", code);
-  if (detail != NULL) trilha_add_member(&answer->body, false, "detail", detail);
+  trilha_view_open(&answer->body);
+  trilha_view_string(&answer->body, "type", "about:blank");
+  trilha_view_string(&answer->body, "title", title_of(status));
+  trilha_view_number(&answer->body, "status", status);
+  if (code != NULL) trilha_view_string(&answer->body, "code", code);
+  if (detail != NULL) trilha_view_string(&answer->body, "detail", detail);
   trilha_buffer_add_string(&answer->body, "}\n");
 }
 
@@ -90,7 +87,7 @@ void trilha_answer_localize(const trilha_http_request *request, trilha_http_answ
   if (trilha_json_parse(trilha_buffer_text(&answer->body), &limits, &problem, NULL, NULL) != TRILHA_OK) return;
   TRILHA_BUFFER_SCOPED text = {0}, member = {0};
   if (trilha_words_translate(&text, trilha_json_member_string(problem->values, "detail"), portuguese)) {
-    trilha_add_member_text(&member, true, "localized_detail", trilha_buffer_text(&text));
+    trilha_view_text(&member, "localized_detail", trilha_buffer_text(&text));
     if (text.failed == TRILHA_OK && member.failed == TRILHA_OK)
       trilha_answer_problem_extend(answer, trilha_buffer_text(&member));
   }

@@ -94,14 +94,12 @@ void trilha_api_log(trilha_call *call) {
   trilha_view_open(out);
   trilha_view_log_status(out, &storage.log);
   trilha_view_partition_state(out, &storage.partitions);
-  trilha_buffer_add_string(out, ",\"partitions\":[");
+  trilha_view_open_array(out, "partitions");
   if (status == TRILHA_OK) status = trilha_log_partition_sizes(handle, add_partition, out, &error);
-  trilha_buffer_add_string(out, "],\"months\":[");
+  trilha_view_close_array(out);
+  trilha_view_open_array(out, "months");
   if (status == TRILHA_OK) status = trilha_archive_list(handle, add_part, &m, &error);
   write_month(&m);
-  trilha_buffer_add_string(out, "]}");
-  if (status == TRILHA_OK)
-    trilha_answer_json(call);
-  else
-    trilha_answer_error(call, &error);
+  trilha_view_close_list(out);
+  trilha_answer_result(call, status, &error);
 }

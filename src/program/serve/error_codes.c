@@ -11,13 +11,12 @@ void trilha_api_error_codes(trilha_call *call) {
   const char *suffix = NULL;
   unsigned status = 0;
   if (!trilha_api_no_parameters(call)) return;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_view_open_list(out);
   for (size_t i = 0; (mapping = trilha_error_map_at(call->serve->errors, i)) != NULL; i++)
     TRILHA_VIEW_OBJECT(out, trilha_view_error_code, mapping->code, mapping->status, "exact");
   for (size_t i = 0; (suffix = trilha_error_suffix_at(i, &status)) != NULL; i++)
     TRILHA_VIEW_OBJECT(out, trilha_view_error_code, suffix, status, "suffix");
   TRILHA_VIEW_OBJECT(out, trilha_view_error_code, "*", OTHERWISE, "otherwise");
-  trilha_buffer_add_string(out, "]}\n");
-  call->answer->status = 200;
-  call->answer->content_type = "application/json";
+  trilha_view_close_list(out);
+  trilha_answer_json(call);
 }

@@ -1,54 +1,26 @@
 /* serve: the three queries of specification 000, section 5.4. */
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "view/log.h"
 
 enum { TRACE_MOST = 500 };
-
-static bool add_event(trilha_call *call, const trilha_event *event, bool cloud) {
-  trilha_buffer *out = &call->answer->body;
-  if (cloud) {
-    trilha_write_cloudevent(out, event);
-    return true;
-  }
-  char *json = NULL;
-  size_t size = 0;
-  trilha_error error = {0};
-  if (trilha_event_to_json(event, &json, &size, &error) != TRILHA_OK) {
-    trilha_answer_error(call, &error);
-    return false;
-  }
-  trilha_buffer_append(out, json, size);
-  trilha_free(json);
-  return true;
-}
-
-/* The page object of the contract has a total; a page by `apos` says where to go on instead, and counts nothing. */
-static void end_page(trilha_buffer *out, const trilha_events_page *page, bool keyset) {
-  if (!keyset)
-    trilha_buffer_add_format(out, "],\"total\":%lld,\"limite\":%lld,\"deslocamento\":%lld}\n", (long long)page->total,
-                             (long long)page->limite, (long long)page->deslocamento);
-  else if (page->more)
-    trilha_buffer_add_format(out, "],\"limite\":%lld,\"proximo\":\"%lld\"}\n", (long long)page->limite,
-                             (long long)page->linhas[page->count - 1].sequence_number);
-  else
-    trilha_buffer_add_format(out, "],\"limite\":%lld,\"proximo\":null}\n", (long long)page->limite);
-}
 
 static void answer_page(trilha_call *call, const trilha_events_page *page, bool keyset) {
   trilha_buffer *out = &call->answer->body;
   bool cloud = trilha_wants_cloudevents(call->request);
-  trilha_buffer_add_string(out, cloud ? "[" : "{\"linhas\":[");
-  for (size_t i = 0; i < page->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    if (!add_event(call, &page->linhas[i], cloud)) return;
+  if (cloud) {
+    trilha_buffer_add_char(out, '[');
+    for (size_t i = 0; i < page->count; i++) {
+      if (i != 0) trilha_buffer_add_char(out, ',');
+      trilha_write_cloudevent(out, &page->linhas[i]);
+    }
+  } else {
+    TRILHA_VIEW_OBJECT(out, trilha_view_events_page, page, keyset);
   }
+  trilha_buffer_add_string(out, cloud ? "]\n" : "\n");
   call->answer->status = 200;
   call->answer->content_type = cloud ? "application/cloudevents-batch+json" : "application/json";
   trilha_http_answer_header_add(call->answer, "Vary", "Accept");
-  if (cloud)
-    trilha_buffer_add_string(out, "]\n");
-  else
-    end_page(out, page, keyset);
 }
 
 static void query(trilha_call *call, const trilha_events_filter *filter) {
@@ -109,14 +81,16 @@ void trilha_api_event(trilha_call *call) {
   }
   bool cloud = trilha_wants_cloudevents(call->request), batch = trilha_wants_only_batches(call->request);
   if (batch) trilha_buffer_add_char(&call->answer->body, '[');
-  if (add_event(call, event, cloud)) {
-    trilha_buffer_add_string(&call->answer->body, batch ? "]\n" : "\n");
-    call->answer->status = 200;
-    call->answer->content_type = batch   ? "application/cloudevents-batch+json"
-                                 : cloud ? "application/cloudevents+json"
-                                         : "application/json";
-    trilha_http_answer_header_add(call->answer, "Vary", "Accept");
-  }
+  if (cloud)
+    trilha_write_cloudevent(&call->answer->body, event);
+  else
+    trilha_view_event(&call->answer->body, event, NULL);
+  trilha_buffer_add_string(&call->answer->body, batch ? "]\n" : "\n");
+  call->answer->status = 200;
+  call->answer->content_type = batch   ? "application/cloudevents-batch+json"
+                               : cloud ? "application/cloudevents+json"
+                                       : "application/json";
+  trilha_http_answer_header_add(call->answer, "Vary", "Accept");
   trilha_event_free(event);
 }
 

@@ -120,7 +120,7 @@ static void answer(search *s) {
   const trilha_config_source *source;
   bool more = false;
   TRILHA_BUFFER_SCOPED unsearched = {0};
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_view_open_list(out);
   for (size_t i = 0; s->found <= FOUND_MAX && (source = trilha_sources_at(sources, i)) != NULL; i++) {
     trilha_error error = {0};
     const int64_t before = s->found;
@@ -133,9 +133,10 @@ static void answer(search *s) {
         !trilha_api_audit_view(call, s->source, "trilha.outbox-message.viewed"))
       return;
   }
-  trilha_buffer_add_string(out, "],\"unsearched\":[");
+  trilha_view_close_array(out);
+  trilha_view_open_array(out, "unsearched");
   trilha_buffer_add_text(out, trilha_buffer_text(&unsearched));
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_view_bool(out, "more", more || s->found > FOUND_MAX);
   trilha_view_close(out);
   if (unsearched.failed != TRILHA_OK) out->failed = unsearched.failed;

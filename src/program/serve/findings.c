@@ -24,9 +24,10 @@ static void run_doctor(trilha_call *call) {
     round.options->without_outboxes = !call->caller.identity.lists_sources;
     round.options->visit = add_finding;
     round.options->user = call;
-    trilha_buffer_add_string(&call->answer->body, "{\"findings\":[");
+    trilha_view_open(&call->answer->body);
+    trilha_view_open_array(&call->answer->body, "findings");
     trilha_doctor_run(round.options);
-    trilha_buffer_add_string(&call->answer->body, "]}");
+    trilha_view_close_list(&call->answer->body);
     trilha_answer_json(call);
   } else {
     trilha_answer_error(call, &error);

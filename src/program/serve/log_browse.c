@@ -11,36 +11,17 @@
 static trilha_buffer *begin(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory) {
   trilha_buffer_init(memory, 0);
   if (!trilha_api_parameters(call, parameters, count, memory)) return NULL;
-  trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
-  return &call->answer->body;
+  return trilha_view_open_list(&call->answer->body);
 }
 
 static void end_rows(trilha_buffer *out, int64_t next) {
-  trilha_buffer_add_char(out, ']');
-  if (next == 0)
-    trilha_view_string(out, "proximo", NULL);
-  else
-    trilha_view_sequence(out, "proximo", next);
+  trilha_view_close_array(out);
+  trilha_view_next(out, next);
 }
 
 static void answer(trilha_call *call, trilha_status status, const trilha_error *error) {
   trilha_view_close(&call->answer->body);
-  if (status == TRILHA_OK)
-    trilha_answer_json(call);
-  else
-    trilha_answer_error(call, error);
-}
-
-static trilha_status add_event(void *user, const trilha_event *event, trilha_error *error) {
-  trilha_buffer *out = user;
-  char *json = NULL;
-  size_t size = 0;
-  trilha_status status = trilha_event_to_json(event, &json, &size, error);
-  if (status != TRILHA_OK) return status;
-  if (out->size > 0 && out->data[out->size - 1] != '[') trilha_buffer_add_char(out, ',');
-  trilha_buffer_append(out, json, size);
-  trilha_free(json);
-  return TRILHA_OK;
+  trilha_answer_result(call, status, error);
 }
 
 void trilha_api_events_search(trilha_call *call) {
@@ -73,7 +54,8 @@ void trilha_api_events_search(trilha_call *call) {
                                               .limit = p[LIMIT].number};
   trilha_error error = {0};
   int64_t next = 0, newest = 0;
-  trilha_status status = trilha_events_browse(call->serve->handle, &filter, add_event, out, &next, &newest, &error);
+  trilha_status status =
+      trilha_events_browse(call->serve->handle, &filter, trilha_view_event, out, &next, &newest, &error);
   end_rows(out, next);
   trilha_view_sequence(out, "last_sequence", newest);
   answer(call, status, &error);
@@ -158,10 +140,10 @@ void trilha_api_letters_search(trilha_call *call) {
   letter_page page = {.out = out};
   trilha_status status = trilha_dead_letters_browse(call->serve->handle, &filter, add_letter, &page, &next, &error);
   end_rows(out, next);
-  trilha_buffer_add_string(out, ",\"dismissals\":[");
+  trilha_view_open_array(out, "dismissals");
   if (status == TRILHA_OK)
     status = trilha_dead_letter_dismissals(call->serve->handle, page.resolved, page.count, add_dismissal, out, &error);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   answer(call, status, &error);
 }
 
@@ -177,7 +159,7 @@ void trilha_api_letter_groups(trilha_call *call) {
   if (out == NULL) return;
   trilha_error error = {0};
   trilha_status status = trilha_dead_letter_groups(call->serve->handle, colony.text, add_group, out, &error);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   answer(call, status, &error);
 }
 
@@ -201,6 +183,6 @@ void trilha_api_handlers(trilha_call *call) {
   handler_list list = {out, type.text};
   trilha_error error = {0};
   trilha_status status = trilha_handlers_list(call->serve->handle, add_handler, &list, &error);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   answer(call, status, &error);
 }

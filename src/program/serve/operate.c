@@ -91,13 +91,11 @@ void trilha_api_letters(trilha_call *call) {
                                        .limite = p[LIMITE].number > LETTERS_MOST ? LETTERS_MOST : p[LIMITE].number};
   trilha_dead_letters *letters = letters_of(call, &filter);
   if (letters == NULL) return;
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_buffer *out = trilha_view_open_list(&call->answer->body);
   for (size_t i = 0; i < letters->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_dead_letter, &letters->items[i]);
-  if (letters->next_after != 0)
-    trilha_buffer_add_format(out, "],\"proximo\":\"%lld\"}", (long long)letters->next_after);
-  else
-    trilha_buffer_add_string(out, "],\"proximo\":null}");
+  trilha_view_close_array(out);
+  trilha_view_next(out, letters->next_after);
+  trilha_view_close(out);
   trilha_answer_json(call);
   trilha_dead_letters_free(letters);
 }
@@ -121,10 +119,7 @@ void trilha_api_letter(trilha_call *call) {
     trilha_error error = {0};
     TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_letter_with_dismissal, call->serve->handle, &letters->items[0],
                        &error);
-    if (error.status == TRILHA_OK)
-      trilha_answer_json(call);
-    else
-      trilha_answer_error(call, &error);
+    trilha_answer_result(call, error.status, &error);
   }
   trilha_dead_letters_free(letters);
 }
@@ -156,10 +151,8 @@ void trilha_api_types(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  if (trilha_view_explained_types(&call->answer->body, call->serve->handle, types, &error) == TRILHA_OK)
-    trilha_answer_json(call);
-  else
-    trilha_answer_error(call, &error);
+  trilha_answer_result(call, trilha_view_explained_types(&call->answer->body, call->serve->handle, types, &error),
+                       &error);
   trilha_registered_types_free(types);
 }
 
@@ -174,10 +167,9 @@ void trilha_api_consumers(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_buffer *out = trilha_view_open_list(&call->answer->body);
   for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_consumer_at, states, i);
-  trilha_buffer_add_string(out, "]}");
+  trilha_view_close_list(out);
   trilha_answer_json(call);
   trilha_consumer_states_free(states);
 }

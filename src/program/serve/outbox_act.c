@@ -113,11 +113,11 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
   selected_lanes *selected = calloc(1, sizeof *selected);
   if (selected == NULL) return trilha_error_no_memory(error);
   selected->out = out;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_view_open_list(out);
   trilha_status status =
       discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error)
               : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_view_tally(out, t, dry_run);
   if (status == TRILHA_OK && discard && dry_run) {
     int64_t unreconciled = 0;
@@ -192,8 +192,9 @@ static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user
     status = trilha_outbox_reveal(outbox, call->operands[1], m[REVEAL_REVISION].number, subject_of(call),
                                   m[REVEAL_REASON].text, &payload, &revision, error);
   if (status != TRILHA_OK) return status;
-  trilha_buffer_add_format(&call->answer->body, "{\"revision\":%lld", (long long)revision);
-  trilha_add_member(&call->answer->body, false, "payload", payload);
+  trilha_view_open(&call->answer->body);
+  trilha_view_number(&call->answer->body, "revision", revision);
+  trilha_view_string(&call->answer->body, "payload", payload);
   trilha_buffer_add_char(&call->answer->body, '}');
   trilha_free(payload);
   return TRILHA_OK;
@@ -254,8 +255,7 @@ static trilha_status record(trilha_call *call, trilha_outbox *outbox, void *user
                                          .note = m[SAY_NOTE].text};
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_record(outbox, &receipt, &is_new, error);
-  if (status == TRILHA_OK)
-    trilha_buffer_add_format(&call->answer->body, "{\"recorded\":%s}", is_new ? "true" : "false");
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_bool, "recorded", is_new);
   return status;
 }
 
@@ -278,8 +278,8 @@ static trilha_status drain(trilha_call *call, trilha_outbox *outbox, void *user,
   trilha_status status = trilha_outbox_worker_drain(outbox, call->operands[1], subject_of(call), reason->text, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&call->answer->body, '{');
-  trilha_add_member_text(&call->answer->body, true, "worker", call->operands[1]);
-  trilha_add_member(&call->answer->body, false, "done", "asked to drain");
+  trilha_view_text(&call->answer->body, "worker", call->operands[1]);
+  trilha_view_string(&call->answer->body, "done", "asked to drain");
   trilha_buffer_add_char(&call->answer->body, '}');
   return TRILHA_OK;
 }

@@ -24,11 +24,12 @@ static trilha_status add_answered(void *user, trilha_text destination, trilha_te
 
 static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   (void)user;
-  trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
+  trilha_view_open_list(&call->answer->body);
   trilha_status status = trilha_outbox_breakers(outbox, add_breaker, &call->answer->body, error);
-  trilha_buffer_add_string(&call->answer->body, "],\"last_answered\":[");
+  trilha_view_close_array(&call->answer->body);
+  trilha_view_open_array(&call->answer->body, "last_answered");
   if (status == TRILHA_OK) status = trilha_outbox_last_answered(outbox, add_answered, &call->answer->body, error);
-  trilha_buffer_add_string(&call->answer->body, "]}");
+  trilha_view_close_list(&call->answer->body);
   return status;
 }
 

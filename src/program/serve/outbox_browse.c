@@ -10,17 +10,16 @@
   { .name = "limite", .is_number = true, .least = 1 }
 
 static trilha_buffer *begin_rows(trilha_call *call) {
-  trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
-  return &call->answer->body;
+  return trilha_view_open_list(&call->answer->body);
 }
 
 static trilha_status end_rows(trilha_call *call, trilha_status status) {
-  trilha_buffer_add_string(&call->answer->body, "]}");
+  trilha_view_close_list(&call->answer->body);
   return status;
 }
 
 static trilha_status end_page(trilha_call *call, trilha_status status, const char *next) {
-  trilha_buffer_add_char(&call->answer->body, ']');
+  trilha_view_close_array(&call->answer->body);
   trilha_view_string(&call->answer->body, "proximo", next[0] == '\0' ? NULL : next);
   trilha_view_close(&call->answer->body);
   return status;

@@ -35,9 +35,9 @@ static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, 
     return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID", "overdue must be true or false");
   trilha_buffer *out = &call->answer->body;
   char next[TRILHA_DELAYED_CURSOR_SIZE] = "";
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_view_open_list(out);
   trilha_status status = trilha_outbox_delayed_list(outbox, &filter, add_message, out, next, error);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_view_string(out, "proximo", next[0] == '\0' ? NULL : next);
   if (status == TRILHA_OK) status = add_counts(out, outbox, filter.tenant_id, error);
   trilha_view_close(out);

@@ -12,8 +12,7 @@ typedef struct rows {
 } rows;
 
 static rows rows_begin(trilha_call *call) {
-  trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
-  return (rows){.out = &call->answer->body};
+  return (rows){.out = trilha_view_open_list(&call->answer->body)};
 }
 
 /* --- sources ----------------------------------------------------------------------------------------------------- */
@@ -24,7 +23,7 @@ void trilha_api_outbox_sources(trilha_call *call) {
   rows r = rows_begin(call);
   for (size_t i = 0; (source = trilha_sources_at(call->serve->sources, i)) != NULL; i++)
     TRILHA_VIEW_OBJECT(r.out, trilha_view_source, source, (trilha_text){0});
-  trilha_buffer_add_string(r.out, "]}");
+  trilha_view_close_list(r.out);
   trilha_answer_json(call);
 }
 
@@ -38,11 +37,8 @@ void trilha_api_outbox_check(trilha_call *call) {
   trilha_error error = {0};
   rows r = rows_begin(call);
   trilha_status status = trilha_sources_check(call->serve->sources, call->operands[0], add_finding, call, &error);
-  trilha_buffer_add_string(r.out, "]}");
-  if (status == TRILHA_OK)
-    trilha_answer_json(call);
-  else
-    trilha_answer_error(call, &error);
+  trilha_view_close_list(r.out);
+  trilha_answer_result(call, status, &error);
 }
 
 /* --- how it stands ----------------------------------------------------------------------------------------------- */
@@ -63,7 +59,7 @@ static trilha_status standing(trilha_call *call, trilha_outbox *outbox, void *us
   (void)user;
   trilha_status status = trilha_quota_holders_read(outbox, &all.holders, error);
   if (status == TRILHA_OK) status = trilha_outbox_status(outbox, add_standing, &all, error);
-  trilha_buffer_add_string(all.rows.out, "]}");
+  trilha_view_close_list(all.rows.out);
   trilha_quota_holders_done(&all.holders);
   return status;
 }
@@ -87,10 +83,9 @@ static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user,
   const trilha_outbox_lanes_filter *filter = user;
   rows r = rows_begin(call);
   trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
-  if (filter->by_place && r.count == filter->limit)
-    trilha_buffer_add_format(r.out, "],\"proximo\":\"%lld\"}", (long long)r.last);
-  else
-    trilha_buffer_add_string(r.out, "],\"proximo\":null}");
+  trilha_view_close_array(r.out);
+  trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
+  trilha_view_close(r.out);
   return status;
 }
 
@@ -134,7 +129,7 @@ static trilha_status add_entry(void *user, const trilha_outbox_entry *e) {
   if (r->count++ == 0) {
     trilha_view_open(r->out);
     trilha_view_message(r->out, e);
-    trilha_buffer_add_string(r->out, ",\"deliveries\":[");
+    trilha_view_open_array(r->out, "deliveries");
   }
   TRILHA_VIEW_OBJECT(r->out, trilha_view_delivery, e);
   return TRILHA_OK;
@@ -145,7 +140,7 @@ static trilha_status message(trilha_call *call, trilha_outbox *outbox, void *use
   (void)user;
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_message(outbox, call->operands[1], add_entry, &r, error);
-  trilha_buffer_add_string(r.out, "]}");
+  trilha_view_close_list(r.out);
   return status;
 }
 
@@ -164,7 +159,7 @@ static trilha_status revisions(trilha_call *call, trilha_outbox *outbox, void *u
   (void)user;
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_revisions(outbox, call->operands[1], add_revision, &r, error);
-  trilha_buffer_add_string(r.out, "]}");
+  trilha_view_close_list(r.out);
   return status;
 }
 
@@ -191,7 +186,7 @@ static trilha_status receipts(trilha_call *call, trilha_outbox *outbox, void *us
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_message(outbox, call->operands[1], ignore_entry, NULL, error);
   if (status == TRILHA_OK) status = trilha_outbox_receipts(outbox, call->operands[1], add_receipt, &r, error);
-  trilha_buffer_add_string(r.out, "]}");
+  trilha_view_close_list(r.out);
   return status;
 }
 
@@ -224,8 +219,8 @@ static trilha_status add_conflict(void *user, const trilha_inbox_conflict *c) {
 
 /* A page that was full has a next one, which may be empty. */
 static void end_inbox(const rows *r, int64_t limit) {
-  trilha_buffer_add_char(r->out, ']');
-  trilha_add_member_text(r->out, false, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
+  trilha_view_close_array(r->out);
+  trilha_view_text(r->out, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
   trilha_buffer_add_char(r->out, '}');
 }
 
@@ -291,7 +286,7 @@ static trilha_status workers(trilha_call *call, trilha_outbox *outbox, void *use
   rows r = rows_begin(call);
   (void)user;
   trilha_status status = trilha_outbox_workers(outbox, add_worker, &r, error);
-  trilha_buffer_add_string(r.out, "]}");
+  trilha_view_close_list(r.out);
   return status;
 }
 

@@ -354,11 +354,11 @@ void trilha_outboxes_write_destinations(trilha_outboxes *all, trilha_text name, 
   const bool up = is_up(w);
   trilha_view_bool(out, "up", up);
   trilha_view_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
-  trilha_buffer_add_string(out, ",\"destinations\":[");
+  trilha_view_open_array(out, "destinations");
   for (size_t i = 0; up && i < w->last.count; i++)
     if (strcmp(w->last.gauges[i].name, "backlog") == 0 && w->last.gauges[i].label != NULL)
       TRILHA_VIEW_OBJECT(out, write_destination, w, w->last.gauges[i].label);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   pthread_mutex_unlock(&all->mutex);
 }
 
@@ -475,20 +475,21 @@ void trilha_outboxes_write_metrics(trilha_outboxes *all, trilha_buffer *out) {
 
 static void write_source(const watched *w, trilha_buffer *out) {
   bool up = is_up(w);
-  trilha_buffer_add_char(out, '{');
-  trilha_add_member(out, true, "source", w->name);
-  trilha_buffer_add_format(out, ",\"ready\":%s", up ? "true" : "false");
-  trilha_add_member(out, false, "error", up || w->code[0] == '\0' ? NULL : w->code);
-  trilha_buffer_add_string(out, ",\"gauges\":[");
+  trilha_view_open(out);
+  trilha_view_string(out, "source", w->name);
+  trilha_view_bool(out, "ready", up);
+  trilha_view_string(out, "error", up || w->code[0] == '\0' ? NULL : w->code);
+  trilha_view_open_array(out, "gauges");
   for (size_t i = 0; up && i < w->last.count; i++) {
     const gauge *g = &w->last.gauges[i];
-    trilha_buffer_add_string(out, i == 0 ? "{" : ",{");
-    trilha_add_member(out, true, "name", g->name);
-    trilha_add_member(out, false, "of", g->label);
-    if (g->tenant != NULL) trilha_add_member(out, false, "tenant", g->tenant);
-    trilha_buffer_add_format(out, ",\"value\":%lld}", (long long)g->value);
+    trilha_view_open(out);
+    trilha_view_string(out, "name", g->name);
+    trilha_view_string(out, "of", g->label);
+    if (g->tenant != NULL) trilha_view_string(out, "tenant", g->tenant);
+    trilha_view_number(out, "value", g->value);
+    trilha_view_close(out);
   }
-  trilha_buffer_add_string(out, "]}");
+  trilha_view_close_list(out);
 }
 
 bool trilha_outboxes_write_history(trilha_outboxes *all, trilha_text name, size_t points, trilha_buffer *out) {
@@ -508,14 +509,11 @@ bool trilha_outboxes_write_history(trilha_outboxes *all, trilha_text name, size_
 }
 
 void trilha_outboxes_write_status(trilha_outboxes *all, trilha_buffer *out) {
-  trilha_buffer_add_string(out, ",\"outboxes\":[");
+  trilha_view_open_array(out, "outboxes");
   if (all != NULL) {
     pthread_mutex_lock(&all->mutex);
-    for (size_t i = 0; i < all->count; i++) {
-      if (i > 0) trilha_buffer_add_char(out, ',');
-      write_source(&all->sources[i], out);
-    }
+    for (size_t i = 0; i < all->count; i++) write_source(&all->sources[i], out);
     pthread_mutex_unlock(&all->mutex);
   }
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }

@@ -8,16 +8,16 @@ static void write_caller(trilha_buffer *out, const trilha_token_identity *identi
   trilha_view_string(out, "subject", identity->subject);
   trilha_view_string(out, "role", identity->read_only ? "viewer" : "operator");
   trilha_view_bool(out, "all_tenants", identity->all_tenants);
-  trilha_buffer_add_string(out, ",\"tenants\":[");
+  trilha_view_open_array(out, "tenants");
   const char *tenant = identity->tenants;
   for (size_t i = 0; !identity->all_tenants && i < identity->tenant_count; i++, tenant += strlen(tenant) + 1)
     trilha_view_item(out, trilha_text_of(tenant));
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_view_bool(out, "lists_sources", identity->lists_sources);
-  trilha_buffer_add_string(out, ",\"sources\":[");
+  trilha_view_open_array(out, "sources");
   const trilha_config_source *source;
   for (size_t i = 0; (source = trilha_sources_at(sources, i)) != NULL; i++) trilha_view_item(out, source->name);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_view_string(out, "version", trilha_version());
 }
 
@@ -125,10 +125,10 @@ static void write_overview(trilha_buffer *out, trilha_call *call, const trilha_i
   if (identity->all_tenants) trilha_monitor_log_picture(call->serve->monitor, &picture);
   if (!has_tenants) trilha_picture_without_tenants(&picture);
   if (!has_tenants) warn_of_no_tenant(call);
-  trilha_buffer_add_string(out, "\"sources\":[");
+  trilha_view_open_array(out, "sources");
   for (size_t i = 0; has_tenants && (source = trilha_sources_at(sources, i)) != NULL; i++)
     TRILHA_VIEW_OBJECT(out, write_source, call, source, &picture);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   trilha_picture_view(out, &picture, style);
   trilha_view_name(out, "instances");
   trilha_instances_view(out, identity->all_tenants ? instances : NULL, style.causes);

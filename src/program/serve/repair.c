@@ -163,15 +163,17 @@ static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user
   const trilha_member *reason = user;
   revealed r = {.attempts = &call->answer->body};
   trilha_buffer_init(&r.answers, 0);
-  trilha_buffer_add_string(r.attempts, "{\"attempts\":[");
-  trilha_buffer_add_string(&r.answers, "],\"answers\":[");
+  trilha_view_open(r.attempts);
+  trilha_view_open_array(r.attempts, "attempts");
+  trilha_view_close_array(&r.answers);
+  trilha_view_open_array(&r.answers, "answers");
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK)
     status = trilha_outbox_reveal_attempts(outbox, call->operands[1], subject_of(call), reason->text, add_attempt,
                                            add_answer, &r, error);
   if (status == TRILHA_OK) status = trilha_buffer_check(&r.answers, error);
   trilha_buffer_add_text(r.attempts, trilha_buffer_text(&r.answers));
-  trilha_buffer_add_string(r.attempts, "]}");
+  trilha_view_close_list(r.attempts);
   trilha_buffer_done(&r.answers);
   return status;
 }

@@ -23,6 +23,7 @@
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
+#include "view/object.h"
 
 /* --- who may in (gate.c) ------------------------------------------------------------------------------------- */
 
@@ -459,9 +460,8 @@ void trilha_answer_localize(const trilha_http_request *request, trilha_http_answ
 void trilha_answer_error(trilha_call *call, const trilha_error *error);
 /* 200 with what the body holds and a line feed. */
 void trilha_answer_json(trilha_call *call);
-/* ,"name":"text" with an absent text as null. */
-void trilha_add_member(trilha_buffer *out, bool first, const char *name, const char *text);
-void trilha_add_member_text(trilha_buffer *out, bool first, const char *name, trilha_text text);
+/* The body after TRILHA_OK, and otherwise the error. */
+void trilha_answer_result(trilha_call *call, trilha_status status, const trilha_error *error);
 
 /* --- CloudEvents (cloudevents.c)
  * ------------------------------------------------------------------------------------------ */

@@ -2,7 +2,6 @@
  * and open; /metrics and /statusz are for the allowlist. What integration lags behind is told in /statusz and never
  * makes the process look dead. */
 #include "base/clock.h"
-#include "json/json.h"
 #include "serve/serve_internal.h"
 #include "view/log.h"
 
@@ -13,20 +12,20 @@ static void plain(trilha_http_answer *answer, unsigned status, const char *text)
 }
 
 static void write_consumers(const trilha_consumer_states *states, trilha_buffer *out) {
-  trilha_buffer_add_string(out, ",\"consumers\":[");
+  trilha_view_open_array(out, "consumers");
   for (size_t i = 0; states != NULL && i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
-    trilha_buffer_add_string(out, i == 0 ? "{" : ",{");
-    trilha_add_member(out, true, "colonia", state->colonia);
-    trilha_add_member(out, false, "grupo", state->grupo);
-    trilha_add_member(out, false, "tipo", state->tipo);
-    trilha_add_member(out, false, "state", state->state);
+    trilha_view_open(out);
+    trilha_view_string(out, "colonia", state->colonia);
+    trilha_view_string(out, "grupo", state->grupo);
+    trilha_view_string(out, "tipo", state->tipo);
+    trilha_view_string(out, "state", state->state);
     trilha_view_sequence(out, "last_sequence", state->last_sequence);
     trilha_view_lag(out, "lag_events", state->lag_events);
     trilha_view_lag(out, "lag_seconds", state->lag_seconds);
     trilha_view_close(out);
   }
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
@@ -37,20 +36,21 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   pthread_mutex_lock(&sample->mutex);
   bool up = trilha_sample_is_up(sample), ready = trilha_sample_is_ready(sample) && !restoring;
   trilha_buffer_add_char(out, '{');
-  trilha_add_member(out, true, "version", trilha_version());
-  trilha_add_member(out, false, "started", started);
-  trilha_buffer_add_format(out, ",\"ready\":%s", ready ? "true" : "false");
-  trilha_add_member(out, false, "store_error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
-  trilha_add_member(out, false, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
+  trilha_view_string(out, "version", trilha_version());
+  trilha_view_string(out, "started", started);
+  trilha_view_bool(out, "ready", ready);
+  trilha_view_string(out, "store_error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
+  trilha_view_string(out, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
   if (up) {
-    trilha_buffer_add_format(out,
-                             ",\"last_sequence\":\"%lld\",\"dead_letters\":{\"total_pendentes\":%lld,\"alert\":%s,",
-                             (long long)sample->last_sequence, (long long)sample->pending_total,
-                             sample->pending_total >= serve->alert_at ? "true" : "false");
-    trilha_buffer_add_string(out, "\"pendentes_por_colonia\":{");
+    trilha_view_sequence(out, "last_sequence", sample->last_sequence);
+    trilha_view_name(out, "dead_letters");
+    trilha_view_open(out);
+    trilha_view_number(out, "total_pendentes", sample->pending_total);
+    trilha_view_bool(out, "alert", sample->pending_total >= serve->alert_at);
+    trilha_view_name(out, "pendentes_por_colonia");
+    trilha_view_open(out);
     for (size_t i = 0; i < sample->colony_count; i++) {
-      if (i != 0) trilha_buffer_add_char(out, ',');
-      trilha_json_write_string(out, trilha_text_of(sample->colonies[i].name));
+      trilha_view_item(out, trilha_text_of(sample->colonies[i].name));
       trilha_buffer_add_format(out, ":%lld", (long long)sample->colonies[i].pending);
     }
     trilha_buffer_add_string(out, "}}");

@@ -4,15 +4,12 @@
 #include "view/log.h"
 
 static void answer_records(trilha_call *call, const trilha_audit_records *records) {
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
+  trilha_buffer *out = trilha_view_open_list(&call->answer->body);
   for (size_t i = 0; i < records->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_audit_record, &records->items[i]);
-  if (records->next_after != 0)
-    trilha_buffer_add_format(out, "],\"proximo\":\"%lld\"}\n", (long long)records->next_after);
-  else
-    trilha_buffer_add_string(out, "],\"proximo\":null}\n");
-  call->answer->status = 200;
-  call->answer->content_type = "application/json";
+  trilha_view_close_array(out);
+  trilha_view_next(out, records->next_after);
+  trilha_view_close(out);
+  trilha_answer_json(call);
 }
 
 void trilha_api_audit(trilha_call *call) {

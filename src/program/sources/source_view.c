@@ -2,10 +2,9 @@
 #include "sources/source_view.h"
 
 static void destinations(trilha_buffer *out, const char *name, const trilha_config_source *source) {
-  trilha_view_name(out, name);
-  trilha_buffer_add_char(out, '[');
+  trilha_view_open_array(out, name);
   for (size_t i = 0; i < source->destination_count; i++) trilha_view_item(out, source->destinations[i]);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
 }
 
 void trilha_view_source(trilha_buffer *out, const trilha_config_source *source, trilha_text joined_destinations) {

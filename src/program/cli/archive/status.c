@@ -26,10 +26,9 @@ static trilha_status print_json(trilha_cli *cli, trilha *handle, const trilha_lo
   TRILHA_BUFFER_SCOPED json = {0};
   trilha_view_open(&json);
   trilha_view_log_status(&json, log);
-  trilha_view_name(&json, "partitions");
-  trilha_buffer_add_char(&json, '[');
+  trilha_view_open_array(&json, "partitions");
   trilha_status status = trilha_log_partition_sizes(handle, add_partition, &json, error);
-  trilha_buffer_add_char(&json, ']');
+  trilha_view_close_array(&json);
   trilha_partition_state state = {.size = sizeof state};
   if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &state, error);
   trilha_view_partition_state(&json, &state);

@@ -247,8 +247,11 @@ static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_lette
       trilha_dead_letter_retry(handle, letter->id, trilha_cli_user(user, sizeof user), reason, &error) != TRILHA_OK)
     return trilha_cli_fail(cli, &error);
   if (cli->json) {
-    trilha_cli_putf(&cli->out, "{\"id\":\"%lld\",\"status\":\"%s\",\"dry_run\":%s}\n", (long long)letter->id,
-                    cli->dry_run ? letter->status : "pendente", cli->dry_run ? "true" : "false");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_sequence(&json, "id", letter->id);
+    trilha_view_string(&json, "status", cli->dry_run ? letter->status : "pendente");
+    trilha_view_bool(&json, "dry_run", cli->dry_run);
+    trilha_cli_put_members(cli, &json);
     return TRILHA_EXIT_OK;
   }
   if (cli->dry_run)

@@ -2,6 +2,7 @@
  * processes with subscriptions did. */
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -50,23 +51,22 @@ typedef struct handler {
 } handler;
 
 static void put_json(listing *l, const handler *h) {
-  trilha_cli_output *out = &l->rows.cli->out;
-  trilha_cli_puts(out, "{");
-  trilha_cli_put_json_member(out, true, "handler", h->kind);
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_text(&json, "handler", h->kind);
   if (h->relay != NULL) {
-    trilha_cli_put_json_member(out, false, "source", l->source);
-    trilha_cli_put_json_member(out, false, "destination", h->relay->destination);
+    trilha_view_text(&json, "source", l->source);
+    trilha_view_text(&json, "destination", h->relay->destination);
   } else {
-    trilha_cli_put_json_member(out, false, "colonia", h->consumer->colonia);
-    trilha_cli_put_json_member(out, false, "grupo", h->consumer->grupo);
-    trilha_cli_put_json_member(out, false, "tipo", h->consumer->tipo);
-    trilha_cli_puts(out, h->consumer->running ? ",\"running\":true" : ",\"running\":false");
+    trilha_view_text(&json, "colonia", h->consumer->colonia);
+    trilha_view_text(&json, "grupo", h->consumer->grupo);
+    trilha_view_text(&json, "tipo", h->consumer->tipo);
+    trilha_view_bool(&json, "running", h->consumer->running);
   }
-  trilha_cli_put_json_member(out, false, "guarantee", h->guarantee);
-  trilha_cli_put_json_member(out, false, "because", h->because);
-  trilha_cli_put_json_member(out, false, "declared_by", h->by);
-  trilha_cli_put_json_member(out, false, "declared_at", h->at);
-  trilha_cli_puts(out, "}\n");
+  trilha_view_text(&json, "guarantee", h->guarantee);
+  trilha_view_text(&json, "because", h->because);
+  trilha_view_text(&json, "declared_by", h->by);
+  trilha_view_text(&json, "declared_at", h->at);
+  trilha_cli_put_members(l->rows.cli, &json);
 }
 
 static void put(listing *l, const handler *h) {

@@ -52,10 +52,6 @@ void trilha_cli_put_safe(trilha_cli_output *o, trilha_text text);
 /* One JSON text (already valid, without raw control characters): on a terminal C1 and bidirectional characters, which
  * can only be inside strings, become \u escapes; elsewhere the bytes are untouched. */
 void trilha_cli_put_json(trilha_cli_output *o, trilha_text json);
-/* A JSON string (json_output.c); bytes that are not UTF-8 appear as \\xNN. */
-void trilha_cli_put_json_string(trilha_cli_output *o, trilha_text text);
-/* ,"name":"text" with an absent text as null. `name` needs no escaping. */
-void trilha_cli_put_json_member(trilha_cli_output *o, bool first, const char *name, trilha_text text);
 /* Writes what is gathered; false once the stream has failed. */
 bool trilha_cli_flush(trilha_cli_output *o);
 
@@ -326,6 +322,8 @@ int trilha_cli_fill_for_development(trilha_cli *cli);
 struct trilha_type_files;
 /* "applied", "present", … in the chosen language (init.c). */
 trilha_cli_words trilha_cli_migration_words(const char *what);
+/* Prints what became of a migration. `user` is the trilha_cli. */
+void trilha_cli_print_migration(void *user, const char *name, const char *what);
 int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const struct trilha_type_files *files);
 
 /* --- help (help.c) --------------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "cli/core/input_messages.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
+#include "cli/core/record.h"
 
 #define SAY_CONFIG_PROBLEM      "%s: %s %s", "%s: %s %s"
 #define SAY_CONFIG_PROBLEM_LINE "%s:%u:%u: %s %s", "%s:%u:%u: %s %s"
@@ -16,12 +17,13 @@
 #define CONFIG_DEFAULT   "trilha.yaml"
 
 static void problem_json(trilha_cli *cli, const trilha_config_problem *p) {
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "source", trilha_text_of(p->source));
-  trilha_cli_putf(&cli->out, ",\"line\":%u,\"column\":%u", p->line, p->column);
-  trilha_cli_put_json_member(&cli->out, false, "pointer", p->pointer);
-  trilha_cli_put_json_member(&cli->out, false, "text", p->text);
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_string(&json, "source", p->source);
+  trilha_view_number(&json, "line", p->line);
+  trilha_view_number(&json, "column", p->column);
+  trilha_view_text(&json, "pointer", p->pointer);
+  trilha_view_text(&json, "text", p->text);
+  trilha_cli_put_members(cli, &json);
 }
 
 static void on_problem(void *user, const trilha_config_problem *p) {

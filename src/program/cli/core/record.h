@@ -7,6 +7,8 @@
 
 /* Prints the buffer and a line feed to standard output. If the buffer has failed, the output fails with ENOMEM. */
 void trilha_cli_put_record(trilha_cli *cli, const trilha_buffer *record);
+/* The same for the members of one object, without its braces. */
+void trilha_cli_put_members(trilha_cli *cli, const trilha_buffer *members);
 
 /* Prints one object with the members that `render(buffer, ...)` adds. */
 #define TRILHA_CLI_PUT_RECORD(cli, render, ...)            \

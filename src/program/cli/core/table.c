@@ -4,6 +4,7 @@
 
 #include "cli/core/cli_internal.h"
 #include "cli/core/language.h"
+#include "cli/core/record.h"
 
 enum { GAP = 2, CUT_LEAST = 12 }; /* columns between cells; below this a cut cell says too little */
 
@@ -178,16 +179,15 @@ void trilha_cli_rows_begin(trilha_cli_rows *rows, trilha_cli *cli, const char *c
 }
 
 void trilha_cli_rows_put(trilha_cli_rows *rows, const char *const *members, const trilha_text *texts, size_t count) {
-  trilha_cli_output *out = &rows->cli->out;
+  TRILHA_BUFFER_SCOPED json = {0};
   rows->count++;
-  if (rows->cli->json) trilha_cli_puts(out, "{");
   for (size_t i = 0; i < count; i++) {
     if (rows->cli->json)
-      trilha_cli_put_json_member(out, i == 0, members[i], texts[i]);
+      trilha_view_text(&json, members[i], texts[i]);
     else
       trilha_cli_table_add(&rows->table, texts[i]);
   }
-  if (rows->cli->json) trilha_cli_puts(out, "}\n");
+  if (rows->cli->json) trilha_cli_put_members(rows->cli, &json);
 }
 
 void trilha_cli_rows_end(trilha_cli_rows *rows, trilha_status status, trilha_cli_words none) {

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/demo/demo_internal.h"
 #include "cli/demo/demo_messages.h"
 #include "cli/log/publish_internal.h"
@@ -26,8 +27,9 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
                        const char *command) {
   trilha_cli *cli = d->cli;
   d->steps++;
-  d->name = name;
   trilha_buffer_clear(&d->facts);
+  trilha_view_number(&d->facts, "step", d->steps);
+  trilha_view_string(&d->facts, "name", name);
   if (cli->json) return;
   trilha_cli_puts(&cli->out, "\n");
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_BOLD);
@@ -42,17 +44,12 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
 }
 
 void trilha_demo_fact(trilha_demo *d, const char *name, int64_t number) {
-  trilha_buffer_add_format(&d->facts, ",\"%s\":%lld", name, (long long)number);
+  trilha_view_number(&d->facts, name, number);
 }
 
 void trilha_demo_end(trilha_demo *d) {
-  trilha_cli_output *out = &d->cli->out;
-  if (d->cli->json) {
-    trilha_cli_putf(out, "{\"step\":%d,\"name\":\"%s\"", d->steps, d->name);
-    trilha_cli_put(out, trilha_buffer_text(&d->facts));
-    trilha_cli_puts(out, "}\n");
-  }
-  trilha_cli_flush(out);
+  if (d->cli->json) trilha_cli_put_members(d->cli, &d->facts);
+  trilha_cli_flush(&d->cli->out);
 }
 
 /* What the demo shows is also what it checks. */
@@ -268,8 +265,7 @@ static trilha_status show_stored(trilha_demo *d, trilha_error *error) {
     trilha_cli_put_indented(d->cli, (trilha_text){event->payload, event->payload_size}, 3);
     trilha_cli_puts(out, "\n");
   } else {
-    trilha_buffer_add_string(&d->facts, ",\"payload\":");
-    trilha_buffer_append(&d->facts, event->payload, event->payload_size);
+    trilha_view_json(&d->facts, "payload", (trilha_text){event->payload, event->payload_size});
   }
   trilha_event_free(event);
   trilha_demo_end(d);
@@ -441,9 +437,10 @@ static void suggest_start(trilha_demo *d) {
 static void say_farewell(trilha_demo *d) {
   trilha_cli *cli = d->cli;
   if (cli->json) {
-    trilha_cli_puts(&cli->out, "{");
-    trilha_cli_put_json_member(&cli->out, true, "folder", trilha_text_of(d->folder));
-    trilha_cli_putf(&cli->out, ",\"as_promised\":%s}\n", d->failed ? "false" : "true");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_string(&json, "folder", d->folder);
+    trilha_view_bool(&json, "as_promised", !d->failed);
+    trilha_cli_put_members(cli, &json);
     return;
   }
   trilha_cli_puts(&cli->out, "\n");

@@ -32,8 +32,7 @@ typedef struct trilha_demo {
   trilha_cli *cli;
   const char *folder;
   int steps;
-  const char *name;    /* of the step under way */
-  trilha_buffer facts; /* its members for --json */
+  trilha_buffer facts; /* members of the step under way, for --json */
   bool failed;         /* something was not as promised */
   trilha *handle;
   trilha_demo_data data;

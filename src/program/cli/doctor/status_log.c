@@ -60,10 +60,9 @@ static void view_colony(trilha_buffer *out, const colony *c) {
 static void show_colonies(const trilha_cli_overview *o, const colony *colonies, size_t count) {
   static const char *const headings[] = {"COLONY", "STATE", "LAG", "OLDEST", "DEAD LETTERS"};
   if (o->json != NULL) {
-    trilha_view_name(o->json, "colonies");
-    trilha_buffer_add_char(o->json, '[');
+    trilha_view_open_array(o->json, "colonies");
     for (size_t i = 0; i < count; i++) TRILHA_VIEW_OBJECT(o->json, view_colony, &colonies[i]);
-    trilha_buffer_add_char(o->json, ']');
+    trilha_view_close_array(o->json);
     return;
   }
   trilha_cli_table table;

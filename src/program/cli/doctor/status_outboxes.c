@@ -116,10 +116,9 @@ void trilha_cli_overview_outboxes(const trilha_cli_overview *o) {
   if (o->json == NULL) {
     print_destinations(o->cli, rows, count);
   } else {
-    trilha_view_name(o->json, "destinations");
-    trilha_buffer_add_char(o->json, '[');
+    trilha_view_open_array(o->json, "destinations");
     for (size_t i = 0; i < count; i++) TRILHA_VIEW_OBJECT(o->json, view_destination, &rows[i]);
-    trilha_buffer_add_char(o->json, ']');
+    trilha_view_close_array(o->json);
   }
   trilha_buffer_done(&s.rows);
 }

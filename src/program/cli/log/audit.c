@@ -65,11 +65,11 @@ static int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *arg
     bool fits = trilha_audit_action_check(action, &error) == TRILHA_OK;
     if (!fits) status = TRILHA_EXIT_REFUSED;
     if (cli->json) {
-      trilha_cli_puts(&cli->out, "{");
-      trilha_cli_put_json_member(&cli->out, true, "action", action);
-      trilha_cli_putf(&cli->out, ",\"valid\":%s", fits ? "true" : "false");
-      trilha_cli_put_json_member(&cli->out, false, "text", fits ? (trilha_text){NULL, 0} : trilha_text_of(error.text));
-      trilha_cli_puts(&cli->out, "}\n");
+      TRILHA_BUFFER_SCOPED json = {0};
+      trilha_view_text(&json, "action", action);
+      trilha_view_bool(&json, "valid", fits);
+      trilha_view_string(&json, "text", fits ? NULL : error.text);
+      trilha_cli_put_members(cli, &json);
     } else {
       trilha_cli_put_safe(&cli->out, action);
       trilha_cli_putf(&cli->out, ": %s\n", fits ? "ok" : error.text);

@@ -2,6 +2,7 @@
 #include "trilha/backup.h"
 
 #include "cli/core/cli_internal.h"
+#include "cli/core/record.h"
 
 #define SAY_BACKUP_DONE     "%s: %lld bytes, verified by %s", "%s: %lld bytes, verificado com %s"
 #define SAY_BACKUP_LAST     ", events up to sequence number %lld", ", eventos até o número de sequência %lld"
@@ -26,14 +27,15 @@ static void print_result(trilha_cli *cli, const char *destination, const trilha_
     trilha_cli_puts(&cli->out, "\n");
     return;
   }
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "destination", trilha_text_of(destination));
-  trilha_cli_putf(&cli->out, ",\"bytes\":%lld", (long long)result->bytes);
-  trilha_cli_put_json_member(&cli->out, false, "verified_by", trilha_text_of(result->verified_by));
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_string(&json, "destination", destination);
+  trilha_view_number(&json, "bytes", result->bytes);
+  trilha_view_string(&json, "verified_by", result->verified_by);
   if (result->last_sequence_number < 0)
-    trilha_cli_puts(&cli->out, ",\"last_sequence_number\":null}\n");
+    trilha_view_string(&json, "last_sequence_number", NULL);
   else
-    trilha_cli_putf(&cli->out, ",\"last_sequence_number\":%lld}\n", (long long)result->last_sequence_number);
+    trilha_view_number(&json, "last_sequence_number", result->last_sequence_number);
+  trilha_cli_put_members(cli, &json);
 }
 
 static int run_backup(trilha_cli *cli, const trilha_cli_args *args) {

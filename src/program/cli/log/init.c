@@ -2,6 +2,7 @@
 #include "base/store_url.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
 #include "cli/log/scripts.h"
 
@@ -19,14 +20,13 @@ trilha_cli_words trilha_cli_migration_words(const char *what) {
   return (trilha_cli_words){what, what};
 }
 
-static void on_migration(void *user, const char *name, const char *what) {
+void trilha_cli_print_migration(void *user, const char *name, const char *what) {
   trilha_cli *cli = user;
   if (cli->json) {
-    trilha_cli_puts(&cli->out, "{\"migration\":");
-    trilha_cli_put_json_string(&cli->out, trilha_text_of(name));
-    trilha_cli_puts(&cli->out, ",\"what\":");
-    trilha_cli_put_json_string(&cli->out, trilha_text_of(what));
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_string(&json, "migration", name);
+    trilha_view_string(&json, "what", what);
+    trilha_cli_put_members(cli, &json);
   } else {
     trilha_cli_putf(&cli->out, "%s: %s\n", name, trilha_cli_choose(cli, trilha_cli_migration_words(what)));
   }
@@ -51,7 +51,7 @@ static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_error error = {0};
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
-  if (trilha_migrate(&options, cli->dry_run, on_migration, cli, &error) != TRILHA_OK) {
+  if (trilha_migrate(&options, cli->dry_run, trilha_cli_print_migration, cli, &error) != TRILHA_OK) {
     return trilha_cli_fail(cli, &error);
   }
   trilha_cli_warn_of_sqlite_bug(cli);

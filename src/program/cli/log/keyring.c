@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "redaction/redaction.h"
 
 #define KEYRING_BYTES_MAX ((size_t)1 << 20)
@@ -35,10 +36,11 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
   trilha_status status = trilha_keyring_change(trilha_text_of(path), trilha_text_of(kid), step, dry, &error);
   if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
   if (cli->json) {
-    trilha_cli_puts(&cli->out, "{");
-    trilha_cli_put_json_member(&cli->out, true, "kid", trilha_text_of(kid));
-    trilha_cli_put_json_member(&cli->out, false, "file", trilha_text_of(path));
-    trilha_cli_puts(&cli->out, dry ? ",\"dry_run\":true}\n" : "}\n");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_string(&json, "kid", kid);
+    trilha_view_string(&json, "file", path);
+    if (dry) trilha_view_bool(&json, "dry_run", true);
+    trilha_cli_put_members(cli, &json);
     return TRILHA_EXIT_OK;
   }
   if (activate && dry)
@@ -59,9 +61,10 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
 
 static void list_kid(trilha_cli *cli, trilha_text kid, bool newest) {
   if (cli->json) {
-    trilha_cli_puts(&cli->out, "{");
-    trilha_cli_put_json_member(&cli->out, true, "kid", kid);
-    trilha_cli_putf(&cli->out, ",\"newest\":%s}\n", newest ? "true" : "false");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_text(&json, "kid", kid);
+    trilha_view_bool(&json, "newest", newest);
+    trilha_cli_put_members(cli, &json);
     return;
   }
   trilha_cli_put_safe(&cli->out, kid);

@@ -1,6 +1,8 @@
 /* cli/log/outcome: what became of one publication, told to people and to programs. */
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/log/publish_internal.h"
+#include "view/log.h"
 
 static const char *content_name(trilha_content content) {
   static const char *const names[] = {"new", "same", "different", "unknown"};
@@ -8,29 +10,20 @@ static const char *content_name(trilha_content content) {
   return i < sizeof names / sizeof names[0] ? names[i] : "unknown";
 }
 
-static void begin_json(trilha_cli *cli, int64_t line, trilha_status status) {
-  trilha_cli_puts(&cli->out, "{");
-  if (line > 0) trilha_cli_putf(&cli->out, "\"line\":%lld,", (long long)line);
-  trilha_cli_put_json_member(&cli->out, true, "status", trilha_text_of(trilha_status_name(status)));
-}
-
-static void ok_json(trilha_cli *cli, int64_t line, const trilha_publish_result *result) {
-  begin_json(cli, line, TRILHA_OK);
-  if (cli->dry_run) {
-    trilha_cli_puts(&cli->out, ",\"dry_run\":true,\"event\":");
-    trilha_cli_put_event_json(cli, result->event);
-    trilha_cli_puts(&cli->out, "}\n");
-    return;
+static void ok_json(trilha_buffer *out, int64_t line, bool dry_run, const trilha_publish_result *result) {
+  if (line > 0) trilha_view_number(out, "line", line);
+  trilha_view_string(out, "status", trilha_status_name(TRILHA_OK));
+  if (dry_run) {
+    trilha_view_bool(out, "dry_run", true);
+  } else {
+    trilha_view_sequence(out, "sequence_number", result->event->sequence_number);
+    trilha_view_string(out, "event_id", result->event->event_id);
+    trilha_view_bool(out, "duplicate", result->duplicate);
+    trilha_view_string(out, "content", content_name(result->content));
   }
-  trilha_cli_putf(&cli->out, ",\"sequence_number\":\"%lld\"", (long long)result->event->sequence_number);
-  trilha_cli_put_json_member(&cli->out, false, "event_id", trilha_text_of(result->event->event_id));
-  trilha_cli_putf(&cli->out, ",\"duplicate\":%s,\"content\":\"%s\"", result->duplicate ? "true" : "false",
-                  content_name(result->content));
-  if (line == 0) {
-    trilha_cli_puts(&cli->out, ",\"event\":");
-    trilha_cli_put_event_json(cli, result->event);
-  }
-  trilha_cli_puts(&cli->out, "}\n");
+  if (!dry_run && line != 0) return;
+  trilha_view_name(out, "event");
+  trilha_view_event(out, result->event, NULL);
 }
 
 static void ok_people(trilha_cli *cli, const trilha_publish_result *result) {
@@ -52,28 +45,31 @@ static void ok_people(trilha_cli *cli, const trilha_publish_result *result) {
 
 void trilha_cli_outcome_ok(trilha_cli *cli, int64_t line, const trilha_publish_result *result) {
   if (cli->json) {
-    ok_json(cli, line, result);
+    TRILHA_CLI_PUT_RECORD(cli, ok_json, line, cli->dry_run, result);
     return;
   }
   if (line > 0) trilha_cli_tell(cli, SAY_LINE, (long long)line);
   ok_people(cli, result);
 }
 
-static void failed_json(trilha_cli *cli, int64_t line, const trilha_error *error, const trilha_publish_result *result) {
-  begin_json(cli, line, error->status);
-  trilha_cli_put_json_member(&cli->out, false, "code", trilha_text_of(error->code));
-  trilha_cli_put_json_member(&cli->out, false, "text", trilha_text_of(error->text));
-  trilha_cli_putf(&cli->out, ",\"retriable\":%s,\"errors\":[", error->retriable ? "true" : "false");
+static void failed_json(trilha_buffer *out, int64_t line, const trilha_error *error,
+                        const trilha_publish_result *result) {
+  if (line > 0) trilha_view_number(out, "line", line);
+  trilha_view_string(out, "status", trilha_status_name(error->status));
+  trilha_view_string(out, "code", error->code);
+  trilha_view_string(out, "text", error->text);
+  trilha_view_bool(out, "retriable", error->retriable);
+  trilha_view_open_array(out, "errors");
   for (size_t i = 0; result != NULL && i < result->payload_error_count; i++) {
     const trilha_payload_error *e = &result->payload_errors[i];
-    trilha_cli_puts(&cli->out, i == 0 ? "{" : ",{");
-    trilha_cli_put_json_member(&cli->out, true, "instance_pointer", trilha_text_of(e->instance_pointer));
-    trilha_cli_put_json_member(&cli->out, false, "schema_pointer", trilha_text_of(e->schema_pointer));
-    trilha_cli_put_json_member(&cli->out, false, "keyword", trilha_text_of(e->keyword));
-    trilha_cli_put_json_member(&cli->out, false, "text", trilha_text_of(e->text));
-    trilha_cli_puts(&cli->out, "}");
+    trilha_view_open(out);
+    trilha_view_string(out, "instance_pointer", e->instance_pointer);
+    trilha_view_string(out, "schema_pointer", e->schema_pointer);
+    trilha_view_string(out, "keyword", e->keyword);
+    trilha_view_string(out, "text", e->text);
+    trilha_view_close(out);
   }
-  trilha_cli_puts(&cli->out, "]}\n");
+  trilha_view_close_array(out);
 }
 
 /* The reasons under a refusal: where, what, by which rule. */
@@ -105,7 +101,7 @@ void trilha_cli_show_refusal(trilha_cli *cli, trilha_cli_output *to, const trilh
 
 void trilha_cli_outcome_failed(trilha_cli *cli, int64_t line, const trilha_error *error,
                                const trilha_publish_result *result) {
-  if (cli->json) failed_json(cli, line, error, result);
+  if (cli->json) TRILHA_CLI_PUT_RECORD(cli, failed_json, line, error, result);
   if (line == 0) {
     trilha_cli_fail(cli, error);
     put_reasons(cli, &cli->err, result);

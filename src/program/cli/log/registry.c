@@ -28,16 +28,16 @@ static const char *change_name(trilha_registry_change change) {
 
 static void tell_json(trilha_cli *cli, const char *path, const trilha_type_version *version,
                       const trilha_registry_result *result) {
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "tipo", version->tipo);
-  trilha_cli_put_json_member(&cli->out, false, "versao", version->versao);
-  trilha_cli_put_json_member(&cli->out, false, "file", trilha_text_of(path));
-  trilha_cli_put_json_member(&cli->out, false, "change", trilha_text_of(change_name(result->change)));
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_text(&json, "tipo", version->tipo);
+  trilha_view_text(&json, "versao", version->versao);
+  trilha_view_string(&json, "file", path);
+  trilha_view_string(&json, "change", change_name(result->change));
   if (result->change == TRILHA_REGISTRY_REFUSED) {
-    trilha_cli_put_json_member(&cli->out, false, "code", trilha_text_of(result->error.code));
-    trilha_cli_put_json_member(&cli->out, false, "text", trilha_text_of(result->error.text));
+    trilha_view_string(&json, "code", result->error.code);
+    trilha_view_string(&json, "text", result->error.text);
   }
-  trilha_cli_puts(&cli->out, "}\n");
+  trilha_cli_put_members(cli, &json);
 }
 
 static void tell_people(trilha_cli *cli, const trilha_type_version *version, const trilha_registry_result *result) {
@@ -204,10 +204,11 @@ static int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_a
       TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    trilha_cli_puts(&cli->out, "{");
-    trilha_cli_put_json_member(&cli->out, true, "tipo", tipo);
-    trilha_cli_put_json_member(&cli->out, false, "versao", versao);
-    trilha_cli_puts(&cli->out, ",\"status\":\"deprecated\"}\n");
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_text(&json, "tipo", tipo);
+    trilha_view_text(&json, "versao", versao);
+    trilha_view_string(&json, "status", "deprecated");
+    trilha_cli_put_members(cli, &json);
   } else {
     const char *at = versao.data == NULL ? "" : "@", *which = versao.data == NULL ? "" : versao.data;
     if (cli->dry_run) {

@@ -8,6 +8,7 @@
 #include "cli/core/input_messages.h"
 #include "cli/core/lines.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/log/schema_files.h"
 #include "schema/schema.h"
 #include "yaml/yaml.h"
@@ -33,11 +34,13 @@ typedef struct place {
 
 /* --- telling -------------------------------------------------------------------------------------------- */
 
-static void begin_json(validation *v, place at, bool valid) {
-  trilha_cli_output *out = &v->cli->out;
-  trilha_cli_putf(out, "{\"valid\":%s", valid ? "true" : "false");
-  trilha_cli_put_json_member(out, false, "instance", trilha_text_of(at.path));
-  if (at.line > 0) trilha_cli_putf(out, ",\"line\":%lld", (long long)at.line);
+static void begin_json(trilha_buffer *out, place at, bool valid) {
+  trilha_view_bool(out, "valid", valid);
+  trilha_view_string(out, "instance", at.path);
+  if (at.line > 0) trilha_view_number(out, "line", at.line);
+  if (valid) return;
+  trilha_view_string(out, "keywordLocation", "");
+  trilha_view_string(out, "instanceLocation", "");
 }
 
 static void begin_people(validation *v, place at, bool valid, const char *word) {
@@ -53,8 +56,7 @@ static void begin_people(validation *v, place at, bool valid, const char *word) 
 static void tell_valid(validation *v, place at) {
   v->valid++;
   if (v->cli->json) {
-    begin_json(v, at, true);
-    trilha_cli_puts(&v->cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(v->cli, begin_json, at, true);
   } else {
     begin_people(v, at, true, trilha_cli_choose(v->cli, (trilha_cli_words){SAY_INSTANCE_VALID}));
     trilha_cli_puts(&v->cli->out, "\n");
@@ -71,38 +73,40 @@ static void tell_error(validation *v, place at, const trilha_error *error, const
     trilha_cli_puts(out, "\n");
     return;
   }
-  begin_json(v, at, false);
-  trilha_cli_puts(out, ",\"keywordLocation\":\"\",\"instanceLocation\":\"\"");
-  trilha_cli_put_json_member(out, false, "error", trilha_text_of(error->text));
-  trilha_cli_put_json_member(out, false, "code", trilha_text_of(error->code));
-  if (fault != NULL && fault->line > 0)
-    trilha_cli_putf(out, ",\"errorLine\":%u,\"errorColumn\":%u", (unsigned)fault->line, (unsigned)fault->column);
-  trilha_cli_puts(out, "}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  begin_json(&json, at, false);
+  trilha_view_string(&json, "error", error->text);
+  trilha_view_string(&json, "code", error->code);
+  if (fault != NULL && fault->line > 0) {
+    trilha_view_number(&json, "errorLine", fault->line);
+    trilha_view_number(&json, "errorColumn", fault->column);
+  }
+  trilha_cli_put_members(v->cli, &json);
 }
 
 /* One unit of the flat list of 2020-12 core, section 12.4.2. */
-static void put_unit(trilha_cli_output *out, bool first, const trilha_violation *violation) {
-  trilha_cli_puts(out, first ? "{\"valid\":false" : ",{\"valid\":false");
-  trilha_cli_put_json_member(out, false, "keywordLocation", violation->schema_pointer);
+static void put_unit(trilha_buffer *out, const trilha_violation *violation) {
+  trilha_view_bool(out, "valid", false);
+  trilha_view_text(out, "keywordLocation", violation->schema_pointer);
   bool absolute = violation->schema_location.size > 0 && violation->schema_location.data[0] != '#';
-  if (absolute) trilha_cli_put_json_member(out, false, "absoluteKeywordLocation", violation->schema_location);
-  trilha_cli_put_json_member(out, false, "instanceLocation", violation->instance_pointer);
-  trilha_cli_put_json_member(out, false, "keyword", violation->keyword);
-  trilha_cli_put_json_member(out, false, "error", violation->text);
-  trilha_cli_puts(out, "}");
+  if (absolute) trilha_view_text(out, "absoluteKeywordLocation", violation->schema_location);
+  trilha_view_text(out, "instanceLocation", violation->instance_pointer);
+  trilha_view_text(out, "keyword", violation->keyword);
+  trilha_view_text(out, "error", violation->text);
 }
 
 /* The same as a unit of the later drafts' "list" format, for tools that know that one. */
-static void put_detail(trilha_cli_output *out, bool first, const trilha_violation *violation) {
-  trilha_cli_puts(out, first ? "{\"valid\":false" : ",{\"valid\":false");
-  trilha_cli_put_json_member(out, false, "evaluationPath", violation->schema_pointer);
-  trilha_cli_put_json_member(out, false, "schemaLocation", violation->schema_location);
-  trilha_cli_put_json_member(out, false, "instanceLocation", violation->instance_pointer);
-  trilha_cli_puts(out, ",\"errors\":{");
-  trilha_cli_put_json_string(out, violation->keyword);
-  trilha_cli_puts(out, ":");
-  trilha_cli_put_json_string(out, violation->text);
-  trilha_cli_puts(out, "}}");
+static void put_detail(trilha_buffer *out, const trilha_violation *violation) {
+  trilha_view_bool(out, "valid", false);
+  trilha_view_text(out, "evaluationPath", violation->schema_pointer);
+  trilha_view_text(out, "schemaLocation", violation->schema_location);
+  trilha_view_text(out, "instanceLocation", violation->instance_pointer);
+  trilha_view_name(out, "errors");
+  trilha_view_open(out);
+  trilha_view_item(out, violation->keyword);
+  trilha_buffer_add_char(out, ':');
+  trilha_view_item(out, violation->text);
+  trilha_view_close(out);
 }
 
 static void put_line_for_people(trilha_cli *cli, const trilha_violation *violation) {
@@ -127,13 +131,16 @@ static void tell_violations(validation *v, place at, const trilha_violations *fo
   trilha_cli_output *out = &v->cli->out;
   v->invalid++;
   if (v->cli->json) {
-    begin_json(v, at, false);
-    trilha_cli_putf(out, ",\"keywordLocation\":\"\",\"instanceLocation\":\"\",\"errorCount\":%zu,\"errors\":[",
-                    found->total);
-    for (size_t i = 0; i < found->count; i++) put_unit(out, i == 0, &found->items[i]);
-    trilha_cli_puts(out, "],\"details\":[");
-    for (size_t i = 0; i < found->count; i++) put_detail(out, i == 0, &found->items[i]);
-    trilha_cli_puts(out, "]}\n");
+    TRILHA_BUFFER_SCOPED json = {0};
+    begin_json(&json, at, false);
+    trilha_view_number(&json, "errorCount", (int64_t)found->total);
+    trilha_view_open_array(&json, "errors");
+    for (size_t i = 0; i < found->count; i++) TRILHA_VIEW_OBJECT(&json, put_unit, &found->items[i]);
+    trilha_view_close_array(&json);
+    trilha_view_open_array(&json, "details");
+    for (size_t i = 0; i < found->count; i++) TRILHA_VIEW_OBJECT(&json, put_detail, &found->items[i]);
+    trilha_view_close_array(&json);
+    trilha_cli_put_members(v->cli, &json);
     return;
   }
   begin_people(v, at, false, trilha_cli_choose(v->cli, (trilha_cli_words){SAY_INSTANCE_INVALID}));

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cli/core/record.h"
 #include "trilha/setup.h"
 
 /* clang-format off */
@@ -109,11 +110,11 @@ static void print_file(trilha_cli *cli, const char *migration, trilha_text path)
     trilha_cli_putf(&cli->out, ": %s\n", trilha_cli_choose(cli, cli->dry_run ? planned : written));
     return;
   }
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "migration", trilha_text_of(migration));
-  trilha_cli_put_json_member(&cli->out, false, "what", trilha_text_of(cli->dry_run ? "pending" : "written"));
-  trilha_cli_put_json_member(&cli->out, false, "file", path);
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_string(&json, "migration", migration);
+  trilha_view_string(&json, "what", cli->dry_run ? "pending" : "written");
+  trilha_view_text(&json, "file", path);
+  trilha_cli_put_members(cli, &json);
 }
 
 static trilha_status add_file(void *user, const char *migration, const char *sql, trilha_error *error) {

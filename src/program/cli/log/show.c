@@ -4,6 +4,8 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "view/log.h"
 
 int trilha_cli_put_event_json(trilha_cli *cli, const trilha_event *event) {
   char *json = NULL;
@@ -12,18 +14,6 @@ int trilha_cli_put_event_json(trilha_cli *cli, const trilha_event *event) {
   if (trilha_event_to_json(event, &json, &size, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   trilha_cli_put_json(&cli->out, (trilha_text){json, size});
   trilha_free(json);
-  return TRILHA_EXIT_OK;
-}
-
-static int page_json(trilha_cli *cli, const trilha_events_page *page) {
-  trilha_cli_puts(&cli->out, "{\"linhas\":[");
-  for (size_t i = 0; i < page->count; i++) {
-    if (i > 0) trilha_cli_puts(&cli->out, ",");
-    int status = trilha_cli_put_event_json(cli, &page->linhas[i]);
-    if (status != TRILHA_EXIT_OK) return status;
-  }
-  trilha_cli_putf(&cli->out, "],\"total\":%lld,\"limite\":%lld,\"deslocamento\":%lld}\n", (long long)page->total,
-                  (long long)page->limite, (long long)page->deslocamento);
   return TRILHA_EXIT_OK;
 }
 
@@ -47,7 +37,10 @@ static void page_table(trilha_cli *cli, const trilha_events_page *page) {
 }
 
 int trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page) {
-  if (cli->json) return page_json(cli, page);
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_events_page, page, false);
+    return TRILHA_EXIT_OK;
+  }
   if (page->count > 0) page_table(cli, page);
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
   if (page->total == 0) {

@@ -12,18 +12,12 @@
 
 static void on_migration(void *user, const char *name, const char *what) {
   trilha_cli *cli = user;
-  if (!cli->json) {
-    /* Somebody who upgrades and forgets --store would otherwise take a second, empty outbox for the old one. */
-    if (cli->store_url == NULL && strcmp(name, "20261130030000_outbox") == 0 && strcmp(what, "applied") == 0)
-      trilha_cli_tell(cli, "a new outbox in trilha.db; to upgrade one in another database, pass --store\n",
-                      "um outbox novo em trilha.db; para atualizar um de outro banco, use --store\n");
-    trilha_cli_putf(&cli->out, "%s: %s\n", name, trilha_cli_choose(cli, trilha_cli_migration_words(what)));
-    return;
-  }
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "migration", trilha_text_of(name));
-  trilha_cli_put_json_member(&cli->out, false, "what", trilha_text_of(what));
-  trilha_cli_puts(&cli->out, "}\n");
+  /* Somebody who upgrades and forgets --store would otherwise take a second, empty outbox for the old one. */
+  if (!cli->json && cli->store_url == NULL && strcmp(name, "20261130030000_outbox") == 0 &&
+      strcmp(what, "applied") == 0)
+    trilha_cli_tell(cli, "a new outbox in trilha.db; to upgrade one in another database, pass --store\n",
+                    "um outbox novo em trilha.db; para atualizar um de outro banco, use --store\n");
+  trilha_cli_print_migration(cli, name, what);
 }
 
 static trilha_status install(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {

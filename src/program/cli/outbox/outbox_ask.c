@@ -11,6 +11,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "json/json.h"
+#include "view/object.h"
 
 enum { ASK_SECONDS = 10, IDS_MAX = TRILHA_OUTBOX_LANES_MAX };
 
@@ -21,23 +22,14 @@ typedef struct asking {
   char **argv; /* ended by NULL */
   int64_t timeout_ms;
   trilha_buffer question, answer;
-  size_t operations; /* in the question */
-  int64_t revision;  /* that it asks about */
-  bool goes_there;   /* the message has the destination */
+  int64_t revision; /* that it asks about */
+  bool goes_there;  /* the message has the destination */
   int64_t recorded, known, failed;
   const char **ret_fact; /* set: the answer's fact goes here, and is neither recorded nor printed */
 } asking;
 
 /* --- the question: one line of JSON, nothing of the payload but its digest ------------------------------------------
  */
-
-static void add_member(trilha_buffer *out, const char *name, trilha_text text) {
-  if (text.data == NULL) return;
-  if (out->size > 1) trilha_buffer_add_char(out, ',');
-  trilha_json_write_string(out, trilha_text_of(name));
-  trilha_buffer_add_char(out, ':');
-  trilha_json_write_string(out, text);
-}
 
 static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
   asking *a = user;
@@ -55,9 +47,10 @@ static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
                {"correlation_id", e->correlation_id},
                {"payload_sha256", e->payload_sha256},
                {"status", e->status}};
-  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) add_member(&a->question, texts[i].name, texts[i].text);
-  trilha_buffer_add_format(&a->question, ",\"aggregate_sequence\":\"%lld\",\"revision\":%lld",
-                           (long long)e->aggregate_sequence, (long long)e->revision);
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    if (texts[i].text.data != NULL) trilha_view_text(&a->question, texts[i].name, texts[i].text);
+  trilha_view_sequence(&a->question, "aggregate_sequence", e->aggregate_sequence);
+  trilha_view_number(&a->question, "revision", e->revision);
   a->revision = e->revision;
   a->goes_there = true;
   return TRILHA_OK;
@@ -67,22 +60,20 @@ static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
 static trilha_status add_operation(void *user, const trilha_outbox_receipt *receipt) {
   asking *a = user;
   if (!trilha_text_equal(receipt->destination, a->destination) || receipt->operation_id.data == NULL) return TRILHA_OK;
-  if (a->operations++ > 0) trilha_buffer_add_char(&a->question, ',');
-  trilha_json_write_string(&a->question, receipt->operation_id);
+  trilha_view_item(&a->question, receipt->operation_id);
   return TRILHA_OK;
 }
 
 static trilha_status write_question(asking *a, trilha_text id, trilha_error *error) {
   trilha_buffer_clear(&a->question);
   a->goes_there = false;
-  a->operations = 0;
   trilha_buffer_add_char(&a->question, '{');
-  add_member(&a->question, "message_id", id);
+  trilha_view_text(&a->question, "message_id", id);
   trilha_status status = trilha_outbox_message(a->outbox, id, add_message, a, error);
   if (status == TRILHA_OK && !a->goes_there)
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "%s does not go to %s", id.data,
                               a->destination.data);
-  trilha_buffer_add_string(&a->question, ",\"operation_ids\":[");
+  trilha_view_open_array(&a->question, "operation_ids");
   if (status == TRILHA_OK) status = trilha_outbox_receipts(a->outbox, id, add_operation, a, error);
   trilha_buffer_add_string(&a->question, "]}\n");
   return status == TRILHA_OK ? trilha_buffer_check(&a->question, error) : status;

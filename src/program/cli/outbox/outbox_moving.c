@@ -1,6 +1,7 @@
 /* cli/outbox/outbox_moving: moving over from another dispatcher: which types it holds, its backlog, and taking over. */
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -109,11 +110,16 @@ static bool show_progress(void *user, const trilha_imported *so_far) {
 }
 
 static void tell_import(trilha_cli *cli, const trilha_imported *imported, bool dry_run) {
-  if (cli->json)
-    trilha_cli_putf(&cli->out, "{\"total\":%lld,\"imported\":%lld,\"finished\":%s,\"dry_run\":%s}",
-                    (long long)imported->total, (long long)imported->rows, imported->finished ? "true" : "false",
-                    dry_run ? "true" : "false");
-  else if (dry_run)
+  if (cli->json) {
+    TRILHA_BUFFER_SCOPED json = {0};
+    trilha_view_number(&json, "total", imported->total);
+    trilha_view_number(&json, "imported", imported->rows);
+    trilha_view_bool(&json, "finished", imported->finished);
+    trilha_view_bool(&json, "dry_run", dry_run);
+    trilha_cli_put_members(cli, &json);
+    return;
+  }
+  if (dry_run)
     trilha_cli_tell(cli, SAY_IMPORT_WOULD, (long long)(imported->total - imported->rows), (long long)imported->rows);
   else if (imported->finished)
     trilha_cli_tell(cli, SAY_IMPORT_DONE, (long long)imported->rows);

@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/moment.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -65,7 +66,6 @@ typedef struct purging {
 static void put_part(purging *p, const trilha_config_source *source, const char *what, const trilha_purge_part *part,
                      int64_t recognised_ms) {
   trilha_cli_rows *r = &p->rows;
-  trilha_cli_output *out = &r->cli->out;
   trilha_text oldest = part->rows > 0 ? trilha_text_of(part->oldest) : (trilha_text){0};
   trilha_text newest = part->rows > 0 ? trilha_text_of(part->newest) : (trilha_text){0};
   r->count++;
@@ -77,14 +77,14 @@ static void put_part(purging *p, const trilha_config_source *source, const char 
     trilha_cli_table_add(&r->table, newest);
     return;
   }
-  trilha_cli_puts(out, "{");
-  if (p->named) trilha_cli_put_json_member(out, true, "source", source->name);
-  trilha_cli_put_json_member(out, !p->named, "what", trilha_text_of(what));
-  trilha_cli_putf(out, ",\"rows\":%lld", (long long)part->rows);
-  trilha_cli_put_json_member(out, false, "oldest", oldest);
-  trilha_cli_put_json_member(out, false, "newest", newest);
-  if (recognised_ms >= 0) trilha_cli_putf(out, ",\"recognised_ms\":%lld", (long long)recognised_ms);
-  trilha_cli_puts(out, "}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  if (p->named) trilha_view_text(&json, "source", source->name);
+  trilha_view_string(&json, "what", what);
+  trilha_view_number(&json, "rows", part->rows);
+  trilha_view_text(&json, "oldest", oldest);
+  trilha_view_text(&json, "newest", newest);
+  if (recognised_ms >= 0) trilha_view_number(&json, "recognised_ms", recognised_ms);
+  trilha_cli_put_members(r->cli, &json);
 }
 
 static int64_t rows_of(const trilha_retention_result *r) {

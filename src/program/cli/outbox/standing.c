@@ -77,9 +77,10 @@ static trilha_status put_tenant(void *user, const trilha_outbox_gauge *gauge) {
     trilha_cli_table_add_number(&r->table, gauge->value);
     return TRILHA_OK;
   }
-  trilha_cli_puts(&r->cli->out, "{");
-  trilha_cli_put_json_member(&r->cli->out, true, "tenant_id", gauge->label);
-  trilha_cli_putf(&r->cli->out, ",\"lanes\":%lld}\n", (long long)gauge->value);
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_text(&json, "tenant_id", gauge->label);
+  trilha_view_number(&json, "lanes", gauge->value);
+  trilha_cli_put_members(r->cli, &json);
   return TRILHA_OK;
 }
 

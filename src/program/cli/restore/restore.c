@@ -89,11 +89,10 @@ static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, co
   trilha_view_string(&json, "part", part->log != NULL ? "log" : "outbox");
   trilha_view_string(&json, "schema", part->schema);
   trilha_view_restore_state(&json, state);
-  trilha_view_name(&json, part->log != NULL ? "invalid_cursors" : "destinations");
-  trilha_buffer_add_char(&json, '[');
+  trilha_view_open_array(&json, part->log != NULL ? "invalid_cursors" : "destinations");
   trilha_status status = part->log != NULL ? list_cursors(cli, part->log, &json, error)
                                            : trilha_restore_destinations(part->restore, add_destination, &json, error);
-  trilha_buffer_add_char(&json, ']');
+  trilha_view_close_array(&json);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, false, &json);
   trilha_view_close(&json);
   if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);

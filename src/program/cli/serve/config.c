@@ -5,6 +5,7 @@
 #endif
 
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "cli/service/check.h"
@@ -30,11 +31,17 @@ static void on_checked(void *user, const char *subject, const char *path, const 
 }
 
 static void put_connections_json(trilha_cli *cli, const trilha_connection_budget *budget) {
-  trilha_cli_putf(&cli->out, "{\"connections\":%lld,\"pools\":[", (long long)budget->total);
-  for (size_t i = 0; i < budget->count; i++)
-    trilha_cli_putf(&cli->out, "%s{\"setting\":\"%s\",\"connections\":%lld}", i == 0 ? "" : ",",
-                    budget->pools[i].setting, (long long)budget->pools[i].connections);
-  trilha_cli_puts(&cli->out, "]}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_number(&json, "connections", budget->total);
+  trilha_view_open_array(&json, "pools");
+  for (size_t i = 0; i < budget->count; i++) {
+    trilha_view_open(&json);
+    trilha_view_string(&json, "setting", budget->pools[i].setting);
+    trilha_view_number(&json, "connections", budget->pools[i].connections);
+    trilha_view_close(&json);
+  }
+  trilha_view_close_array(&json);
+  trilha_cli_put_members(cli, &json);
 }
 
 static void put_result(trilha_cli *cli, const trilha_config *config) {
@@ -75,12 +82,12 @@ static const char *origin_name(trilha_setting_origin origin) {
 }
 
 static void show_json(trilha_cli *cli, trilha_setting s, trilha_text value, const char *origin) {
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "setting", trilha_text_of(trilha_setting_name(s)));
-  trilha_cli_put_json_member(&cli->out, false, "value", value);
-  trilha_cli_put_json_member(&cli->out, false, "origin", trilha_text_of(origin));
-  trilha_cli_put_json_member(&cli->out, false, "variable", trilha_text_of(trilha_setting_variable(s)));
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_string(&json, "setting", trilha_setting_name(s));
+  trilha_view_text(&json, "value", value);
+  trilha_view_string(&json, "origin", origin);
+  trilha_view_string(&json, "variable", trilha_setting_variable(s));
+  trilha_cli_put_members(cli, &json);
 }
 
 static int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *args) {

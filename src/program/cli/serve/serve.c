@@ -13,19 +13,16 @@
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "cli/service/service.h"
-#include "json/json.h"
 #include "os/os.h"
+#include "view/object.h"
 
 /* --- diagnostics: one JSON object a line ------------------------------------------------------------------------ */
 
 static void add_field(trilha_buffer *line, const trilha_field *field) {
-  trilha_buffer_add_char(line, ',');
-  trilha_json_write_string(line, trilha_text_of(field->name));
-  trilha_buffer_add_char(line, ':');
   if (field->is_number)
-    trilha_buffer_add_text(line, field->text);
+    trilha_view_json(line, field->name, field->text);
   else
-    trilha_json_write_string(line, field->text);
+    trilha_view_text(line, field->name, field->text.data == NULL ? TRILHA_TEXT("") : field->text);
 }
 
 enum { LINE_BYTES_MAX = 4096 }; /* Linux's PIPE_BUF; that of macOS would drop ordinary lines */
@@ -48,15 +45,19 @@ static void write_line(json_log *log, const trilha_buffer *line) {
 static void begin_line(trilha_buffer *line, const char *level, const char *name, const char *message) {
   char now[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  trilha_buffer_add_format(line, "{\"time\":\"%s\",\"level\":\"%s\",\"name\":\"%s\",\"message\":", now, level, name);
-  trilha_json_write_string(line, trilha_text_of(message));
+  trilha_view_open(line);
+  trilha_view_string(line, "time", now);
+  trilha_view_string(line, "level", level);
+  trilha_view_string(line, "name", name);
+  trilha_view_string(line, "message", message);
 }
 
 static void tell_lost(json_log *log) {
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);
   begin_line(&line, "warning", "serve.log_lost", "earlier log lines were dropped because the log queue was full");
-  trilha_buffer_add_format(&line, ",\"lines\":%lld}\n", (long long)log->lost);
+  trilha_view_number(&line, "lines", log->lost);
+  trilha_buffer_add_string(&line, "}\n");
   int64_t lost = log->lost;
   log->lost = 0;
   write_line(log, &line);

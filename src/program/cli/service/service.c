@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "cli/kafka/settings.h"
 #include "cli/service/check.h"
+#include "view/object.h"
 
 static void write_metrics(void *user, trilha_buffer *out) {
   trilha_service *service = user;
@@ -42,11 +43,14 @@ static void write_status(void *user, trilha_buffer *out) {
   trilha_service *service = user;
   const long long lost_last = atomic_load(&service->lost_last), lost_first = atomic_load(&service->lost_first);
   (void)trilha_supervisor_write_parts(service->supervisor, TRILHA_CAUSES_NONE, out);
-  if (lost_last != 0)
-    trilha_buffer_add_format(out, ",\"lost_events\":{\"first_sequence\":\"%lld\",\"last_sequence\":\"%lld\"}",
-                             lost_first, lost_last);
-  trilha_buffer_add_format(out, ",\"reload_refused\":%s",
-                           trilha_reporter_reload_refused(service->reporter) ? "true" : "false");
+  if (lost_last != 0) {
+    trilha_view_name(out, "lost_events");
+    trilha_view_open(out);
+    trilha_view_sequence(out, "first_sequence", lost_first);
+    trilha_view_sequence(out, "last_sequence", lost_last);
+    trilha_view_close(out);
+  }
+  trilha_view_bool(out, "reload_refused", trilha_reporter_reload_refused(service->reporter));
 }
 
 static void write_instance(void *user, trilha_buffer *out) {

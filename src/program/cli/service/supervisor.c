@@ -442,11 +442,11 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
 
 bool trilha_supervisor_write_parts(trilha_supervisor *s, trilha_causes causes, trilha_buffer *out) {
   bool all_work = true;
-  trilha_buffer_add_string(out, ",\"parts\":[");
+  trilha_view_open_array(out, "parts");
   pthread_mutex_lock(&s->mutex);
   for (const runner *r = s->runners; r != NULL; r = r->next)
     if (!is_stopping(r) || !r->finished) all_work &= write_part(r, causes, out);
   pthread_mutex_unlock(&s->mutex);
-  trilha_buffer_add_char(out, ']');
+  trilha_view_close_array(out);
   return all_work;
 }
