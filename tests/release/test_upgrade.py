@@ -138,15 +138,23 @@ def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgrade
     upgrade_and_use("0.2.0")
 
 
-def upgraded_outbox_id(site, release):
-    """Replaces the database. The log detects reused aggregate sequences by this id."""
+def replace_database(site, release):
     if site.postgres:
         site.execute("DROP OWNED BY CURRENT_USER CASCADE")
     for path in site.path.glob("trilha.db*"):
         path.unlink()
     site.load_fixture(release)
-    site.upgrade()
+
+
+def outbox_id(site):
+    """The log detects reused aggregate sequences by this id."""
     return site.query("SELECT outbox_id FROM {p}outbox_state")[0]["outbox_id"]
+
+
+def upgraded_outbox_id(site, release):
+    replace_database(site, release)
+    site.upgrade()
+    return outbox_id(site)
 
 
 def test_a_backup_of_0_2_0_gets_its_outbox_id_again_and_a_copy_elsewhere_does_not():
@@ -158,6 +166,19 @@ def test_a_backup_of_0_2_0_gets_its_outbox_id_again_and_a_copy_elsewhere_does_no
 def test_copies_of_a_template_of_0_1_0_get_their_own_outbox_ids_under_one_name():
     with Deployment(STORE, PROGRAM) as site:
         assert len({upgraded_outbox_id(site, "0.1.0") for _ in range(2)}) == 2
+
+
+@tap.only_if(STORE == "sqlite")
+def test_copies_of_0_1_0_that_exported_sql_upgrades_at_one_moment_get_their_own_outbox_ids():
+    with Deployment(STORE, PROGRAM) as site:
+        ids = set()
+        for _ in range(3):
+            replace_database(site, "0.1.0")
+            script = site.run("outbox", "install", *OUTBOX, "--print-sql", "--pending", "--no-transaction").stdout
+            assert "'now'" in script
+            site.execute(script.replace("'now'", "'2026-12-31 12:00:00'"))
+            ids.add(outbox_id(site))
+        assert len(ids) > 1
 
 
 @tap.only_if(STORE == "sqlite")

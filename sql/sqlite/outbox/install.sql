@@ -36,4 +36,5 @@ INSERT INTO {{p}}outbox_migration (name, checksum, applied_us) VALUES (?1, ?2, ?
 
 -- name: record_printed
 -- As record, for people who run the SQL by hand: @NAME@ and @CHECKSUM@ are replaced when it is printed.
-INSERT INTO {{p}}outbox_migration (name, checksum, applied_us) VALUES ('@NAME@', '@CHECKSUM@', CAST(strftime('%s', 'now') AS INTEGER) * 1000000);
+-- SQL has no clock with microseconds, so they are random: an upgraded outbox derives its id from this time, and copies must get different ones.
+INSERT INTO {{p}}outbox_migration (name, checksum, applied_us) VALUES ('@NAME@', '@CHECKSUM@', CAST(strftime('%s', 'now') AS INTEGER) * 1000000 + abs(random() % 1000000));
