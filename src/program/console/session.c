@@ -8,7 +8,6 @@
 #include "console/console_internal.h"
 #include "json/json.h"
 #include "os/os.h"
-#include "view/object.h"
 
 enum { NAME_SIZE = 64, TAG_BYTES = 4, LOGIN_S = 600, PORT_DIGITS_MAX = 5, TURN_WAIT_S = 2 };
 
@@ -155,7 +154,9 @@ void trilha_console_logout(trilha_console *console, const trilha_http_request *r
   if (url.size == 0 || url.failed != TRILHA_OK) return;
   answer->status = 200;
   answer->content_type = "application/json";
-  TRILHA_VIEW_OBJECT(&answer->body, trilha_view_text, "location", trilha_buffer_text(&url));
+  trilha_buffer_add_string(&answer->body, "{\"location\":");
+  trilha_json_write_string(&answer->body, trilha_buffer_text(&url));
+  trilha_buffer_add_char(&answer->body, '}');
 }
 
 /* Sessions are checked one at a time, so that a store or a provider that hangs holds only one of the server's threads.
