@@ -38,7 +38,8 @@ import { types } from './screens/types.js';
 import { render } from './vendor/preact.js';
 
 /** A screen with a `label` is in the menu, and "g" then `key` opens it. Another is shown `under` one that is.
- * @typedef {{ name: string, draw: () => Children, label?: string, key?: string, group?: string, under?: string, allTenants?: boolean, source?: boolean }} Screen */
+ * @typedef {{ name: string, draw: () => Children, label?: string, key?: string, group?: string,
+ *   under?: string, allTenants?: boolean, source?: boolean }} Screen */
 
 /** @returns {Screen[]} */
 function screens() {

@@ -12,7 +12,11 @@ import { count, deadLetters, events, lanes, messages, number, t } from '../core/
 export const revealAnswers = async (v) =>
   JSON.stringify(await post(outbox(v.source, 'messages', v.id, 'attempts', 'reveal'), { reason: v.reason }));
 
-/** Each destination's last answer, and the texts of its attempts. @param {string} json of revealAnswers @param {boolean} all every attempt, not only the last */
+/**
+ * Each destination's last answer, and the texts of its attempts.
+ * @param {string} json of revealAnswers
+ * @param {boolean} all every attempt, not only the last
+ */
 export function answersView(json, all) {
   /** @type {OutboxAttemptsRevealed} */
   const { attempts, answers } = JSON.parse(json);

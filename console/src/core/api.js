@@ -47,7 +47,12 @@ function outage(code) {
 }
 
 export class ApiError extends Error {
-  /** @param {number} status 0: no answer @param {string} [code] @param {string} [detail] @param {number} [done] rows that a bulk action changed before it failed */
+  /**
+   * @param {number} status 0: no answer
+   * @param {string} [code]
+   * @param {string} [detail]
+   * @param {number} [done] rows that a bulk action changed before it failed
+   */
   constructor(status, code = '', detail = '', done = 0) {
     super(detail);
     this.status = status;

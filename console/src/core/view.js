@@ -149,7 +149,13 @@ function download(rows, columns) {
   setTimeout(URL.revokeObjectURL, 60_000, anchor.href);
 }
 
-/** @template Row @param {Row[]} rows @param {Column<Row>[]} columns @param {string} nothing @param {(row: Row) => string} [key] keeps the focus on a row that moves */
+/**
+ * @template Row
+ * @param {Row[]} rows
+ * @param {Column<Row>[]} columns
+ * @param {string} nothing
+ * @param {(row: Row) => string} [key] keeps the focus on a row that moves
+ */
 export function table(rows, columns, nothing, key) {
   if (rows.length === 0) return empty(nothing);
   const shown = columns.filter(

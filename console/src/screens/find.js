@@ -14,7 +14,13 @@ import { useEvent, useTrace } from './events.js';
 const ABBREVIATED_ID = /^(…|\.\.\.?)?[0-9a-f-]{4,36}$/i,
   WHOLE_IDS = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/gi;
 
-/** The server lists the ids that an ambiguous abbreviation stands for. @param {Resource<unknown>} resource @param {string} kind @param {string} screen @returns {Hit[]} */
+/**
+ * The server lists the ids that an ambiguous abbreviation stands for.
+ * @param {Resource<unknown>} resource
+ * @param {string} kind
+ * @param {string} screen
+ * @returns {Hit[]}
+ */
 const candidates = ({ error }, kind, screen) =>
   [...new Set(error?.code === 'ID_AMBIGUOUS' ? error.message.match(WHOLE_IDS) : [])].map((id) => ({
     kind,

@@ -37,7 +37,13 @@ const summary = (archive) =>
     ? t('None', 'Nenhum')
     : `${size(archive.bytes)}, ${events(archive.events)}, ${count(archive.parts, 'file|files', 'arquivo|arquivos')}`;
 
-/** The newest rows, and a note on the others. @template Row @param {Row[]} rows @param {Parameters<typeof table<Row>>[1]} columns @param {string} command lists them all */
+/**
+ * The newest rows, and a note on the others.
+ * @template Row
+ * @param {Row[]} rows
+ * @param {Parameters<typeof table<Row>>[1]} columns
+ * @param {string} command lists them all
+ */
 const newest = (rows, columns, command) =>
   rows.length > 0 && [
     table(rows.slice(-ROWS_SHOWN).reverse(), columns, ''),

@@ -88,8 +88,8 @@ struct trilha_async_delivery {
   /* Ends what the delivery is for. Called once, without the mutex. */
   void (*finish)(trilha_async *async, trilha_async_delivery *delivery);
   trilha_async_content *content;
-  trilha_async_delivery *next;                         /* in its queue, then in a list of ended ones */
-  trilha_async_delivery *next_in_bucket, *next_letter; /* by id; in the recorder's list */
+  trilha_async_delivery *next;                              /* in its queue, then in a list of ended ones */
+  trilha_async_delivery *next_in_bucket, *next_dead_letter; /* by id; in the recorder's list */
   trilha_async_delivery *next_head, *previous_head;
   trilha_async_queue *queue; /* NULL: it runs on its own */
   trilha_async_waiter *waiter;
@@ -198,7 +198,7 @@ struct trilha_async {
   bool has_supervisor, has_recorder;
   pthread_cond_t supervise, record;
   int64_t supervisor_wakes_ns;
-  trilha_async_delivery *first_letter, *last_letter;
+  trilha_async_delivery *first_dead_letter, *last_dead_letter;
 
   bool retries_ended;
   bool closing, cancelled, closed; /* shutdown has begun; its deadline has passed; all work is over */

@@ -165,8 +165,11 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (d->failed == NULL) {
     trilha_async_retire(async, d);
   } else {
-    *(async->last_letter == NULL ? &async->first_letter : &async->last_letter->next_letter) = d;
-    async->last_letter = d;
+    if (async->last_dead_letter == NULL)
+      async->first_dead_letter = d;
+    else
+      async->last_dead_letter->next_dead_letter = d;
+    async->last_dead_letter = d;
     pthread_cond_signal(&async->record);
   }
   pthread_mutex_unlock(&async->mutex);
@@ -300,29 +303,29 @@ static trilha_status deliver_now(void *user, trilha_text colonia, const trilha_e
 /* --- dead letters ------------------------------------------------------------------------------------------------ */
 
 static void record(const trilha_async *async, const trilha_async_delivery *failed) {
-  const trilha_failed_delivery letter = {.event = failed->content->events,
-                                         .stored_payload = failed->content->stored_payload,
-                                         .colonia = failed->colonia,
-                                         .handler_nome = failed->handler_nome,
-                                         .message = trilha_buffer_text(&failed->message),
-                                         .stack = trilha_buffer_text(&failed->stack)};
+  const trilha_failed_delivery dead_letter = {.event = failed->content->events,
+                                              .stored_payload = failed->content->stored_payload,
+                                              .colonia = failed->colonia,
+                                              .handler_nome = failed->handler_nome,
+                                              .message = trilha_buffer_text(&failed->message),
+                                              .stack = trilha_buffer_text(&failed->stack)};
   /* It reports its own failure, and a plain subscription goes on. */
-  (void)!trilha_deadletter_record(async->parts.deadletter, &letter, NULL);
+  (void)!trilha_deadletter_record(async->parts.deadletter, &dead_letter, NULL);
 }
 
-static trilha_async_delivery *take_letter(trilha_async *async) {
-  trilha_async_delivery *d = async->first_letter;
-  async->first_letter = d->next_letter;
-  if (async->first_letter == NULL) async->last_letter = NULL;
+static trilha_async_delivery *take_dead_letter(trilha_async *async) {
+  trilha_async_delivery *d = async->first_dead_letter;
+  async->first_dead_letter = d->next_dead_letter;
+  if (async->first_dead_letter == NULL) async->last_dead_letter = NULL;
   return d;
 }
 
 /* Locked. `d` is retired after the report, so that the report comes before TRILHA_ASYNC_CLOSED. */
-static void drop_letters(trilha_async *async, const trilha_async_delivery *d) {
+static void drop_dead_letters(trilha_async *async, const trilha_async_delivery *d) {
   int64_t lowest = d->content->events->sequence_number;
   size_t count = 1;
-  for (; async->first_letter != NULL; count++) {
-    trilha_async_delivery *other = take_letter(async);
+  for (; async->first_dead_letter != NULL; count++) {
+    trilha_async_delivery *other = take_dead_letter(async);
     if (other->content->events->sequence_number < lowest) lowest = other->content->events->sequence_number;
     trilha_async_retire(async, other);
   }
@@ -335,13 +338,13 @@ void *trilha_async_record(void *user) {
   trilha_async *async = user;
   pthread_mutex_lock(&async->mutex);
   while (!async->closed) {
-    if (async->first_letter == NULL) {
+    if (async->first_dead_letter == NULL) {
       pthread_cond_wait(&async->record, &async->mutex);
       continue;
     }
-    trilha_async_delivery *d = take_letter(async);
+    trilha_async_delivery *d = take_dead_letter(async);
     if (async->cancelled && trilha_clock_monotonic_ns() - async->deadline_ns > INT64_C(1000000) * RECORD_GRACE_MS) {
-      drop_letters(async, d);
+      drop_dead_letters(async, d);
     } else {
       pthread_mutex_unlock(&async->mutex);
       record(async, d->failed);

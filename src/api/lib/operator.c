@@ -83,21 +83,21 @@ static trilha_status reopen_dismissed(trilha *handle, const trilha_dead_letters_
 static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, trilha_arena *arena,
                                 trilha_buffer *ids, trilha_error *error) {
   const trilha_dead_letters_filter filter = {.id = options->id};
-  trilha_dead_letters *letters = NULL;
-  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &letters, error);
+  trilha_dead_letters *dead_letters = NULL;
+  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &dead_letters, error);
   if (status != TRILHA_OK) return status;
-  if (letters->count == 0) {
+  if (dead_letters->count == 0) {
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
-    const trilha_dead_letter *letter = &letters->items[0];
-    options->colonia = trilha_text_of(trilha_arena_copy(arena, trilha_text_of(letter->colonia)));
-    bool open = strcmp(letter->status, "pendente") == 0 || strcmp(letter->status, "failed_permanent") == 0;
+    const trilha_dead_letter *dead_letter = &dead_letters->items[0];
+    options->colonia = trilha_text_of(trilha_arena_copy(arena, trilha_text_of(dead_letter->colonia)));
+    bool open = strcmp(dead_letter->status, "pendente") == 0 || strcmp(dead_letter->status, "failed_permanent") == 0;
     if (!open) status = reopen_dismissed(handle, options, &open, error);
-    if (open) trilha_buffer_append(ids, &letter->id, sizeof letter->id);
+    if (open) trilha_buffer_append(ids, &dead_letter->id, sizeof dead_letter->id);
     if (status == TRILHA_OK)
       status = options->colonia.data == NULL ? trilha_error_no_memory(error) : trilha_buffer_check(ids, error);
   }
-  trilha_deadletter_letters_free(letters);
+  trilha_deadletter_letters_free(dead_letters);
   return status;
 }
 

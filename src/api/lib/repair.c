@@ -111,14 +111,14 @@ static trilha_status dismiss(trilha *handle, const trilha_dismiss_options *o, co
 static trilha_status dismiss_one(trilha *handle, trilha_dismiss_options o, trilha_buffer *ids,
                                  trilha_dismiss_counts *counts, trilha_error *error) {
   const trilha_dead_letters_filter filter = {.id = o.id};
-  trilha_dead_letters *letters = NULL;
-  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &letters, error);
+  trilha_dead_letters *dead_letters = NULL;
+  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &dead_letters, error);
   if (status != TRILHA_OK) return status;
-  const char *state = letters->count == 0 ? NULL : letters->items[0].status;
+  const char *state = dead_letters->count == 0 ? NULL : dead_letters->items[0].status;
   if (state == NULL) {
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else if (strcmp(state, "pendente") == 0 || strcmp(state, "failed_permanent") == 0) {
-    o.colonia = trilha_text_of(letters->items[0].colonia);
+    o.colonia = trilha_text_of(dead_letters->items[0].colonia);
     trilha_buffer_append(ids, &o.id, sizeof o.id);
     status = trilha_buffer_check(ids, error);
     if (status == TRILHA_OK) status = dismiss(handle, &o, ids, counts, error);
@@ -128,7 +128,7 @@ static trilha_status dismiss_one(trilha *handle, trilha_dismiss_options o, trilh
                               state != NULL && strcmp(state, "resolved") == 0
                                   ? "is already resolved or dismissed"
                                   : "is being retried; dismiss it when that has ended");
-  trilha_deadletter_letters_free(letters);
+  trilha_deadletter_letters_free(dead_letters);
   return status;
 }
 

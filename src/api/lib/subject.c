@@ -98,18 +98,18 @@ trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const
 }
 
 trilha_status trilha_dead_letter_reveal(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
-                                        trilha_dead_letters **ret_letters, trilha_error *error) {
-  trilha_dead_letters *letters = NULL;
-  trilha_status status = check(handle, ret_letters != NULL, "the output pointer", error);
-  if (status != TRILHA_OK || ret_letters == NULL) return status;
+                                        trilha_dead_letters **ret_dead_letters, trilha_error *error) {
+  trilha_dead_letters *dead_letters = NULL;
+  trilha_status status = check(handle, ret_dead_letters != NULL, "the output pointer", error);
+  if (status != TRILHA_OK || ret_dead_letters == NULL) return status;
   status = check_reason(reason, error);
-  if (status == TRILHA_OK) status = trilha_deadletter_reveal(handle->deadletter, id, &letters, error);
+  if (status == TRILHA_OK) status = trilha_deadletter_reveal(handle->deadletter, id, &dead_letters, error);
   if (status == TRILHA_OK)
     status = trilha_failure_audit(handle->sealer, id, user_or_default(handle, user), reason, error);
   if (status == TRILHA_OK)
-    *ret_letters = letters;
+    *ret_dead_letters = dead_letters;
   else
-    trilha_deadletter_letters_free(letters);
+    trilha_deadletter_letters_free(dead_letters);
   return status;
 }
 

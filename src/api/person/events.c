@@ -21,7 +21,7 @@ static trilha_status note_origin(trilha_person *p, const trilha_event *e, trilha
   return trilha_buffer_check(&p->origins, err);
 }
 
-static trilha_status add_letters(trilha_person *p, const trilha_person_id *id, trilha_error *err);
+static trilha_status add_dead_letters(trilha_person *p, const trilha_person_id *id, trilha_error *err);
 
 static trilha_status on_event(void *user, const trilha_subject_event *found, bool shared, trilha_error *err) {
   TRILHA_BUFFER_SCOPED pointers = {0};
@@ -42,7 +42,7 @@ static trilha_status on_event(void *user, const trilha_subject_event *found, boo
   trilha_person_add_fields(p, trilha_buffer_text(&pointers));
   trilha_buffer_add_string(&p->json, ",\"event\":");
   trilha_event_write_json(&p->json, e);
-  if (!is_tombstone && !p->counts && (status = add_letters(p, &id, err)) != TRILHA_OK) return status;
+  if (!is_tombstone && !p->counts && (status = add_dead_letters(p, &id, err)) != TRILHA_OK) return status;
   for (size_t i = 0; i + 1 < pointers.size; i++)
     if (pointers.data[i] == '\0') pointers.data[i] = ' ';
   const trilha_subject_record record = {.kind = "event",
@@ -139,7 +139,7 @@ static const trilha_person_id *find_id(const trilha_person *p, const char *id) {
 }
 
 /* Adds a dead letter's texts for an export. Those that were sealed and can no longer be opened are left out. */
-static trilha_status add_letter_texts(trilha_person *p, const row *r, trilha_error *err) {
+static trilha_status add_dead_letter_texts(trilha_person *p, const row *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED opened_message = {0}, opened_stack = {0};
   trilha_text message = trilha_text_of(r->texts[4]), stack = trilha_text_of(r->texts[5]);
   trilha_error own = {0};
@@ -157,25 +157,25 @@ static trilha_status add_letter_texts(trilha_person *p, const row *r, trilha_err
 }
 
 /* What an erasure leaves in the clear is Trilha's own text. */
-static const char *letter_state(const trilha_person_id *id, const char *message) {
+static const char *dead_letter_state(const trilha_person_id *id, const char *message) {
   static const char refusal[] = "the handler requires the full payload, ";
   if (trilha_failure_is_sealed(trilha_text_of(message))) return id->erased ? "erased" : "sealed";
   if (strcmp(message, TRILHA_ERROR_TEXT_REMOVED) == 0) return "erased";
   return id->erased && strncmp(message, refusal, sizeof refusal - 1) == 0 ? "erased" : "readable";
 }
 
-static trilha_status add_letter(trilha_person *p, const trilha_person_id *id, const row *r, trilha_error *err) {
-  trilha_buffer_add_format(&p->json, "{\"state\":\"%s\"", letter_state(id, r->texts[4]));
+static trilha_status add_dead_letter(trilha_person *p, const trilha_person_id *id, const row *r, trilha_error *err) {
+  trilha_buffer_add_format(&p->json, "{\"state\":\"%s\"", dead_letter_state(id, r->texts[4]));
   trilha_person_add(p, "id", trilha_text_of(r->texts[0]));
   trilha_person_add(p, "colonia", trilha_text_of(r->texts[2]));
   trilha_person_add(p, "status", trilha_text_of(r->texts[3]));
-  const trilha_status status = p->request->with_values && !id->shared ? add_letter_texts(p, r, err) : TRILHA_OK;
+  const trilha_status status = p->request->with_values && !id->shared ? add_dead_letter_texts(p, r, err) : TRILHA_OK;
   trilha_buffer_add_char(&p->json, '}');
   return status;
 }
 
 /* In JSON they are part of their event, so that a report of a log has one line for each event. */
-static trilha_status add_letters(trilha_person *p, const trilha_person_id *id, trilha_error *err) {
+static trilha_status add_dead_letters(trilha_person *p, const trilha_person_id *id, trilha_error *err) {
   BATCH_SCOPED b = {.columns = 6};
   char ids[sizeof id->id + sizeof "[[\"\"]]"];
   (void)snprintf(ids, sizeof ids, "[[\"%s\"]]", id->id);
@@ -184,17 +184,17 @@ static trilha_status add_letters(trilha_person *p, const trilha_person_id *id, t
       trilha_statement_on_log(p->parts->log, TRILHA_PERSON_CALL(person_letters, values, keep_row, &b), err);
   for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(row, &b.rows); i++) {
     trilha_buffer_add_string(&p->json, i == 0 ? ",\"dead_letters\":[" : ",");
-    status = add_letter(p, id, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
+    status = add_dead_letter(p, id, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
   }
   if (b.rows.size != 0) trilha_buffer_add_char(&p->json, ']');
   return status;
 }
 
-static trilha_status emit_letter(trilha_person *p, const row *r, trilha_error *err) {
+static trilha_status emit_dead_letter(trilha_person *p, const row *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED detail = {0};
   trilha_buffer_add_format(&detail, "%s: %s", r->texts[2], r->texts[3]);
   const trilha_subject_record record = {.kind = "dead_letter",
-                                        .state = letter_state(find_id(p, r->texts[1]), r->texts[4]),
+                                        .state = dead_letter_state(find_id(p, r->texts[1]), r->texts[4]),
                                         .id = r->texts[0],
                                         .detail = detail.data};
   const trilha_status status = trilha_buffer_check(&detail, err);
@@ -210,7 +210,7 @@ trilha_status trilha_person_letters(trilha_person *p, trilha_error *err) {
     if (status == TRILHA_OK)
       status = trilha_statement_on_log(p->parts->log, TRILHA_PERSON_CALL(person_letters, values, keep_row, &b), err);
     for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(row, &b.rows); i++)
-      status = emit_letter(p, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
+      status = emit_dead_letter(p, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
   }
   return status;
 }

@@ -78,20 +78,20 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
   trilha_view_number(out, "running_seconds", details->running_seconds);
 }
 
-void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *letter) {
-  trilha_view_sequence(out, "id", letter->id);
-  trilha_view_string(out, "event_id", letter->event_id);
-  trilha_view_sequence(out, "sequence_number", letter->sequence_number);
-  trilha_view_string(out, "tipo", letter->tipo);
-  trilha_view_string(out, "colonia", letter->colonia);
-  trilha_view_string(out, "handler_nome", letter->handler_nome);
-  trilha_view_string(out, "mensagem_erro", letter->mensagem_erro);
-  trilha_view_string(out, "pilha_erro", letter->pilha_erro);
-  trilha_view_number(out, "tentativas", letter->tentativas);
-  trilha_view_string(out, "ultima_tentativa", letter->ultima_tentativa);
-  trilha_view_string(out, "status", letter->status);
-  trilha_view_string(out, "criado_em", letter->criado_em);
-  trilha_view_string(out, "resolvido_em", letter->resolvido_em);
+void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *dead_letter) {
+  trilha_view_sequence(out, "id", dead_letter->id);
+  trilha_view_string(out, "event_id", dead_letter->event_id);
+  trilha_view_sequence(out, "sequence_number", dead_letter->sequence_number);
+  trilha_view_string(out, "tipo", dead_letter->tipo);
+  trilha_view_string(out, "colonia", dead_letter->colonia);
+  trilha_view_string(out, "handler_nome", dead_letter->handler_nome);
+  trilha_view_string(out, "mensagem_erro", dead_letter->mensagem_erro);
+  trilha_view_string(out, "pilha_erro", dead_letter->pilha_erro);
+  trilha_view_number(out, "tentativas", dead_letter->tentativas);
+  trilha_view_string(out, "ultima_tentativa", dead_letter->ultima_tentativa);
+  trilha_view_string(out, "status", dead_letter->status);
+  trilha_view_string(out, "criado_em", dead_letter->criado_em);
+  trilha_view_string(out, "resolvido_em", dead_letter->resolvido_em);
 }
 
 void trilha_view_dead_letter_stats(trilha_buffer *out, const trilha_dead_letter_statistics *stats) {

@@ -19,7 +19,7 @@ void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type);
 void trilha_view_lag(trilha_buffer *out, const char *name, int64_t lag);
 void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
                           const trilha_consumer_details *details);
-void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *letter);
+void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *dead_letter);
 void trilha_view_dead_letter_stats(trilha_buffer *out, const trilha_dead_letter_statistics *stats);
 /* `falhas` and `motivo` repeat `failed` and `reason`; `motivo` is left out where `reason` is null. */
 void trilha_view_reprocessed(trilha_buffer *out, const trilha_reprocessed *result);

@@ -59,8 +59,8 @@ static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal
   return TRILHA_OK;
 }
 
-void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *letter,
+void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *dead_letter,
                                        trilha_error *error) {
-  trilha_view_dead_letter(out, letter);
-  (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, add_dismissal, out, error);
+  trilha_view_dead_letter(out, dead_letter);
+  (void)!trilha_dead_letter_dismissals(handle, &dead_letter->id, 1, add_dismissal, out, error);
 }

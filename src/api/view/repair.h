@@ -9,7 +9,7 @@ void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *coun
 void trilha_view_letters_purged(trilha_buffer *out, int64_t count, bool dry_run);
 void trilha_view_dismissal(trilha_buffer *out, const trilha_dismissal *dismissal);
 /* A dead letter, with the member "dismissal" if it has one. Fills `error` if that cannot be read. */
-void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *letter,
+void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *dead_letter,
                                        trilha_error *error);
 void trilha_view_retired(trilha_buffer *out, const trilha_retire_options *options, const trilha_retire_counts *counts);
 void trilha_view_answer(trilha_buffer *out, const trilha_outbox_answer *answer);

@@ -138,7 +138,7 @@ typedef struct due_read {
   trilha_due_row row; /* the dead letter of the event that is delivered next */
 } due_read;
 
-static trilha_status add_letter(void *user, const trilha_event_row *event, trilha_error *err) {
+static trilha_status add_dead_letter(void *user, const trilha_event_row *event, trilha_error *err) {
   due_read *d = user;
   d->row.event = event;
   return d->visit(d->user, &d->row, err);
@@ -215,9 +215,10 @@ static trilha_status due_in_database(due_read *d, trilha_text colonia, const tri
 static trilha_status events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
                                 trilha_log_mark *mark, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
                                 void *user, int64_t *ret_scanned_to, trilha_error *err) {
-  due_read d = {.reader = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = add_letter, .user = &d},
-                .visit = visit,
-                .user = user};
+  due_read d = {
+      .reader = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = add_dead_letter, .user = &d},
+      .visit = visit,
+      .user = user};
   trilha_status status = TRILHA_OK;
   do {
     for (size_t i = 0; i < count; i++) ret_scanned_to[i] = cursors[i].last_sequence;

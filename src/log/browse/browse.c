@@ -178,27 +178,27 @@ trilha_status trilha_browse_audit(trilha_store *store, const trilha_audit_browse
 
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
 
-typedef struct letter_visitor {
+typedef struct dead_letter_visitor {
   trilha_dead_letter_record_visit visit;
   void *user;
-} letter_visitor;
+} dead_letter_visitor;
 
-static trilha_status visit_letter(void *user, const trilha_cell *row, trilha_error *err) {
-  const letter_visitor *v = user;
-  const trilha_dead_letter letter = {.id = row[0].number,
-                                     .sequence_number = row[1].number,
-                                     .event_id = row[2].text.data,
-                                     .tipo = row[3].text.data,
-                                     .colonia = row[4].text.data,
-                                     .handler_nome = row[5].text.data,
-                                     .mensagem_erro = row[6].text.data,
-                                     .pilha_erro = trilha_failure_is_sealed(row[6].text) ? NULL : row[7].text.data,
-                                     .tentativas = row[8].number,
-                                     .ultima_tentativa = row[9].text.data,
-                                     .status = row[10].text.data,
-                                     .criado_em = row[11].text.data,
-                                     .resolvido_em = row[12].text.data};
-  return v->visit(v->user, &letter);
+static trilha_status visit_dead_letter(void *user, const trilha_cell *row, trilha_error *err) {
+  const dead_letter_visitor *v = user;
+  const trilha_dead_letter dead_letter = {.id = row[0].number,
+                                          .sequence_number = row[1].number,
+                                          .event_id = row[2].text.data,
+                                          .tipo = row[3].text.data,
+                                          .colonia = row[4].text.data,
+                                          .handler_nome = row[5].text.data,
+                                          .mensagem_erro = row[6].text.data,
+                                          .pilha_erro = trilha_failure_is_sealed(row[6].text) ? NULL : row[7].text.data,
+                                          .tentativas = row[8].number,
+                                          .ultima_tentativa = row[9].text.data,
+                                          .status = row[10].text.data,
+                                          .criado_em = row[11].text.data,
+                                          .resolvido_em = row[12].text.data};
+  return v->visit(v->user, &dead_letter);
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *err) {
@@ -222,7 +222,7 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
   if (status == TRILHA_OK)
     status = trilha_value_uuid(filter->correlacao_id, "correlacao_id", correlation, &values[CORRELATION], err);
   const bool correlated = filter->correlacao_id.data != NULL;
-  letter_visitor visitor = {visit, user};
+  dead_letter_visitor visitor = {visit, user};
   search s = {.top = TRILHA_STATEMENT_letters_top,
               .page = correlated ? TRILHA_STATEMENT_letters_page_of_correlation : TRILHA_STATEMENT_letters_page,
               .values = values,
@@ -230,7 +230,7 @@ trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_
               .windowed = !correlated && any_given(values, VALUES),
               .before = filter->before,
               .limit = filter->limit,
-              .visit = visit_letter,
+              .visit = visit_dead_letter,
               .user = &visitor};
   if (status == TRILHA_OK) status = run(store, &s, err);
   if (status == TRILHA_OK) *ret_next = s.next;

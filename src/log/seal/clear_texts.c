@@ -51,9 +51,9 @@ static trilha_status remove_page(trilha_sealer *sealer, check *c, int64_t *after
   trilha_status status = trilha_statement_on_log(sealer->parts.log, &list, err);
   trilha_buffer_clear(&c->erased);
   for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(int64_t, &numbers); i += 2) {
-    const int64_t *letter = &TRILHA_ITEMS(const int64_t, &numbers)[i];
-    const trilha_stream_options one = {.after = letter[1] - 1, .until = letter[1]};
-    *after = letter[0];
+    const int64_t *dead_letter = &TRILHA_ITEMS(const int64_t, &numbers)[i];
+    const trilha_stream_options one = {.after = dead_letter[1] - 1, .until = dead_letter[1]};
+    *after = dead_letter[0];
     status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &one, check_event, c, &c->page, NULL, err);
   }
   if (status != TRILHA_OK || c->erased.size == 0) return status;

@@ -101,17 +101,17 @@ void trilha_api_audit_search(trilha_call *call) {
   answer(call, status, &error);
 }
 
-typedef struct letter_page {
+typedef struct dead_letter_page {
   trilha_buffer *out;
   int64_t resolved[TRILHA_BROWSE_ROWS_MAX]; /* ids */
   size_t count;
-} letter_page;
+} dead_letter_page;
 
-static trilha_status add_letter(void *user, const trilha_dead_letter *letter) {
-  letter_page *page = user;
-  TRILHA_VIEW_OBJECT(page->out, trilha_view_dead_letter, letter);
-  if (strcmp(letter->status, "resolved") == 0 && page->count < TRILHA_BROWSE_ROWS_MAX)
-    page->resolved[page->count++] = letter->id;
+static trilha_status add_dead_letter(void *user, const trilha_dead_letter *dead_letter) {
+  dead_letter_page *page = user;
+  TRILHA_VIEW_OBJECT(page->out, trilha_view_dead_letter, dead_letter);
+  if (strcmp(dead_letter->status, "resolved") == 0 && page->count < TRILHA_BROWSE_ROWS_MAX)
+    page->resolved[page->count++] = dead_letter->id;
   return TRILHA_OK;
 }
 
@@ -137,8 +137,9 @@ void trilha_api_letters_search(trilha_call *call) {
                                                     .limit = p[LIMIT].number};
   trilha_error error = {0};
   int64_t next = 0;
-  letter_page page = {.out = out};
-  trilha_status status = trilha_dead_letters_browse(call->serve->handle, &filter, add_letter, &page, &next, &error);
+  dead_letter_page page = {.out = out};
+  trilha_status status =
+      trilha_dead_letters_browse(call->serve->handle, &filter, add_dead_letter, &page, &next, &error);
   end_rows(out, next);
   trilha_view_open_array(out, "dismissals");
   if (status == TRILHA_OK)

@@ -52,21 +52,21 @@ trilha_status trilha_cli_newest_audit(trilha *handle, trilha_audit_filter filter
   return TRILHA_OK;
 }
 
-static trilha_status probe_letters(trilha *handle, void *filter, int64_t *ret_next, trilha_error *error) {
-  trilha_dead_letters *letters = NULL;
-  trilha_status status = trilha_dead_letters_query(handle, filter, &letters, error);
-  if (status == TRILHA_OK) *ret_next = letters->next_after;
-  trilha_dead_letters_free(letters);
+static trilha_status probe_dead_letters(trilha *handle, void *filter, int64_t *ret_next, trilha_error *error) {
+  trilha_dead_letters *dead_letters = NULL;
+  trilha_status status = trilha_dead_letters_query(handle, filter, &dead_letters, error);
+  if (status == TRILHA_OK) *ret_next = dead_letters->next_after;
+  trilha_dead_letters_free(dead_letters);
   return status;
 }
 
 trilha_status trilha_cli_newest_letters(trilha *handle, trilha_dead_letters_filter filter,
-                                        trilha_dead_letters **ret_letters, trilha_error *error) {
-  trilha_status status = find_last_page(handle, &filter, &filter.after_id, probe_letters, error);
-  if (status == TRILHA_OK) status = trilha_dead_letters_query(handle, &filter, ret_letters, error);
+                                        trilha_dead_letters **ret_dead_letters, trilha_error *error) {
+  trilha_status status = find_last_page(handle, &filter, &filter.after_id, probe_dead_letters, error);
+  if (status == TRILHA_OK) status = trilha_dead_letters_query(handle, &filter, ret_dead_letters, error);
   if (status != TRILHA_OK) return status;
-  reverse((*ret_letters)->items, (*ret_letters)->count, sizeof(trilha_dead_letter));
-  (*ret_letters)->next_after = 0;
+  reverse((*ret_dead_letters)->items, (*ret_dead_letters)->count, sizeof(trilha_dead_letter));
+  (*ret_dead_letters)->next_after = 0;
   return TRILHA_OK;
 }
 

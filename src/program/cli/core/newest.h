@@ -17,7 +17,7 @@
 trilha_status trilha_cli_newest_audit(trilha *handle, trilha_audit_filter filter, trilha_audit_records **ret_records,
                                       trilha_error *error) TRILHA_MUST_USE;
 trilha_status trilha_cli_newest_letters(trilha *handle, trilha_dead_letters_filter filter,
-                                        trilha_dead_letters **ret_letters, trilha_error *error) TRILHA_MUST_USE;
+                                        trilha_dead_letters **ret_dead_letters, trilha_error *error) TRILHA_MUST_USE;
 /* The filter's offset counts from the newest event. */
 trilha_status trilha_cli_newest_events(trilha *handle, trilha_events_filter filter, trilha_events_page **ret_page,
                                        trilha_error *error) TRILHA_MUST_USE;

@@ -69,7 +69,7 @@ static int retry_destination(trilha_cli_targets *t, const char *destination) {
 
 /* --- dead letters of the log -------------------------------------------------------------------------------------- */
 
-static void report_letters(trilha_cli *cli, const trilha_dead_letters_retried *done, bool counted) {
+static void report_dead_letters(trilha_cli *cli, const trilha_dead_letters_retried *done, bool counted) {
   if (cli->json)
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_retried, done, counted);
   else if (counted)
@@ -88,8 +88,8 @@ static void report_letters(trilha_cli *cli, const trilha_dead_letters_retried *d
 }
 
 /* `number` 0: those of the colony. */
-static int retry_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
-                         int64_t number) {
+static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
+                              int64_t number) {
   const trilha_dead_letters_retry_options options = {.size = sizeof options,
                                                      .id = number,
                                                      .colonia = trilha_text_of(colony),
@@ -99,7 +99,7 @@ static int retry_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *l
   trilha_dead_letters_retried done = {.size = sizeof done};
   trilha_error error = {0};
   if (trilha_dead_letters_retry(log, &options, &done, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  report_letters(cli, &done, options.dry_run);
+  report_dead_letters(cli, &done, options.dry_run);
   if (number != 0 && done.selected == 0) {
     trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
                    "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)number);
@@ -123,7 +123,7 @@ static int retry_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *l
 static int retry_colony(trilha_cli_targets *t, const char *colony) {
   t->cli->keyring = NULL; /* the colony's own consumer opens sealed fields */
   const int code = trilha_cli_open(t->cli, &t->log);
-  return code == TRILHA_EXIT_OK ? retry_letters(t->cli, t->args, t->log, colony, 0) : code;
+  return code == TRILHA_EXIT_OK ? retry_dead_letters(t->cli, t->args, t->log, colony, 0) : code;
 }
 
 /* --- Kafka records ------------------------------------------------------------------------------------------------ */
@@ -218,7 +218,7 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
   }
   if (chosen == NULL && t->first->outbox == NULL && t->first->next == NULL) chosen = t->first; /* it may be dismissed */
   if (chosen == NULL) return report_not_failed(cli, t->first);
-  return chosen->outbox == NULL ? retry_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
+  return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
                                 : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
 }
 

@@ -80,21 +80,21 @@ static trilha_status resolve(const trilha_id_query *query, trilha_text ret_ids[T
   return TRILHA_OK;
 }
 
-static trilha_status add_letter(trilha_cli_targets *t, trilha_text number, trilha_error *error) {
+static trilha_status add_dead_letter(trilha_cli_targets *t, trilha_text number, trilha_error *error) {
   trilha_dead_letters_filter filter = {.colonia = trilha_cli_text(t->args, "colony")};
-  trilha_dead_letters *letters = NULL;
+  trilha_dead_letters *dead_letters = NULL;
   if (number.size == 0 || number.data[0] == '0') return TRILHA_OK; /* the start of an id, too short to look up */
   if (!trilha_cli_whole_number(keep(t, number), &filter.id) || filter.id < 1) return TRILHA_OK;
-  const trilha_status status = trilha_dead_letters_query(t->log, &filter, &letters, error);
-  if (status == TRILHA_OK && letters->count > 0) {
-    const trilha_dead_letter *letter = &letters->items[0];
-    add_target(t, (trilha_cli_target){.id = keep(t, trilha_text_of(letter->event_id)),
-                                      .receiver = keep(t, trilha_text_of(letter->colonia)),
-                                      .status = keep(t, trilha_text_of(letter->status)),
-                                      .number = letter->id,
-                                      .failed = strcmp(letter->status, "resolved") != 0});
+  const trilha_status status = trilha_dead_letters_query(t->log, &filter, &dead_letters, error);
+  if (status == TRILHA_OK && dead_letters->count > 0) {
+    const trilha_dead_letter *dead_letter = &dead_letters->items[0];
+    add_target(t, (trilha_cli_target){.id = keep(t, trilha_text_of(dead_letter->event_id)),
+                                      .receiver = keep(t, trilha_text_of(dead_letter->colonia)),
+                                      .status = keep(t, trilha_text_of(dead_letter->status)),
+                                      .number = dead_letter->id,
+                                      .failed = strcmp(dead_letter->status, "resolved") != 0});
   }
-  trilha_dead_letters_free(letters);
+  trilha_dead_letters_free(dead_letters);
   return status;
 }
 
@@ -112,7 +112,7 @@ static trilha_status search_log(trilha_cli_targets *t, const char *id, trilha_er
   size_t count = 0;
   if (status == TRILHA_OK) status = resolve(&query, numbers, &count, &matches, error);
   if (status == TRILHA_OK && count == TRILHA_ID_MATCHES_MAX) return trilha_id_resolve(&query, &matches, error);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = add_letter(t, numbers[i], error);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = add_dead_letter(t, numbers[i], error);
   return status;
 }
 
