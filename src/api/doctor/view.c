@@ -86,10 +86,7 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
   trilha_view_text(out, "instance", about->instance);
   trilha_view_text(out, "part", about->part);
   trilha_view_text(out, "since", about->since);
-  if (about->count > 0)
-    trilha_view_number(out, "count", about->count);
-  else
-    trilha_view_string(out, "count", NULL);
+  trilha_view_optional(out, "count", about->count, 1);
   trilha_view_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)
     if ((about->actions & (1U << i)) != 0) TRILHA_VIEW_OBJECT(out, view_action, about, i);

@@ -5,13 +5,6 @@ static void add_unless_empty(trilha_buffer *out, const char *name, const char *v
   trilha_view_string(out, name, value[0] == '\0' ? NULL : value);
 }
 
-static void add_unless_negative(trilha_buffer *out, const char *name, int64_t value) {
-  if (value < 0)
-    trilha_view_string(out, name, NULL);
-  else
-    trilha_view_number(out, name, value);
-}
-
 void trilha_view_archive_part(trilha_buffer *out, const trilha_archive_part *part) {
   trilha_view_string(out, "month", part->month);
   trilha_view_string(out, "state", part->state);
@@ -38,7 +31,7 @@ void trilha_view_log_partition_size(trilha_buffer *out, const trilha_log_partiti
   if (partition->month.size > 0) trilha_view_text(out, "month", partition->month);
   trilha_view_text(out, "bounds", partition->bounds);
   trilha_view_number(out, "bytes", partition->bytes);
-  add_unless_negative(out, "estimated_events", partition->estimated_events);
+  trilha_view_optional(out, "estimated_events", partition->estimated_events, 0);
 }
 
 void trilha_view_log_status(trilha_buffer *out, const trilha_log_status *status) {
@@ -46,14 +39,14 @@ void trilha_view_log_status(trilha_buffer *out, const trilha_log_status *status)
   trilha_view_sequence(out, "last_sequence", status->last_sequence);
   add_unless_empty(out, "oldest_at", status->oldest_at);
   trilha_view_number(out, "database_bytes", status->database_bytes);
-  add_unless_negative(out, "free_bytes", status->free_bytes);
+  trilha_view_optional(out, "free_bytes", status->free_bytes, 0);
   trilha_view_name(out, "archive");
   trilha_view_open(out);
   trilha_view_sequence(out, "last_sequence", status->archived_to);
   trilha_view_number(out, "parts", status->archive_parts);
   trilha_view_number(out, "events", status->archive_events);
   trilha_view_number(out, "bytes", status->archive_bytes);
-  add_unless_negative(out, "index_bytes", status->archive_index_bytes);
+  trilha_view_optional(out, "index_bytes", status->archive_index_bytes, 0);
   trilha_view_number(out, "unfinished_parts", status->unfinished_parts);
   add_unless_empty(out, "archived_at", status->archived_at);
   if (status->ids_expired_to != 0) trilha_view_sequence(out, "ids_expired_to", status->ids_expired_to);

@@ -7,22 +7,15 @@
 #include "view/log.h"
 #include "view/operator.h"
 
-static void number_or_null(trilha_buffer *out, const char *name, int64_t number) {
-  if (number == 0)
-    trilha_view_string(out, name, NULL);
-  else
-    trilha_view_number(out, name, number);
-}
-
 void trilha_view_kafka_topic(trilha_buffer *out, const trilha_kafka_topic *topic) {
   trilha_view_string(out, "topic", topic->name);
   trilha_view_bool(out, "exists", topic->partitions > 0);
   trilha_view_number(out, "partitions", topic->partitions);
-  number_or_null(out, "declared_partitions", topic->declared_partitions);
+  trilha_view_optional(out, "declared_partitions", topic->declared_partitions, 1);
   trilha_view_number(out, "replicas", topic->replicas);
   trilha_view_number(out, "insync_replicas", topic->insync_replicas);
-  number_or_null(out, "min_insync_replicas", topic->min_insync_replicas);
-  number_or_null(out, "max_message_bytes", topic->max_message_bytes);
+  trilha_view_optional(out, "min_insync_replicas", topic->min_insync_replicas, 1);
+  trilha_view_optional(out, "max_message_bytes", topic->max_message_bytes, 1);
   trilha_view_bool(out, "compacted", topic->compacted);
 }
 
@@ -57,7 +50,7 @@ static void view_health(trilha_buffer *out, const trilha_kafka_health *health) {
   trilha_view_number(out, "expiring_records", health->expiring_records);
   trilha_view_number(out, "waiting_records", health->waiting_records);
   trilha_view_string(out, "waiting_for", health->waiting_for);
-  trilha_view_lag(out, "checked_seconds", health->checked_seconds);
+  trilha_view_optional(out, "checked_seconds", health->checked_seconds, 0);
   trilha_view_string(out, "check_code", health->check_code);
 }
 

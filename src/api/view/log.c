@@ -33,21 +33,14 @@ void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
   trilha_view_json(out, "schema", trilha_text_of(type->schema));
 }
 
-void trilha_view_lag(trilha_buffer *out, const char *name, int64_t lag) {
-  if (lag < 0)
-    trilha_view_string(out, name, NULL);
-  else
-    trilha_view_number(out, name, lag);
-}
-
 void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
                           const trilha_consumer_details *details) {
   trilha_view_string(out, "colonia", state->colonia);
   trilha_view_string(out, "grupo", state->grupo);
   trilha_view_string(out, "tipo", state->tipo);
   trilha_view_sequence(out, "last_sequence", state->last_sequence);
-  trilha_view_lag(out, "lag_events", state->lag_events);
-  trilha_view_lag(out, "lag_seconds", state->lag_seconds);
+  trilha_view_optional(out, "lag_events", state->lag_events, 0);
+  trilha_view_optional(out, "lag_seconds", state->lag_seconds, 0);
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);

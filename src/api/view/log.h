@@ -15,8 +15,6 @@ trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_err
 /* A page by offset has a total. A keyset page has a cursor instead, and counts nothing. */
 void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page, bool keyset);
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type);
-/* A negative lag is unknown: null. */
-void trilha_view_lag(trilha_buffer *out, const char *name, int64_t lag);
 void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
                           const trilha_consumer_details *details);
 void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *dead_letter);

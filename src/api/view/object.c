@@ -98,6 +98,13 @@ void trilha_view_number(trilha_buffer *out, const char *name, int64_t number) {
   trilha_buffer_add_i64(out, number);
 }
 
+void trilha_view_optional(trilha_buffer *out, const char *name, int64_t number, int64_t least) {
+  if (number < least)
+    trilha_view_string(out, name, NULL);
+  else
+    trilha_view_number(out, name, number);
+}
+
 void trilha_view_sequence(trilha_buffer *out, const char *name, int64_t number) {
   trilha_view_name(out, name);
   trilha_buffer_add_format(out, "\"%lld\"", (long long)number);

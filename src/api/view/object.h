@@ -33,6 +33,8 @@ void trilha_view_text(trilha_buffer *out, const char *name, trilha_text text);
 void trilha_view_string(trilha_buffer *out, const char *name, const char *string);
 void trilha_view_bool(trilha_buffer *out, const char *name, bool value);
 void trilha_view_number(trilha_buffer *out, const char *name, int64_t number);
+/* A number below `least` stands for unknown or none, and is null. */
+void trilha_view_optional(trilha_buffer *out, const char *name, int64_t number, int64_t least);
 /* For ids and sequence numbers: written as a string, because JavaScript numbers lose digits above 2^53. */
 void trilha_view_sequence(trilha_buffer *out, const char *name, int64_t number);
 /* The pagination cursor `proximo`; 0 is null. */

@@ -89,7 +89,7 @@ void trilha_view_tenant(trilha_buffer *out, const trilha_outbox_tenant *tenant, 
   trilha_view_number(out, "dead", tenant->dead);
   trilha_view_number(out, "leased", tenant->leased);
   trilha_view_number(out, "backlog", tenant->backlog);
-  trilha_view_lag(out, "quota", quota);
+  trilha_view_optional(out, "quota", quota, 0);
 }
 
 void trilha_view_message_summary(trilha_buffer *out, const trilha_outbox_message_summary *message) {
@@ -120,5 +120,5 @@ void trilha_view_trail_entry(trilha_buffer *out, const trilha_outbox_trail_entry
   trilha_view_text(out, "destination", entry->destination);
   trilha_view_text(out, "reconciliation", entry->reconciliation);
   trilha_view_text(out, "subject", entry->subject);
-  trilha_view_lag(out, "rows", entry->rows);
+  trilha_view_optional(out, "rows", entry->rows, 0);
 }

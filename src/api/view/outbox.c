@@ -148,10 +148,7 @@ void trilha_view_inbox_entry(trilha_buffer *out, const trilha_inbox_entry *entry
   trilha_view_text(out, "message_id", entry->message_id);
   trilha_view_text(out, "payload_sha256", entry->payload_sha256);
   trilha_view_text(out, "accepted_at", entry->accepted_at);
-  if (entry->result_bytes < 0)
-    trilha_view_string(out, "result_bytes", NULL);
-  else
-    trilha_view_number(out, "result_bytes", entry->result_bytes);
+  trilha_view_optional(out, "result_bytes", entry->result_bytes, 0);
   trilha_view_number(out, "duplicates", entry->duplicates);
   trilha_view_number(out, "conflicts", entry->conflicts);
   trilha_view_text(out, "place", entry->place);

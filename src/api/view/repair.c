@@ -30,19 +30,12 @@ void trilha_view_retired(trilha_buffer *out, const trilha_retire_options *option
   trilha_view_bool(out, "dry_run", options->dry_run);
 }
 
-static void number_or_null(trilha_buffer *out, const char *name, int64_t number, bool present) {
-  if (present)
-    trilha_view_number(out, name, number);
-  else
-    trilha_view_string(out, name, NULL);
-}
-
 void trilha_view_answer(trilha_buffer *out, const trilha_outbox_answer *answer) {
   trilha_view_text(out, "destination", answer->destination);
   trilha_view_text(out, "at", answer->at);
   trilha_view_text(out, "error_code", answer->error_code);
-  number_or_null(out, "status", answer->status, answer->status != 0);
-  number_or_null(out, "duration_ms", answer->duration_ms, answer->duration_ms >= 0);
+  trilha_view_optional(out, "status", answer->status, 1);
+  trilha_view_optional(out, "duration_ms", answer->duration_ms, 0);
   trilha_view_text(out, "body", answer->body);
 }
 

@@ -25,10 +25,7 @@ void trilha_view_restore_destination(trilha_buffer *out, const trilha_restore_de
   trilha_view_text(out, "destination", destination->name);
   trilha_view_number(out, "unsettled", destination->unsettled);
   trilha_view_text(out, "reconciled_at", destination->reconciled_at);
-  if (destination->missing >= 0)
-    trilha_view_number(out, "missing", destination->missing);
-  else
-    trilha_view_string(out, "missing", NULL);
+  trilha_view_optional(out, "missing", destination->missing, 0);
 }
 
 void trilha_view_detached(trilha_buffer *out, const char *address, const char *schema,

@@ -21,8 +21,8 @@ static void write_consumers(const trilha_consumer_states *states, trilha_buffer 
     trilha_view_string(out, "tipo", state->tipo);
     trilha_view_string(out, "state", state->state);
     trilha_view_sequence(out, "last_sequence", state->last_sequence);
-    trilha_view_lag(out, "lag_events", state->lag_events);
-    trilha_view_lag(out, "lag_seconds", state->lag_seconds);
+    trilha_view_optional(out, "lag_events", state->lag_events, 0);
+    trilha_view_optional(out, "lag_seconds", state->lag_seconds, 0);
     trilha_view_close(out);
   }
   trilha_view_close_array(out);

@@ -308,7 +308,7 @@ void trilha_cli_rows_end(trilha_cli_rows *rows, trilha_status status, trilha_cli
 
 int trilha_cli_put_event_json(trilha_cli *cli, const trilha_event *event);
 /* A page: R6's page object with --json, else a table. */
-int trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page);
+void trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page);
 /* All fields, one a line. */
 void trilha_cli_show_event(trilha_cli *cli, const trilha_event *event);
 /* One line: JSON, or on a terminal without --json a short form. */

@@ -244,7 +244,7 @@ static trilha_status show_trace(trilha_demo *d, trilha_error *error) {
   trilha_status status = trilha_events_trace(d->handle, trilha_demo_seeds[0].correlacao_id, &page, error);
   if (status != TRILHA_OK) return status;
   trilha_demo_expect(d, page->count == TRILHA_DEMO_SEEDS);
-  if (!d->cli->json) (void)trilha_cli_show_page(d->cli, page);
+  if (!d->cli->json) trilha_cli_show_page(d->cli, page);
   trilha_demo_fact(d, "events", (int64_t)page->count);
   trilha_events_page_free(page);
   trilha_demo_end(d);

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/uuid.h"
 #include "cli/demo/demo_internal.h"
-#include "json/json.h"
+#include "view/object.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -182,11 +182,6 @@ static demand demand_of(maker *m, trilha_buffer *b) {
   return d;
 }
 
-static void add_string(trilha_buffer *b, const char *name, trilha_text text) {
-  trilha_buffer_add_format(b, "%s\"%s\":", b->size > 0 && b->data[b->size - 1] != '{' ? "," : "", name);
-  trilha_json_write_string(b, text);
-}
-
 /* A number with `places` decimals out of an integer, so that no locale and no float touches it. */
 static void add_decimal(trilha_buffer *b, const char *name, unsigned value, unsigned scale) {
   trilha_buffer_add_format(b, ",\"%s\":%u.%0*u", name, value / scale, scale == 100 ? 2 : 4, value % scale);
@@ -194,27 +189,27 @@ static void add_decimal(trilha_buffer *b, const char *name, unsigned value, unsi
 
 static trilha_text received(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  add_string(b, "demanda_id", d->id);
-  add_string(b, "texto_bruto", d->text);
+  trilha_view_text(b, "demanda_id", d->id);
+  trilha_view_text(b, "texto_bruto", d->text);
   trilha_buffer_add_format(b, ",\"localizacao_bruta\":{\"lat\":-23.%04u,\"lng\":-46.%04u,\"fonte\":\"gps\"",
                            4500 + below(m, 2000), 5000 + below(m, 3000));
-  add_string(b, "endereco_informado", d->address);
+  trilha_view_text(b, "endereco_informado", d->address);
   trilha_buffer_add_char(b, '}');
-  add_string(b, "cidadao_id", d->citizen);
-  add_string(b, "canal", trilha_text_of(d->channel));
+  trilha_view_text(b, "cidadao_id", d->citizen);
+  trilha_view_text(b, "canal", trilha_text_of(d->channel));
   trilha_buffer_add_format(b, ",\"urgente\":%s,\"contato\":{", below(m, 4) == 0 ? "true" : "false");
-  add_string(b, "nome", d->person);
-  add_string(b, "email", d->email);
-  add_string(b, "telefone", d->telephone);
+  trilha_view_text(b, "nome", d->person);
+  trilha_view_text(b, "email", d->email);
+  trilha_view_text(b, "telefone", d->telephone);
   trilha_buffer_add_string(b, "}}");
   return keep(m, b);
 }
 
 static trilha_text normalized(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  add_string(b, "demanda_id", d->id);
-  add_string(b, "titulo", d->title);
-  add_string(b, "descricao_limpa", d->text);
+  trilha_view_text(b, "demanda_id", d->id);
+  trilha_view_text(b, "titulo", d->title);
+  trilha_view_text(b, "descricao_limpa", d->text);
   add_decimal(b, "confianca_normalizacao", 60 + below(m, 40), 100);
   trilha_buffer_add_char(b, '}');
   return keep(m, b);
@@ -222,8 +217,8 @@ static trilha_text normalized(maker *m, const demand *d, trilha_buffer *b) {
 
 static trilha_text categorized(maker *m, const demand *d, trilha_buffer *b) {
   trilha_buffer_add_char(b, '{');
-  add_string(b, "demanda_id", d->id);
-  add_string(b, "categoria_id", trilha_text_of(d->problem->category));
+  trilha_view_text(b, "demanda_id", d->id);
+  trilha_view_text(b, "categoria_id", trilha_text_of(d->problem->category));
   trilha_buffer_add_format(b, ",\"nivel_precedencia\":%u", 1 + below(m, 5));
   add_decimal(b, "score_horizontal", below(m, 10000), 100);
   add_decimal(b, "confianca_categorizacao", 50 + below(m, 50), 100);
@@ -269,13 +264,12 @@ void trilha_demo_data_done(trilha_demo_data *data) {
 
 void trilha_demo_request_line(trilha_buffer *out, const trilha_publication *publication) {
   trilha_buffer_add_char(out, '{');
-  add_string(out, "tipo", publication->tipo);
-  add_string(out, "origem", publication->origem);
-  add_string(out, "event_id", publication->event_id);
-  add_string(out, "versao_schema", publication->versao_schema);
-  add_string(out, "timestamp", publication->timestamp);
-  add_string(out, "correlacao_id", publication->correlacao_id);
-  trilha_buffer_add_string(out, ",\"payload\":");
-  trilha_buffer_add_text(out, publication->payload);
+  trilha_view_text(out, "tipo", publication->tipo);
+  trilha_view_text(out, "origem", publication->origem);
+  trilha_view_text(out, "event_id", publication->event_id);
+  trilha_view_text(out, "versao_schema", publication->versao_schema);
+  trilha_view_text(out, "timestamp", publication->timestamp);
+  trilha_view_text(out, "correlacao_id", publication->correlacao_id);
+  trilha_view_json(out, "payload", publication->payload);
   trilha_buffer_add_string(out, "}\n");
 }

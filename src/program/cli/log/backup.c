@@ -31,10 +31,7 @@ static void print_result(trilha_cli *cli, const char *destination, const trilha_
   trilha_view_string(&json, "destination", destination);
   trilha_view_number(&json, "bytes", result->bytes);
   trilha_view_string(&json, "verified_by", result->verified_by);
-  if (result->last_sequence_number < 0)
-    trilha_view_string(&json, "last_sequence_number", NULL);
-  else
-    trilha_view_number(&json, "last_sequence_number", result->last_sequence_number);
+  trilha_view_optional(&json, "last_sequence_number", result->last_sequence_number, 0);
   trilha_cli_put_members(cli, &json);
 }
 

@@ -32,7 +32,7 @@ static int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *ar
   trilha_status listed = trilha_cli_has(args, "newest-first") ? trilha_cli_newest_events(handle, filter, &page, &error)
                                                               : trilha_events_query(handle, &filter, &page, &error);
   if (listed == TRILHA_OK) {
-    status = trilha_cli_show_page(cli, page);
+    trilha_cli_show_page(cli, page);
     if (page->total == 0) trilha_cli_warn_of_unknown_types(cli, handle, args);
     trilha_events_page_free(page);
   } else {
@@ -68,7 +68,7 @@ static int trilha_cli_run_events_trace(trilha_cli *cli, const trilha_cli_args *a
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   if (trilha_events_trace(handle, trilha_text_of(args->operands[0]), &page, &error) == TRILHA_OK) {
-    status = trilha_cli_show_page(cli, page);
+    trilha_cli_show_page(cli, page);
     trilha_events_page_free(page);
   } else {
     status = trilha_cli_fail(cli, &error);

@@ -36,10 +36,10 @@ static void page_table(trilha_cli *cli, const trilha_events_page *page) {
   trilha_cli_table_done(&table);
 }
 
-int trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page) {
+void trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page) {
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_events_page, page, false);
-    return TRILHA_EXIT_OK;
+    return;
   }
   if (page->count > 0) page_table(cli, page);
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
@@ -53,7 +53,6 @@ int trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page) {
   }
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_EXIT_OK;
 }
 
 typedef struct indenter {
