@@ -533,6 +533,49 @@ static void lanes_of_a_removed_route_are_named_and_go_away_when_discarded(void *
   close_scene(s);
 }
 
+static void end_pause(scene *s) {
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_breaker SET probe_at = now()"
+                                             : "UPDATE {p}outbox_breaker SET probe_us = 1");
+}
+
+static void an_accepted_probe_ends_no_backoff(void **state) {
+  scene *s = open_scene(*state, "bad", TRILHA_IO);
+  never_retry(s);
+  fill(s, "bad", 5, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(tried(s) == 5);
+  assert_true(is_open(s));
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET due_at = '3000-01-01'"
+                                             : "UPDATE {p}outbox_lane SET due_us = 32503680000000000");
+  end_pause(s);
+  trilha_producer_say(&s->p, "acme", "good");
+  WAIT_UNTIL(waiting(s) == 5);
+  stop(&r);
+  const char *kept = s->p.pg != NULL ? "SELECT count(*) FROM {p}outbox_lane WHERE due_at = '3000-01-01'"
+                                     : "SELECT count(*) FROM {p}outbox_lane WHERE due_us = 32503680000000000";
+  assert_int_equal(trilha_producer_count(&s->p, kept), 5);
+  close_scene(s);
+}
+
+static void refused_heads_drain_after_an_outage_that_followed(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  never_retry(s);
+  fill(s, "", LANES, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(tried(s) == LANES);
+  s->r.status = TRILHA_UNAVAILABLE;
+  fill(s, "down", 5, 1);
+  WAIT_UNTIL(trilha_producer_count(&s->p, s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
+                                                          : "SELECT count(probe_us) FROM {p}outbox_breaker") == 1);
+  s->r.failing = NULL;
+  end_pause(s);
+  trilha_producer_say(&s->p, "acme", "good");
+  WAIT_UNTIL(waiting(s) == 0);
+  stop(&r);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -561,6 +604,8 @@ int main(void) {
       TEST(a_reaction_whose_database_is_closed_is_an_outage),
       TEST(a_waiting_head_can_be_discarded_but_not_one_in_flight),
       TEST(lanes_of_a_removed_route_are_named_and_go_away_when_discarded),
+      TEST(an_accepted_probe_ends_no_backoff),
+      TEST(refused_heads_drain_after_an_outage_that_followed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
