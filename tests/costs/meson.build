@@ -14,6 +14,7 @@ if get_option('b_sanitize') == 'none'
   test('costs-registry', python, args : [files('test_registry.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], depends : exe_trilha,
     timeout : 600, priority : 1)
   test('costs-publish', python, args : [files('test_publish.py'), costs_publish], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)
+  test('costs-pages', python, args : [files('test_pages.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)
 endif
 foreach store : ['sqlite', 'postgresql']
   test('costs-outbox-history-' + store, python, args : [files('test_outbox_history.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],

@@ -12,9 +12,7 @@ trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_err
   return status;
 }
 
-void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page, bool keyset) {
-  trilha_view_open_array(out, "linhas");
-  for (size_t i = 0; i < page->count; i++) trilha_view_event(out, &page->linhas[i], NULL);
+void trilha_view_close_page(trilha_buffer *out, const trilha_events_page *page, bool keyset) {
   trilha_view_close_array(out);
   if (!keyset) trilha_view_number(out, "total", page->total);
   trilha_view_number(out, "limite", page->limite);
@@ -22,6 +20,7 @@ void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page,
     trilha_view_next(out, page->more ? page->linhas[page->count - 1].sequence_number : 0);
   else
     trilha_view_number(out, "deslocamento", page->deslocamento);
+  trilha_view_close(out);
 }
 
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {

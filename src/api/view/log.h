@@ -12,8 +12,8 @@
 /* Writes a whole event, as a value or an array item, to the trilha_buffer `out`. It has the form of a visitor, and a
  * failure also fails the buffer. */
 trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_error *error);
-/* A page by offset has a total. A keyset page has a cursor instead, and counts nothing. */
-void trilha_view_events_page(trilha_buffer *out, const trilha_events_page *page, bool keyset);
+/* Closes the list of a page's events. A page by offset has a total; a keyset page has a cursor, and counts nothing. */
+void trilha_view_close_page(trilha_buffer *out, const trilha_events_page *page, bool keyset);
 void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type);
 void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
                           const trilha_consumer_details *details);

@@ -15,7 +15,9 @@ static void answer_page(trilha_call *call, const trilha_events_page *page, bool 
       trilha_write_cloudevent(out, &page->linhas[i]);
     }
   } else {
-    TRILHA_VIEW_OBJECT(out, trilha_view_events_page, page, keyset);
+    trilha_view_open_list(out);
+    for (size_t i = 0; i < page->count; i++) trilha_view_event(out, &page->linhas[i], NULL);
+    trilha_view_close_page(out, page, keyset);
   }
   trilha_buffer_add_string(out, cloud ? "]\n" : "\n");
   call->answer->status = 200;

@@ -17,6 +17,20 @@ int trilha_cli_put_event_json(trilha_cli *cli, const trilha_event *event) {
   return TRILHA_EXIT_OK;
 }
 
+/* One event at a time, because a page can hold hundreds of megabytes. */
+static void page_json(trilha_cli *cli, const trilha_events_page *page) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_view_open_list(&json);
+  for (size_t i = 0; i < page->count; i++) {
+    if (trilha_view_event(&json, &page->linhas[i], NULL) != TRILHA_OK || json.failed != TRILHA_OK) break;
+    if (i > 0) trilha_cli_puts(&cli->out, ",");
+    trilha_cli_put_json(&cli->out, trilha_buffer_text(&json));
+    trilha_buffer_clear(&json);
+  }
+  trilha_view_close_page(&json, page, false);
+  trilha_cli_put_record(cli, &json);
+}
+
 static void page_table(trilha_cli *cli, const trilha_events_page *page) {
   static const char *const headings[] = {"SEQ", "TIMESTAMP", "TIPO", "ORIGEM", "EVENT_ID", "PAYLOAD"};
   trilha_cli_table table;
@@ -38,7 +52,7 @@ static void page_table(trilha_cli *cli, const trilha_events_page *page) {
 
 void trilha_cli_show_page(trilha_cli *cli, const trilha_events_page *page) {
   if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_events_page, page, false);
+    page_json(cli, page);
     return;
   }
   if (page->count > 0) page_table(cli, page);
