@@ -15,7 +15,7 @@ enum { LANES = 12, ATTEMPTS = 10 };
 typedef struct receiver {
   destination accepted;
   const char *_Atomic failing;
-  trilha_status status;
+  _Atomic trilha_status status;
   int64_t retry_after_ms;
   atomic_int requests;
 } receiver;
@@ -81,6 +81,17 @@ static int64_t dead(const scene *s) {
 
 static int64_t waiting(const scene *s) {
   return trilha_producer_count(&s->p, "SELECT count(*) FROM {p}outbox_lane WHERE state <> 'X'");
+}
+
+static void postpone_lanes(scene *s) {
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET due_at = '3000-01-01'"
+                                             : "UPDATE {p}outbox_lane SET due_us = 32503680000000000");
+}
+
+static int64_t postponed(const scene *s) {
+  return trilha_producer_count(&s->p, s->p.pg != NULL
+                                          ? "SELECT count(*) FROM {p}outbox_lane WHERE due_at = '3000-01-01'"
+                                          : "SELECT count(*) FROM {p}outbox_lane WHERE due_us = 32503680000000000");
 }
 
 static trilha_status keep_open(void *user, const trilha_outbox_breaker *b) {
@@ -305,8 +316,7 @@ static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **st
   fill(s, "bad", LANES, 1);
   drain_with(s->options, 1);
   trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker"); /* as an accepted message does */
-  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET due_at = '3000-01-01'"
-                                             : "UPDATE {p}outbox_lane SET due_us = 32503680000000000");
+  postpone_lanes(s);
   fill(s, "bad-new", LANES, 1);
   drain_with(s->options, 1);
   CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
@@ -545,15 +555,12 @@ static void an_accepted_probe_ends_no_backoff(void **state) {
   running r = start(s, 1);
   WAIT_UNTIL(tried(s) == 5);
   assert_true(is_open(s));
-  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET due_at = '3000-01-01'"
-                                             : "UPDATE {p}outbox_lane SET due_us = 32503680000000000");
+  postpone_lanes(s);
   end_pause(s);
   trilha_producer_say(&s->p, "acme", "good");
   WAIT_UNTIL(waiting(s) == 5);
   stop(&r);
-  const char *kept = s->p.pg != NULL ? "SELECT count(*) FROM {p}outbox_lane WHERE due_at = '3000-01-01'"
-                                     : "SELECT count(*) FROM {p}outbox_lane WHERE due_us = 32503680000000000";
-  assert_int_equal(trilha_producer_count(&s->p, kept), 5);
+  assert_int_equal(postponed(s), 5);
   close_scene(s);
 }
 
@@ -563,10 +570,12 @@ static void refused_heads_drain_after_an_outage_that_followed(void **state) {
   fill(s, "", LANES, 1);
   running r = start(s, 1);
   WAIT_UNTIL(tried(s) == LANES);
+  postpone_lanes(s);
   s->r.status = TRILHA_UNAVAILABLE;
   fill(s, "down", 5, 1);
   WAIT_UNTIL(trilha_producer_count(&s->p, s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
                                                           : "SELECT count(probe_us) FROM {p}outbox_breaker") == 1);
+  assert_int_equal(postponed(s), LANES); /* or each outage would have all of them refused again */
   s->r.failing = NULL;
   end_pause(s);
   trilha_producer_say(&s->p, "acme", "good");
