@@ -1,4 +1,7 @@
-/* async/tasks: consumers and relays, each on its own thread. */
+/* async/tasks: consumers and relays, each on its own thread.
+ *
+ * Locks and ownership: the bus's mutex guards the list of tasks and their state, and a task runs without it.
+ * trilha_async_reap() joins an ended task and posts it as an item, whose release frees it. */
 #include <stdlib.h>
 
 #include "async/async_internal.h"

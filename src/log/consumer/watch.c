@@ -1,5 +1,5 @@
 /* consumer/watch: calls a colony back when it has pending dead letters. It polls the store, so it also sees the rows
- * that other processes write. */
+ * that other processes write. Its thread owns the watch's state and runs the callback, with no lock held. */
 #include <stdlib.h>
 
 #include "base/error.h"

@@ -221,21 +221,21 @@ trilha_status trilha_kafka_retake(trilha_kafka_feed *f, trilha_error *err) {
 }
 
 typedef struct watch {
-  trilha_kafka_feed *f;
+  trilha_kafka_feed *feed;
   size_t intact;
 } watch;
 
 static void compare_hold(void *user, const trilha_kafka_hold *hold) {
   watch *w = user;
-  const trilha_kafka_assigned *a = find(w->f, &hold->partition);
+  const trilha_kafka_assigned *a = find(w->feed, &hold->partition);
   if (a == NULL) return;
   const bool waits = a->state == TRILHA_KAFKA_WAITING;
-  w->f->must_retake |= waits ? !is_busy_elsewhere(w->f, hold) : hold->moved;
+  w->feed->must_retake |= waits ? !is_busy_elsewhere(w->feed, hold) : hold->moved;
   w->intact += waits || (hold->token == a->at.token && hold->next_offset >= a->stored_next);
 }
 
 trilha_status trilha_kafka_watch(trilha_kafka_feed *f, trilha_error *err) {
-  watch w = {.f = f};
+  watch w = {.feed = f};
   const trilha_status status = f->assigned_count == 0 ? TRILHA_OK : visit_holds(f, compare_hold, &w, err);
   if (status != TRILHA_OK || f->must_retake || w.intact == f->assigned_count) return status;
   return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",

@@ -40,7 +40,7 @@ typedef struct topic {
 } topic;
 
 typedef struct trilha_kafka_forwarder {
-  trilha_consumer *c;
+  trilha_consumer *consumer;
   trilha_kafka_settings *settings;
   trilha_kafka_link link;
   trilha_kafka_log_reader reader;
@@ -101,7 +101,7 @@ static void hold_topic(forwarder *w, const trilha_kafka_log_row *row, const tril
   if (why->status == TRILHA_INVALID) /* the link logs the other faults */
     trilha_kafka_link_hold(&w->link, (size_t)(t - w->topics), &error);
   if (w->held_count == 0) w->retry_at = trilha_deadline_in_ms(w->retry_ms);
-  for (size_t i = 0; i < w->c->options.type_count; i++) {
+  for (size_t i = 0; i < w->consumer->options.type_count; i++) {
     w->held_count += w->topic_of[i] == t && !w->held[i];
     w->held[i] |= w->topic_of[i] == t;
   }
@@ -169,7 +169,7 @@ static trilha_status feed(forwarder *w, bool *ret_busy, bool *ret_idle, trilha_e
 
 /* Notes the cursor moves of the answered events; trilha_consumer_store_moves() stores them. */
 static void retire_rows(forwarder *w) {
-  trilha_consumer *c = w->c;
+  trilha_consumer *c = w->consumer;
   for (; w->open > 0; w->oldest++, w->open--) {
     page *p = page_at(w, 0);
     for (; p->retired < p->taken && p->tickets[p->retired].state != ROW_OPEN; p->retired++) {
@@ -195,7 +195,7 @@ static trilha_status exchange(forwarder *w, int wait_ms, trilha_error *err) {
 /* --- a pass ----------------------------------------------------------------------------------------------------- */
 
 static trilha_status wait_for_events(forwarder *w, trilha_error *err) {
-  const trilha_consumer *c = w->c;
+  const trilha_consumer *c = w->consumer;
   int64_t lowest = INT64_MAX;
   for (size_t i = 0; i < c->options.type_count; i++)
     if (!w->held[i] && c->positions[i].last_sequence < lowest) lowest = c->positions[i].last_sequence;
@@ -205,15 +205,15 @@ static trilha_status wait_for_events(forwarder *w, trilha_error *err) {
 }
 
 static bool all_are_held(const forwarder *w) {
-  return w->held_count == w->c->options.type_count;
+  return w->held_count == w->consumer->options.type_count;
 }
 
 static bool must_retry(const forwarder *w) {
-  return w->held_count > 0 && !w->c->options.once && trilha_deadline_passed(w->retry_at);
+  return w->held_count > 0 && !w->consumer->options.once && trilha_deadline_passed(w->retry_at);
 }
 
 static trilha_status copy_log(forwarder *w, trilha_error *err) {
-  trilha_consumer *c = w->c;
+  trilha_consumer *c = w->consumer;
   trilha_deadline store_at = trilha_deadline_in_ms(0), check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
@@ -245,10 +245,10 @@ static trilha_status run_pass(forwarder *w, trilha_error *err) {
   w->alone = NULL;
   memset(w->held, 0, sizeof w->held);
   memset(w->topics, 0, sizeof w->topics);
-  trilha_kafka_log_reader_init(&w->reader, w->c);
+  trilha_kafka_log_reader_init(&w->reader, w->consumer);
   const trilha_status status = copy_log(w, err);
   trilha_kafka_log_reader_done(&w->reader);
-  if (status == TRILHA_OK) trilha_kafka_holds_store(&w->holds, w->settings, w->c->store);
+  if (status == TRILHA_OK) trilha_kafka_holds_store(&w->holds, w->settings, w->consumer->store);
   w->retry_ms = w->held_count == 0 ? RETRY_FIRST_MS : w->retry_ms + w->retry_ms / 4;
   if (w->retry_ms > RETRY_MOST_MS) w->retry_ms = RETRY_MOST_MS;
   return status;
@@ -266,7 +266,7 @@ static trilha_status reason_of_hold(const forwarder *w, trilha_error *err) {
 
 /* Returns when all topics are held, at the end with `once`, or when the turn must end. */
 static trilha_status run_passes(forwarder *w, trilha_error *err) {
-  trilha_consumer *c = w->c;
+  trilha_consumer *c = w->consumer;
   trilha_status status = trilha_kafka_link_connect(&w->link, err);
   w->retry_ms = RETRY_FIRST_MS;
   while (status == TRILHA_OK) {
@@ -329,7 +329,8 @@ static trilha_status create_consumer(const trilha_reprocessor *parts, forwarder 
   for (size_t i = 0; i < options.type_count; i++) w->link.needed |= (uint64_t)1 << topic_index(s, options.types[i]);
   const trilha_status status = trilha_rdkafka_load(err);
   if (status != TRILHA_OK) return status;
-  return trilha_consumer_create(parts->bus, parts->store, parts->deadletter, parts->diagnostics, &options, &w->c, err);
+  return trilha_consumer_create(parts->bus, parts->store, parts->deadletter, parts->diagnostics, &options, &w->consumer,
+                                err);
 }
 
 trilha_status trilha_kafka_forwarder_create(const trilha_reprocessor *parts, trilha_text settings, bool once,
@@ -342,10 +343,10 @@ trilha_status trilha_kafka_forwarder_create(const trilha_reprocessor *parts, tri
     trilha_kafka_forwarder_free(w);
     return status;
   }
-  for (size_t i = 0; i < w->c->options.type_count; i++)
-    w->topic_of[i] = &w->topics[topic_index(w->settings, w->c->types[i])];
-  w->link.diagnostics = w->link.client.diagnostics = &w->c->diagnostics;
-  w->c->forwarder = w;
-  *ret_consumer = w->c;
+  for (size_t i = 0; i < w->consumer->options.type_count; i++)
+    w->topic_of[i] = &w->topics[topic_index(w->settings, w->consumer->types[i])];
+  w->link.diagnostics = w->link.client.diagnostics = &w->consumer->diagnostics;
+  w->consumer->forwarder = w;
+  *ret_consumer = w->consumer;
   return TRILHA_OK;
 }

@@ -12,25 +12,25 @@ enum { BACKLOG_ROWS = 100 }; /* after a shorter page, a thread would cost more t
 enum { READ_ROWS = 1000 };
 
 void trilha_kafka_log_reader_init(trilha_kafka_log_reader *r, trilha_consumer *c) {
-  *r = (trilha_kafka_log_reader){.c = c, .mark = c->mark, .horizon = -1};
+  *r = (trilha_kafka_log_reader){.consumer = c, .mark = c->mark, .horizon = -1};
   memcpy(r->after, c->positions, c->options.type_count * sizeof *r->after);
 }
 
 void trilha_kafka_log_reader_done(trilha_kafka_log_reader *r) {
   if (r->reading_ahead) pthread_join(r->thread, NULL);
   r->reading_ahead = false;
-  r->c->mark = r->mark;
+  r->consumer->mark = r->mark;
 }
 
 /* CANCELLED ends the page before this row. */
 static trilha_status keep_row(void *user, const trilha_event_row *event, trilha_error *err) {
   trilha_kafka_log_reader *r = user;
   trilha_kafka_log_page *page = r->page;
-  const size_t types = r->c->options.type_count;
+  const size_t types = r->consumer->options.type_count;
   if (page->bytes > TRILHA_KAFKA_PAGE_BYTES || event->sequence_number > r->read_most) return TRILHA_CANCELLED;
   r->read_to = event->sequence_number;
   size_t type = 0;
-  while (type < types && !trilha_text_equal(r->c->types[type], event->tipo)) type++;
+  while (type < types && !trilha_text_equal(r->consumer->types[type], event->tipo)) type++;
   if (type == types || r->skipped[type] || event->sequence_number <= r->after[type].last_sequence) return TRILHA_OK;
   trilha_event_row *row = &page->rows[page->count].event;
   *row = *event;
@@ -51,7 +51,7 @@ static trilha_status keep_due_row(void *user, const trilha_due_row *due, trilha_
 
 /* Reads only up to the mark, and verifies it afterwards: a log that went back meanwhile ends the turn. */
 static trilha_status scan_range(trilha_kafka_log_reader *r, int64_t after, trilha_deadline deadline) {
-  trilha_store *store = r->c->store;
+  trilha_store *store = r->consumer->store;
   int64_t unused = 0;
   r->read_most = r->mark.sequence_number;
   const trilha_status status =
@@ -64,7 +64,7 @@ static trilha_status scan_range(trilha_kafka_log_reader *r, int64_t after, trilh
 /* Without a colony, the store looks for no dead letters. */
 static trilha_status read_types(trilha_kafka_log_reader *r, const trilha_cursor *from, size_t count,
                                 trilha_deadline deadline) {
-  trilha_store *store = r->c->store;
+  trilha_store *store = r->consumer->store;
   int64_t scanned_to[TRILHA_CONSUMER_TYPES_MAX] = {0};
   const size_t before = r->page->count;
   r->read_most = INT64_MAX;
@@ -89,13 +89,13 @@ static trilha_status keep_horizon(void *user, const trilha_cell *totals, trilha_
 static bool has_keys_after(trilha_kafka_log_reader *r, int64_t after) {
   const trilha_statement_call totals = {TRILHA_STATEMENT_archive_totals, .visit = keep_horizon, .user = &r->horizon};
   trilha_error ignored = {0}; /* the read by type reports a store that fails */
-  if (r->horizon < 0 && trilha_statement_on_log(r->c->store, &totals, &ignored) != TRILHA_OK) return false;
+  if (r->horizon < 0 && trilha_statement_on_log(r->consumer->store, &totals, &ignored) != TRILHA_OK) return false;
   return after >= r->horizon;
 }
 
 /* Adds up to READ_ROWS to the page. Returns whether more may be read at once. */
 static bool read_more(trilha_kafka_log_reader *r) {
-  const trilha_consumer *c = r->c;
+  const trilha_consumer *c = r->consumer;
   const trilha_deadline deadline =
       trilha_deadline_or_stop(trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &c->stopping);
   trilha_cursor from[TRILHA_CONSUMER_TYPES_MAX];
@@ -133,7 +133,7 @@ static void *fill_page(void *user) {
 
 trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skipped, trilha_kafka_log_page *page,
                                     trilha_kafka_log_page *next, trilha_error *err) {
-  const size_t types = r->c->options.type_count;
+  const size_t types = r->consumer->options.type_count;
   if (r->reading_ahead) pthread_join(r->thread, NULL);
   memcpy(r->skipped, skipped, types * sizeof *skipped);
   r->page = page;
@@ -141,7 +141,8 @@ trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skip
   if (!r->reading_ahead || (page->count == 0 && r->error.status == TRILHA_OK)) fill_page(r);
   r->reading_ahead = false;
   if (r->error.status != TRILHA_OK) return trilha_error_copy(err, &r->error);
-  for (size_t i = 0; page->count == 0 && i < types; i++) r->c->positions[i].last_sequence = r->after[i].last_sequence;
+  for (size_t i = 0; page->count == 0 && i < types; i++)
+    r->consumer->positions[i].last_sequence = r->after[i].last_sequence;
   if (next == NULL || (page->count < BACKLOG_ROWS && page->bytes < TRILHA_KAFKA_PAGE_BYTES / 2)) return TRILHA_OK;
   r->page = next;
   r->reading_ahead = trilha_os_thread_start(&r->thread, fill_page, r) == 0;

@@ -20,7 +20,7 @@ typedef struct trilha_kafka_log_page {
 } trilha_kafka_log_page;
 
 typedef struct trilha_kafka_log_reader {
-  trilha_consumer *c;
+  trilha_consumer *consumer;
   trilha_cursor after[TRILHA_CONSUMER_TYPES_MAX];
   bool skipped[TRILHA_CONSUMER_TYPES_MAX];
   trilha_log_mark mark;

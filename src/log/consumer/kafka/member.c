@@ -1,4 +1,5 @@
-/* consumer/kafka/member: one session of a consumer in its group: lease, subscription, polling and periodic work. */
+/* consumer/kafka/member: one session of a consumer in its group: lease, subscription, polling and periodic work.
+ * The consumer's thread owns the session. The heartbeat's thread only renews the lease and sets the atomic `lost`. */
 #include <stdio.h>
 
 #include "base/error.h"

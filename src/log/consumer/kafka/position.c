@@ -88,7 +88,7 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
 /* --- resuming --------------------------------------------------------------------------------------------------- */
 
 typedef struct resumption {
-  trilha_kafka_feed *f;
+  trilha_kafka_feed *feed;
   trilha_kafka_assigned *a;
   const trilha_kafka_state *stored;
   int64_t first;
@@ -105,7 +105,7 @@ static void stop(resumption *r, const char *code, int64_t lost, const char *why)
       "partition %lld of %s (group %.100s) has the offsets %lld to %lld and is stopped at %lld: %s; to go "
       "on with what is there, run: trilha consumers move --colony %s%s%s --type kafka:%s/%lld --after start "
       "--reason TEXT",
-      (long long)p->number, p->topic.data, r->f->group, (long long)r->first, (long long)r->a->at.end_offset,
+      (long long)p->number, p->topic.data, r->feed->group, (long long)r->first, (long long)r->a->at.end_offset,
       (long long)r->a->at.next_offset, why, p->colonia.data, p->grupo.size == 0 ? "" : " --group ", p->grupo.data,
       p->topic.data, (long long)p->number);
   r->start.problem = trilha_text_of(code);
@@ -127,7 +127,7 @@ static void log_reset(const resumption *r, const char *text) {
   trilha_fields_i64(&fields, "partition", r->a->at.partition.number);
   trilha_fields_i64(&fields, "stored_offset", r->stored->next_offset);
   trilha_fields_i64(&fields, "offset", r->a->at.next_offset);
-  trilha_emit(&r->f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset", text, &fields);
+  trilha_emit(&r->feed->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset", text, &fields);
 }
 
 /* Reads all of the new records, unless some of them, or some of the old ones, are known to be gone unread. */
@@ -160,7 +160,7 @@ static trilha_status adopt_anchor(resumption *r, bool suspect, evidence *ret_evi
   const trilha_status status =
       offset < r->first || offset >= at->end_offset
           ? TRILHA_OK
-          : trilha_kafka_probe_record(r->f, r->a, offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
+          : trilha_kafka_probe_record(r->feed, r->a, offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
   if (status != TRILHA_OK) return status;
   if (offset >= at->end_offset || (suspect && found.written_ms > r->stored->updated_us / 1000)) {
     *ret_evidence = DIFFERENT;
@@ -184,7 +184,7 @@ static trilha_status resume_moved(resumption *r, bool same_records, trilha_error
     int64_t reached = r->stored->moved_from; /* a concurrent member may have finished records beyond its position */
     for (size_t i = 0; i < r->start.types.count; i++)
       if (r->offsets[i] > reached) reached = r->offsets[i]; /* the position was behind it for another type */
-    const trilha_status status = trilha_kafka_entries_reach(r->f, r->a, &reached, err);
+    const trilha_status status = trilha_kafka_entries_reach(r->feed, r->a, &reached, err);
     if (status != TRILHA_OK) return status;
     if (reached > r->stored->next_offset && reached > r->start.replay_until) r->start.replay_until = reached;
   }
@@ -194,8 +194,9 @@ static trilha_status resume_moved(resumption *r, bool same_records, trilha_error
 /* The partition is read from where its most backward type is. */
 static trilha_status read_types(resumption *r, bool replaced, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
-  r->start.types = (trilha_kafka_types){r->types, r->offsets, trilha_kafka_types_in(r->f, r->a->topic, r->types)};
-  const trilha_status status = r->f->op->type_offsets(r->f->consumer->store, &at->partition, &r->start.types, err);
+  r->start.types = (trilha_kafka_types){r->types, r->offsets, trilha_kafka_types_in(r->feed, r->a->topic, r->types)};
+  const trilha_status status =
+      r->feed->op->type_offsets(r->feed->consumer->store, &at->partition, &r->start.types, err);
   at->next_offset = INT64_MAX;
   for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
     if (replaced && r->offsets[i] == TRILHA_KAFKA_AFTER_OLD_RECORDS) r->offsets[i] = r->stored->next_offset;
@@ -215,7 +216,7 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const bool other_cluster = stored->cluster[0] != '\0' && !trilha_text_is(r->start.cluster, stored->cluster);
   const bool moved = stored->moved_from >= 0;
   evidence checked = UNKNOWN, last = UNKNOWN;
-  trilha_status status = compare_both(r->f, r->a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
+  trilha_status status = compare_both(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved)
     status = adopt_anchor(r, stored->in_kafka && r->a->committed < 0, &last, err);
   if (status != TRILHA_OK) return status;
@@ -255,13 +256,13 @@ static void note_stopped(resumption *r) {
   trilha_fields_i64(&fields, "partition", r->a->at.partition.number);
   trilha_fields_i64(&fields, "lost_records", r->start.lost_records);
   trilha_fields_error(&fields, &r->problem);
-  trilha_emit(&r->f->consumer->diagnostics, TRILHA_ERROR, "kafka.partition_stopped",
+  trilha_emit(&r->feed->consumer->diagnostics, TRILHA_ERROR, "kafka.partition_stopped",
               "reading on would skip events, so this partition is stopped; the others continue", &fields);
-  trilha_error_copy(&r->f->stopped, &r->problem);
+  trilha_error_copy(&r->feed->stopped, &r->problem);
 }
 
 static void keep_type_offsets(const resumption *r) {
-  const trilha_consumer *c = r->f->consumer;
+  const trilha_consumer *c = r->feed->consumer;
   for (size_t i = 0; i < r->start.types.count; i++)
     r->a->due_from[trilha_consumer_type(c, r->start.types.names[i].data)] = r->offsets[i];
   r->a->replay_until = r->start.replay_until;
@@ -270,7 +271,7 @@ static void keep_type_offsets(const resumption *r) {
 trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_state *stored,
                                   int64_t first, int64_t end, trilha_error *err) {
   trilha_kafka_assigned next = *a; /* after an error, `a` is released with the position that it had */
-  resumption r = {.f = f,
+  resumption r = {.feed = f,
                   .a = &next,
                   .stored = stored,
                   .first = first,

@@ -31,7 +31,7 @@ int64_t trilha_kafka_session_ms(const trilha_kafka_feed *f) {
 /* --- the other members ------------------------------------------------------------------------------------------ */
 
 typedef struct census {
-  const trilha_kafka_feed *f;
+  const trilha_kafka_feed *feed;
   int64_t others;  /* live leases of the group, besides this member's */
   char last[512];  /* the name of the last one; a lease has one row for each type */
   char rival[128]; /* the holder of one with other types */
@@ -40,8 +40,8 @@ typedef struct census {
 static trilha_status count_lease(void *user, const trilha_handler_row *row, trilha_error *err) {
   enum { TYPES = TRILHA_KAFKA_TYPES_MARK_AT, SIZE = TRILHA_KAFKA_MARK_SIZE };
   census *s = user;
-  const char *own = s->f->lease_name;
-  if (!row->live || !trilha_text_equal(row->colonia, s->f->consumer->options.colonia) ||
+  const char *own = s->feed->lease_name;
+  if (!row->live || !trilha_text_equal(row->colonia, s->feed->consumer->options.colonia) ||
       row->grupo.size <= TYPES + SIZE || memcmp(row->grupo.data, own, TYPES) != 0 || trilha_text_is(row->grupo, own) ||
       trilha_text_is(row->grupo, s->last))
     return TRILHA_OK;
@@ -53,7 +53,7 @@ static trilha_status count_lease(void *user, const trilha_handler_row *row, tril
 }
 
 static trilha_status take_census(const trilha_kafka_feed *f, census *ret_census, trilha_error *err) {
-  *ret_census = (census){.f = f};
+  *ret_census = (census){.feed = f};
   return f->consumer->store->delivery->handlers_list(f->consumer->store, soon(), count_lease, ret_census, err);
 }
 
