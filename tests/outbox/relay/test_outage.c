@@ -16,7 +16,7 @@ typedef struct receiver {
   destination accepted;
   const char *_Atomic failing;
   _Atomic trilha_status status;
-  int64_t retry_after_ms;
+  _Atomic int64_t retry_after_ms;
   atomic_int requests;
 } receiver;
 
@@ -564,6 +564,24 @@ static void an_accepted_probe_ends_no_backoff(void **state) {
   close_scene(s);
 }
 
+static void a_pause_that_the_destination_asked_for_ends_no_backoff(void **state) {
+  scene *s = open_scene(*state, "bad", TRILHA_UNAVAILABLE);
+  never_retry(s);
+  fill(s, "bad", 1, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(tried(s) == 1);
+  postpone_lanes(s);
+  s->r.retry_after_ms = 20;
+  trilha_producer_say(&s->p, "acme", "bad-limited");
+  WAIT_UNTIL(is_open(s));
+  s->r.failing = NULL;
+  trilha_producer_say(&s->p, "acme", "good");
+  WAIT_UNTIL(!is_open(s));
+  stop(&r);
+  assert_int_equal(postponed(s), 1);
+  close_scene(s);
+}
+
 static void refused_heads_drain_after_an_outage_that_followed(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
   never_retry(s);
@@ -614,6 +632,7 @@ int main(void) {
       TEST(a_waiting_head_can_be_discarded_but_not_one_in_flight),
       TEST(lanes_of_a_removed_route_are_named_and_go_away_when_discarded),
       TEST(an_accepted_probe_ends_no_backoff),
+      TEST(a_pause_that_the_destination_asked_for_ends_no_backoff),
       TEST(refused_heads_drain_after_an_outage_that_followed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
