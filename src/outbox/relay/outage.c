@@ -164,8 +164,12 @@ static replay replay_batch(trilha_relay_round *round, trilha_stored_breaker *b) 
   return r;
 }
 
-/* A send can fail while the breaker is open and be settled after a success has closed it. */
-static bool outlived_the_outage(const trilha_sending *lane, bool before_success, bool stored_open) {
+/* A send can fail while the breaker is open and be settled after a success has closed it. Refusals have no probe, so
+ * there it shows by the breaker having been reset since the claim. */
+static bool outlived_the_outage(const trilha_sending *lane, const replay *r, bool before_success, bool stored_open) {
+  const int64_t claimed_us = lane->lease->until_us - lane->round->worker->relay->options.lease_ms * INT64_C(1000);
+  const bool was_reset = r->b->failing_since_us == 0 || r->b->failing_since_us > claimed_us;
+  if (lane->amid_refusals && was_reset && lane->at == 0 && lane->failure.kind == TRILHA_FAILURE_REFUSAL) return true;
   return stored_open ? before_success : lane->probe;
 }
 
@@ -179,7 +183,7 @@ static void spare(trilha_relay_round *round, const replay *r, bool stored_open) 
     *o = lane->outcome;
     if (!o->failed || failure->kind == TRILHA_FAILURE_NONE) continue;
     bool before_success = position < r->first;
-    if (!outlived_the_outage(lane, before_success, stored_open) &&
+    if (!outlived_the_outage(lane, r, before_success, stored_open) &&
         (before_success || !trilha_stored_breaker_spares(r->b, r->was_open, failure)))
       continue;
     o->spared = true;

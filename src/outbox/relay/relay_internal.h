@@ -64,6 +64,7 @@ struct trilha_sending {
   trilha_relay_answer *answer;           /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome;           /* what is to be settled; its texts are the result's */
   bool probe;                            /* claimed as the one lane that an open breaker lets through */
+  bool amid_refusals;                    /* claimed while the breaker seemed to hold refused heads */
   unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
   trilha_failure failure;                /* of its last send */
   int64_t accepted_ns;                   /* the round's, when that send failed */

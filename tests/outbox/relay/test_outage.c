@@ -241,6 +241,25 @@ static void a_probe_that_is_settled_after_the_outage_uses_no_attempt(void **stat
   close_scene(s);
 }
 
+/* The secret is corrected, and another worker's message accepted, while this refusal is on its way back. */
+static void refuse_just_before_the_repair(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  fail_after_the_breaker_closed(user, e, sending);
+  ((scene *)user)->r.failing = NULL;
+}
+
+static void a_held_head_whose_refusal_is_settled_after_the_repair_is_tried_again(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  fill(s, "", LANES, 1);
+  drain_with(s->options, 1);
+  assert_true(is_open(s));
+  s->transport.begin = refuse_just_before_the_repair;
+  s->transport.user = s;
+  WAIT_UNTIL((drain_with(s->options, 1), waiting(s) == 0));
+  assert_int_equal(dead(s), 0);
+  expect_in_order(s, LANES, 1);
+  close_scene(s);
+}
+
 static void a_retried_message_counts_as_one_lane(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
   const trilha_outbox_lanes_filter all = {.destination = TRILHA_TEXT("everything")};
@@ -615,6 +634,7 @@ int main(void) {
       TEST(runs_that_end_share_the_breaker),
       TEST(messages_refused_before_the_breaker_opened_are_revived),
       TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
+      TEST(a_held_head_whose_refusal_is_settled_after_the_repair_is_tried_again),
       TEST(a_retried_message_counts_as_one_lane),
       TEST(refusals_delay_no_other_message_and_die_once_one_is_accepted),
       TEST(a_run_reaches_the_good_messages_behind_those_that_cause_errors),
