@@ -171,13 +171,9 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   if (status != TRILHA_OK) return status;
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   follow(round, group->count, after);
-  for (size_t i = 0; i < group->count; i++) {
-    trilha_lane_lease *lease = &group->leases[i];
-    const bool was_held = lease->failed_us != 0 && lease->attempts == 0;
-    group->lanes[i] =
-        (trilha_sending){.round = round, .group = group, .lease = lease, .lease_end = end, .probe = round->gate.probe};
-    group->lanes[i].amid_refusals = round->gate.failing && (was_held || round->refusing_since_us != 0);
-  }
+  for (size_t i = 0; i < group->count; i++)
+    group->lanes[i] = (trilha_sending){
+        .round = round, .group = group, .lease = &group->leases[i], .lease_end = end, .probe = round->gate.probe};
   return TRILHA_OK;
 }
 
@@ -197,6 +193,8 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
   group->run = run_for(round, group->count);
   if (TRILHA_FAULT("relay.claim.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.claim.after");
+  const trilha_status status = trilha_relay_note_refusals(round, group->lanes, group->count, err);
+  if (status != TRILHA_OK) return status;
   return store->op->fetch(store, round->transport->destination, group->leases, group->count, (int64_t)group->run,
                           TRILHA_RELAY_RUN_BYTES_MAX, &group->arena, keep_message, &r, err);
 }

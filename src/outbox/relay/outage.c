@@ -164,12 +164,10 @@ static replay replay_batch(trilha_relay_round *round, trilha_stored_breaker *b) 
   return r;
 }
 
-/* A send can fail while the breaker is open and be settled after a success has closed it. Refusals have no probe, so
- * there it shows by the breaker having been reset since the claim. */
+/* A send can fail while the breaker is open and be settled after a success has closed it. */
 static bool outlived_the_outage(const trilha_sending *lane, const replay *r, bool before_success, bool stored_open) {
-  const int64_t claimed_us = lane->lease->until_us - lane->round->worker->relay->options.lease_ms * INT64_C(1000);
-  const bool was_reset = r->b->failing_since_us == 0 || r->b->failing_since_us > claimed_us;
-  if (lane->amid_refusals && was_reset && lane->at == 0 && lane->failure.kind == TRILHA_FAILURE_REFUSAL) return true;
+  const bool refusals_ended = lane->refusing_since_us != 0 && lane->refusing_since_us != r->b->failing_since_us;
+  if (refusals_ended && lane->at == 0 && lane->failure.kind == TRILHA_FAILURE_REFUSAL) return true;
   return stored_open ? before_success : lane->probe;
 }
 
@@ -253,6 +251,18 @@ trilha_status trilha_relay_recheck_breaker(trilha_relay_round *round, trilha_err
 }
 
 /* --- claiming ----------------------------------------------------------------------------------------------------- */
+
+/* A head that failed before the last accepted message is left out: its next refusal is its own. */
+trilha_status trilha_relay_note_refusals(trilha_relay_round *round, trilha_sending *lanes, size_t count,
+                                         trilha_error *err) {
+  trilha_stored_breaker b;
+  if (!round->gate.failing || round->gate.probe) return TRILHA_OK;
+  const trilha_status status = read_breaker(round, &b, err);
+  for (trilha_sending *lane = lanes; lane < lanes + count && trilha_stored_breaker_is_refusing(&b); lane++)
+    if (lane->lease->failed_us == 0 || lane->lease->failed_us >= b.failing_since_us)
+      lane->refusing_since_us = b.failing_since_us;
+  return status;
+}
 
 static bool probe_at_start(trilha_relay_round *round, trilha_breaker_change *change) {
   trilha_stored_breaker *b = &change->state;

@@ -64,7 +64,7 @@ struct trilha_sending {
   trilha_relay_answer *answer;           /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome;           /* what is to be settled; its texts are the result's */
   bool probe;                            /* claimed as the one lane that an open breaker lets through */
-  bool amid_refusals;                    /* claimed while the breaker seemed to hold refused heads */
+  int64_t refusing_since_us;             /* the run of refusals during which it was claimed; 0: none */
   unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
   trilha_failure failure;                /* of its last send */
   int64_t accepted_ns;                   /* the round's, when that send failed */
@@ -289,6 +289,9 @@ trilha_status trilha_relay_recheck_breaker(trilha_relay_round *round, trilha_err
 /* Before a worker's first claim. An outbox that is not upgraded yet could grant leases that the worker cannot settle,
  * and each would cost its message an attempt. Returns NOT_FOUND (OUTBOX_NOT_INSTALLED) for it. */
 trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+/* After a claim, and before its lanes are sent: sets their `refusing_since_us`. */
+trilha_status trilha_relay_note_refusals(trilha_relay_round *round, trilha_sending *lanes, size_t count,
+                                         trilha_error *err);
 /* After a claim. A run that starts beside an open breaker may probe at once: its settings may have been corrected. */
 trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 

@@ -260,6 +260,34 @@ static void a_held_head_whose_refusal_is_settled_after_the_repair_is_tried_again
   close_scene(s);
 }
 
+static void a_first_refusal_that_a_new_worker_settles_after_the_repair_kills_nothing(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  fill(s, "", LANES, 1);
+  drain_with(s->options, 1);
+  postpone_lanes(s);
+  fill(s, "new", 1, 1);
+  s->transport.begin = refuse_just_before_the_repair;
+  s->transport.user = s;
+  drain_with(s->options, 1);
+  assert_null(s->r.failing);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
+static void a_late_refusal_kills_if_the_breaker_was_not_open(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  fill(s, "", 1, 1);
+  drain_with(s->options, 1);
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET state = 'R', attempts = 0, due_at = now()"
+                                             : "UPDATE {p}outbox_lane SET state = 'R', attempts = 0, due_us = 1");
+  s->transport.begin = refuse_just_before_the_repair;
+  s->transport.user = s;
+  WAIT_UNTIL((drain_with(s->options, 1), waiting(s) == 0));
+  assert_int_equal(s->r.requests, 2);
+  assert_int_equal(dead(s), 1);
+  close_scene(s);
+}
+
 static void a_retried_message_counts_as_one_lane(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
   const trilha_outbox_lanes_filter all = {.destination = TRILHA_TEXT("everything")};
@@ -635,6 +663,8 @@ int main(void) {
       TEST(messages_refused_before_the_breaker_opened_are_revived),
       TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
       TEST(a_held_head_whose_refusal_is_settled_after_the_repair_is_tried_again),
+      TEST(a_first_refusal_that_a_new_worker_settles_after_the_repair_kills_nothing),
+      TEST(a_late_refusal_kills_if_the_breaker_was_not_open),
       TEST(a_retried_message_counts_as_one_lane),
       TEST(refusals_delay_no_other_message_and_die_once_one_is_accepted),
       TEST(a_run_reaches_the_good_messages_behind_those_that_cause_errors),
