@@ -197,9 +197,9 @@ static bool may_have_killed(const trilha_relay_round *round, trilha_failure_kind
 
 /* Without a gate, an open breaker holds lanes by their due times, which must end when it closes. Behind a gate a due
  * time is the message's own backoff, and a destination that fails on and off must not shorten it. A gate may come
- * later, so the lowest bit of `retry_us` records that lanes were delayed (docs/adr/0036). */
+ * later, so the lowest bit of `opened_us` records that lanes were delayed (docs/adr/0036). */
 static bool has_delayed_lanes(const trilha_stored_breaker *b) {
-  return b->opened_us != 0 && (b->probe_us == 0 || b->retry_us % 2 == 1);
+  return b->opened_us != 0 && (b->probe_us == 0 || b->opened_us % 2 == 1);
 }
 
 static bool apply_batch(trilha_relay_round *round, trilha_breaker_change *change) {
@@ -207,8 +207,8 @@ static bool apply_batch(trilha_relay_round *round, trilha_breaker_change *change
   const replay r = replay_batch(round, &change->state);
   spare(round, &r, before.opened_us != 0);
   if (r.passed && has_delayed_lanes(&before)) change->wake = TRILHA_WAKE_ALL;
-  r.b->retry_us -= r.b->retry_us % 2;
-  if (has_delayed_lanes(r.b) || (!r.passed && has_delayed_lanes(&before))) r.b->retry_us++;
+  const bool delayed = r.b->probe_us == 0 || (!r.passed && has_delayed_lanes(&before));
+  if (r.b->opened_us != 0 && (r.b->opened_us % 2 == 1) != delayed) r.b->opened_us--;
   round->refusing_since_us = trilha_stored_breaker_is_refusing(r.b) ? r.b->failing_since_us : 0;
   if (trilha_stored_breaker_explains(r.b, r.last) && !trilha_stored_breaker_explains(&before, r.last) &&
       may_have_killed(round, r.last))

@@ -641,6 +641,9 @@ static void refused_heads_drain_after_an_outage_that_followed(void **state) {
   WAIT_UNTIL(trilha_producer_count(&s->p, s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
                                                           : "SELECT count(probe_us) FROM {p}outbox_breaker") == 1);
   assert_int_equal(postponed(s), LANES); /* or each outage would have all of them refused again */
+  const char *asked = s->p.pg != NULL ? "SELECT count(retry_at) FROM {p}outbox_breakers()"
+                                      : "SELECT count(retry_us) FROM {p}outbox_breaker";
+  assert_int_equal(trilha_producer_count(&s->p, asked), 0);
   s->r.failing = NULL;
   end_pause(s);
   trilha_producer_say(&s->p, "acme", "good");
