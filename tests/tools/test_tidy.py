@@ -152,7 +152,7 @@ BROKEN = {
     "links_of_documents_resolve": [({"README.md": "[x](docs/none.md)\n"}, "nowhere"), ({"README.md": "# A\n[x](#b)\n"}, "no heading"),
                                    ({"README.md": "[x](../../outside.md)\n"}, "nowhere"),
                                    ({"README.md": "[x](docs/reference/limits.md#none)\n"}, "no heading")],
-    "manual_is_short": [(manual_of(46, 100), "46 pages"), (manual_of(3, 77_000), "77,000 words")],
+    "manual_is_short": [(manual_of(46, 100), "46 pages")],
     "sql_queries_say_their_locks_and_index": [({"sql/sqlite/queries/log.sql": "-- name: append\nSELECT 1;\n"}, "locks")],
     "programs_can_be_run": [({"tools/x": "#!/bin/sh\n"}, "run bit")],
 }

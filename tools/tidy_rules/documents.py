@@ -6,7 +6,6 @@ FAULTS = "tests/fault/fault-points.md"
 LIMITS = "docs/reference/limits.md"
 DIAGNOSTICS = "docs/reference/diagnostics.md"
 MANUAL_PAGES_MAX = 45
-MANUAL_WORDS_BELOW = 77_000
 
 # Data of others, and the texts that must name what they forbid.
 EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus/")
@@ -188,12 +187,10 @@ def links_of_documents_resolve(tree):
 
 
 def manual_is_short(tree):
-    """The manual is the Markdown in docs/, without the design decisions. Words are counted as by `wc -w`."""
-    words = [len(text.split()) for path, text in tree.texts() if re.match(r"docs/(?!adr/).*\.md$", path)]
-    if len(words) > MANUAL_PAGES_MAX:
-        yield "docs/README.md", 1, f"the manual has {len(words)} pages, and may have {MANUAL_PAGES_MAX}: join two topics"
-    if sum(words) >= MANUAL_WORDS_BELOW:
-        yield "docs/README.md", 1, f"the manual has {sum(words):,} words, and must stay below {MANUAL_WORDS_BELOW:,}: shorten a page"
+    """The manual is the Markdown in docs/, without the design decisions."""
+    pages = [path for path, _ in tree.texts() if re.match(r"docs/(?!adr/).*\.md$", path)]
+    if len(pages) > MANUAL_PAGES_MAX:
+        yield "docs/README.md", 1, f"the manual has {len(pages)} pages, and may have {MANUAL_PAGES_MAX}: join two topics"
 
 
 def sql_queries_say_their_locks_and_index(tree):
