@@ -44,6 +44,18 @@ def test_a_failure_of_node_is_shown_with_its_explanation():
     assert lines[lines.index("failed: node: wrong") + 1 : -1] == ["  not ok 1 - wrong", "    ---", "    error: 3 is not 4"], lines
 
 
+def test_nested_subtests_of_node_cause_no_warning_and_keep_the_explanation():
+    stream = ("'TAP version 13' '    not ok 1 - inner' '      ---' '      ...' '    1..1' 'not ok 1 - outer' '  ---' '  error: |-' '    3 is not 4' '  ...' "
+              "'    ok 1 - inner' '    1..1' 'ok 2 - right' 1..2")
+    lines, _ = run({"node": rf"{ROOT.resolve()}/tests/support/skips printf '%s\n' {stream}"})
+    assert lines[-2:] == ["      3 is not 4", "1 passed, 1 failed"] and not any("UNKNOWN" in line for line in lines), lines
+
+
+def test_a_misspelt_name_fails_also_beside_a_right_one():
+    lines, status = run({"good": "echo 1..1; echo ok 1 - a"}, "good", "god")
+    assert (lines[-1], status) == ("0 passed, 1 failed", 1), lines
+
+
 def test_tests_get_the_installed_node_only_if_the_systems_is_too_old():
     for system, expected in (("v18.20.4", "v20.20.2"), ("v22.1.0", "v22.1.0")):
         with tempfile.TemporaryDirectory() as scratch:
