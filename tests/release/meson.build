@@ -21,7 +21,7 @@ endforeach
 if get_option('b_sanitize') == 'none'
   foreach release : ['0.1.0', '0.2.0']
     test('release-rolling-' + release, python,
-      args : [files('test_rolling.py'), exe_trilha, release_library, cc.cmd_array()[-1], meson.current_build_dir() / 'previous', release],
+      args : [files('test_rolling.py'), exe_trilha, release_library, cc.cmd_array()[-1], release],
       protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
   endforeach
 endif

@@ -1,4 +1,7 @@
-# release: builds a release from the repository's history, once for each build folder.
+# release: builds a release from the repository's history into the user's cache, which all clones share.
+"""previous.py builds every release and prints the paths of their programs. Nothing in the cache refers to a clone."""
+import fcntl
+import hashlib
 import os
 import pathlib
 import shutil
@@ -7,57 +10,106 @@ import sys
 
 from deployment import HERE, RELEASES, ROOT, tap
 
-
-def checked(*words, **more):
-    environment = {name: value for name, value in os.environ.items() if name not in ("CFLAGS", "CXXFLAGS", "LDFLAGS", "NINJA")}
-    done = subprocess.run(words, capture_output=True, env=environment, check=False, **more)
-    assert done.returncode == 0, (done.stdout + done.stderr).decode(errors="replace")
-    return done.stdout
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "trilha/releases").absolute()
+BUILD_VARIABLES = ("CC", "CXX", "CC_LD", "CXX_LD", "CFLAGS", "CXXFLAGS", "CPPFLAGS", "LDFLAGS", "NINJA")
 
 
-def build(folder, release):
-    """Builds the release's program below the folder, and returns its build folder."""
-    tree, commit = pathlib.Path(folder, release).resolve(), RELEASES[release]
-    if not (tree / "build/build.ninja").exists():
+class BuildFailed(AssertionError):
+    pass
+
+
+class LockedTree:
+    """A release's folder in the cache, locked for the length of a `with` block."""
+
+    def __init__(self, release):
+        self.release, self.path, self.build = release, CACHE / release, CACHE / release / "build"
+
+    def __enter__(self):
+        CACHE.mkdir(parents=True, exist_ok=True)
+        self.lock = os.open(CACHE / f"{self.release}.lock", os.O_CREAT | os.O_RDWR, 0o666)
+        fcntl.flock(self.lock, fcntl.LOCK_EX)
+        return self
+
+    def __exit__(self, *_):
+        os.close(self.lock)
+
+    def run(self, *words, **more):
+        """The child inherits the lock, because it goes on writing if this process is killed."""
+        environment = {name: value for name, value in os.environ.items() if name not in BUILD_VARIABLES}
+        done = subprocess.run(words, capture_output=True, env=environment, pass_fds=[self.lock], check=False, **more)
+        if done.returncode:
+            raise BuildFailed((done.stdout + done.stderr).decode(errors="replace"))
+        return done.stdout
+
+    def make(self, *targets):
+        self.run("ninja", "-C", self.build, *targets)
+
+    def is_configured(self):
+        return (self.path / f".configured-{RELEASES[self.release]}").exists()
+
+    def configure(self):
+        commit = RELEASES[self.release]
         if not shutil.which("git") or subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit], capture_output=True, check=False).returncode:
-            tap.skip(f"this copy has no git history with release {release}")
-        shutil.rmtree(tree, ignore_errors=True)
-        tree.mkdir(parents=True)
-        checked("tar", "-x", "-C", tree, input=checked("git", "-C", ROOT, "archive", commit))
-        checked("meson", "setup", tree / "build", tree, "-Doptimization=0", "-Ddebug=false", "-Dtests=false")
-    checked("ninja", "-C", tree / "build", "trilha")
-    return tree / "build"
+            tap.skip(f"this copy has no git history with release {self.release}")
+        (self.path / f".configured-{commit}").unlink(missing_ok=True)
+        shutil.rmtree(self.path, ignore_errors=True)
+        self.path.mkdir()
+        self.run("tar", "-x", "-C", self.path, input=self.run("git", "-C", ROOT, "archive", commit))
+        self.run("meson", "setup", self.build, self.path, "-Doptimization=0", "-Ddebug=false", "-Dtests=false")
+        (self.path / f".configured-{commit}").touch()
 
 
-def build_package(built):
-    """Builds the release's npm package, if it has one, with this repository's Node modules."""
-    package, modules = built.parent / "bindings/node", ROOT / "bindings/node/node_modules"
-    if package.is_dir() and modules.is_dir():
-        if not (package / "node_modules").exists():
-            (package / "node_modules").symlink_to(modules)
-            checked("meson", "setup", "--reconfigure", built, built.parent)
-        checked("ninja", "-C", built, "bindings/node/trilha.node")
-        checked(package / "scripts/compile")
+def build(release):
+    """Builds the release's program, and returns its build folder."""
+    with LockedTree(release) as tree:
+        if tree.is_configured():
+            try:
+                tree.make("trilha")
+                return tree.build
+            except BuildFailed as failure:  # a compiler or a library may have moved
+                print(f"building release {release} from the start, after this failure:\n{failure}", file=sys.stderr)
+        tree.configure()
+        tree.make("trilha")
+        return tree.build
+
+
+def build_package(release):
+    """Like build(), and also builds the release's npm package, if it has one, with a copy of this repository's Node modules."""
+    built, modules = build(release), ROOT / "bindings/node/node_modules"
+    with LockedTree(release) as tree:
+        package, has_modules = tree.path / "bindings/node", tree.path / ".has-modules"
+        if package.is_dir() and modules.is_dir():
+            if not has_modules.exists():
+                shutil.rmtree(package / "node_modules", ignore_errors=True)
+                shutil.copytree(modules, package / "node_modules", symlinks=True)
+                tree.run("meson", "setup", "--reconfigure", built, tree.path)
+                has_modules.touch()
+            tree.make("bindings/node/trilha.node")
+            tree.run(package / "scripts/compile")
     return built
 
 
 class Previous:
     """The release's program, shared library and examples, and application.c linked with that library."""
 
-    def __init__(self, folder, cc, release="0.1.0"):
-        self.release, self.build = release, build(folder, release)
-        self.tree = self.build.parent
-        self.program, self.application = self.build / "trilha", self.build / "application"
+    def __init__(self, cc, release):
+        self.release, self.build = release, build(release)
+        self.tree, self.program = self.build.parent, self.build / "trilha"
         self.examples = sorted(path.stem for path in (self.tree / "examples/expected").glob("*.txt"))
-        checked("ninja", "-C", self.build, *(f"examples/{name}" for name in self.examples))
-        library = self.build / "src/lib"
-        flags = checked("pkg-config", "--cflags", "--libs", "libpq", "sqlite3").decode().split()
-        checked(cc, HERE / "application.c", "-o", self.application, f"-I{self.tree}/include", f"-L{library}", f"-Wl,-rpath,{library}", "-ltrilha", *flags)
+        source = HERE / "application.c"  # clones may have different versions of it
+        self.application = self.build / f"application-{hashlib.sha256(source.read_bytes()).hexdigest()[:16]}"
+        with LockedTree(release) as tree:
+            tree.make(*(f"examples/{name}" for name in self.examples))
+            if not self.application.exists():
+                library, unfinished = next(self.build.glob("src/**/libtrilha.so")).parent, self.build / "application.tmp"
+                flags = tree.run("pkg-config", "--cflags", "--libs", "libpq", "sqlite3").decode().split()
+                tree.run(cc, source, "-o", unfinished, f"-I{self.tree}/include", f"-L{library}", f"-Wl,-rpath,{library}", "-ltrilha", *flags)
+                unfinished.rename(self.application)
 
 
-if __name__ == "__main__":  # previous.py FOLDER prints the path of each release's program
+if __name__ == "__main__":
     for name in RELEASES:
         try:
-            print(os.path.relpath(build_package(build(sys.argv[1], name)) / "trilha"))
+            print(build_package(name) / "trilha")
         except tap.Skipped as reason:
             print(f"left out: {reason}", file=sys.stderr)

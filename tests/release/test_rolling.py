@@ -1,5 +1,5 @@
 # release: real processes of a release beside a database that is upgraded, and its programs on this library.
-"""test_rolling.py PROGRAM SHARED_LIBRARY CC CACHE_FOLDER RELEASE"""
+"""test_rolling.py PROGRAM SHARED_LIBRARY CC RELEASE"""
 import concurrent.futures
 import contextlib
 import functools
@@ -18,11 +18,11 @@ from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, unti
 from previous import Previous
 from scenario import CONSUME, worker_for
 
-PROGRAM, LIBRARY, CC, CACHE, RELEASE = sys.argv[1:6]
+PROGRAM, LIBRARY, CC, RELEASE = sys.argv[1:5]
 NEWER = re.compile(r"\b(STORE|OUTBOX)_NEWER\b")
 FUTURE = "29990101000000_future"
 BOOKS = ("{core}trilha_migration", "{p}outbox_migration")
-previous = functools.cache(lambda: Previous(CACHE, CC, RELEASE))
+previous = functools.cache(lambda: Previous(CC, RELEASE))
 of_the_first_release = tap.only_if(RELEASE == "0.1.0")
 
 
