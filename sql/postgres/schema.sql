@@ -35,7 +35,7 @@ BEGIN
                     AND e.aggregate_sequence IS NOT NULL OFFSET 0) c
             WHERE (c.origem, c.tenant_id, c.aggregate_type, c.aggregate_key, c.aggregate_sequence) = (p_origin, p_tenant, p_type, p_key, p_sequence))
         OR EXISTS (SELECT FROM core.archived_event a WHERE a.aggregate_hash = core.archive_aggregate_hash(p_origin, p_tenant, p_type, p_key, p_sequence)))
-        AND NOT EXISTS (SELECT FROM core.event_position e WHERE e.event_id = p_event);
+        AND NOT EXISTS (SELECT FROM core.event_position_of(p_event) e);
 END
 $$;
 CREATE FUNCTION core.archive_add_totals() RETURNS trigger
@@ -511,7 +511,7 @@ BEGIN
     PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR KEY SHARE;
     IF NOT FOUND OR NOT core.lease_is_continuous(p_colonia, p_token, p_writes, p_event_id, ARRAY[p_sequence]) THEN RETURN NULL; END IF;
     UPDATE core.cursor_anchor a SET token = p_token, writes = p_writes + 1
-    WHERE a.colonia = p_colonia AND a.tipo = (SELECT e.tipo FROM core.event_position e WHERE e.event_id = p_event_id);
+    WHERE a.colonia = p_colonia AND a.tipo = (SELECT e.tipo FROM core.event_position_of(p_event_id) e);
     RETURN core.dead_letter_fail(p_event_id, p_sequence, p_colonia, p_handler, p_message, p_stack, p_max, NULL, NULL);
 END
 $$;
@@ -1161,14 +1161,14 @@ BEGIN
             SELECT d.id FROM core.dead_letter_queue d
             WHERE d.colonia = p_colonia AND d.status = 'pendente'
                 AND (cardinality(p_types) = 0
-                    OR (SELECT e.tipo FROM core.event_position e WHERE e.event_id = d.event_id) = ANY (p_types))
+                    OR (SELECT e.tipo FROM core.event_position_of(d.event_id) e) = ANY (p_types))
             ORDER BY d.sequence_number LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
     ELSE
         SELECT array_agg(c.id) INTO chosen FROM (
             SELECT d.id FROM core.dead_letter_queue d
             WHERE d.id = ANY (p_ids) AND d.colonia = p_colonia AND d.status = 'pendente'
                 AND (cardinality(p_types) = 0
-                    OR (SELECT e.tipo FROM core.event_position e WHERE e.event_id = d.event_id) = ANY (p_types))
+                    OR (SELECT e.tipo FROM core.event_position_of(d.event_id) e) = ANY (p_types))
             LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
     END IF;
     IF chosen IS NULL THEN RETURN; END IF;
@@ -2291,7 +2291,7 @@ CREATE FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_write
     AS $$
 BEGIN
     RETURN (p_writes = 0 OR EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.token = p_token AND a.writes >= p_writes))
-        AND coalesce((SELECT e.sequence_number FROM core.event_position e WHERE e.event_id = p_event_id) = ANY (p_sequences), false);
+        AND coalesce((SELECT e.sequence_number FROM core.event_position_of(p_event_id) e) = ANY (p_sequences), false);
 END
 $$;
 CREATE FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) RETURNS boolean
@@ -2605,36 +2605,16 @@ $$;
 CREATE FUNCTION core.partition_adapt_routines() RETURNS boolean
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $_$
+    AS $$
 DECLARE
-    routine record;
-    adapted boolean := false;
+    open_from CONSTANT bigint := (SELECT coalesce(max(p.first_sequence), 0) FROM core.event_log_partition p WHERE p.month IS NOT NULL);
+    installed CONSTANT boolean := core.partition_install_variants('partitioned');
 BEGIN
-    FOR routine IN SELECT p.oid, p.prosrc, CASE
-            WHEN p.proname IN ('events_with_ids', 'event_position_of') THEN format('SELECT * FROM core.partition_%s($1)', p.proname)
-            WHEN p.proname = 'events_after' THEN 'SELECT * FROM core.partition_events_after($1, $2)'
-            WHEN p.proname = 'events_after_cursors' THEN 'SELECT * FROM core.partition_events_after_cursors($1, $2, $3)'
-            WHEN p.proname = 'events_of_types'
-                THEN 'SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)'
-            WHEN p.proname = 'events_of_type' THEN 'SELECT * FROM core.partition_events_after_cursors(ARRAY[$1], ARRAY[$2], $3)'
-            WHEN p.proname = 'newest_event' THEN 'SELECT * FROM core.partition_newest_event()'
-            WHEN p.proname = 'partition_open_from'
-                THEN format('SELECT %s::bigint', (SELECT coalesce(max(o.first_sequence), 0) FROM core.event_log_partition o WHERE o.month IS NOT NULL))
-            WHEN p.prokind = 'p' THEN replace(replace(p.prosrc, 'PERFORM FROM ONLY core.event_log WHERE false; ', ''),
-                'FROM core.event_log e WHERE e.event_id =', 'FROM core.event_key e WHERE e.event_id =')
-            ELSE regexp_replace(p.prosrc, 'core\.event_position e WHERE e\.event_id = ([\w.]+)', 'core.event_position_of(\1) e WHERE true', 'g') END AS source
-        FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND p.proname IN ('events_with_ids', 'events_after', 'event_position_of', 'event_append',
-            'event_append_one', 'event_append_sealed', 'event_append_one_sealed', 'aggregate_sequence_taken', 'lease_begin', 'lease_is_continuous',
-            'cursors_advance', 'consumer_fail', 'dead_letters_take', 'events_after_cursors', 'events_of_types', 'events_of_type', 'newest_event',
-            'partition_open_from')
-    LOOP
-        CONTINUE WHEN routine.source = routine.prosrc;
-        EXECUTE replace(pg_get_functiondef(routine.oid), routine.prosrc, routine.source);
-        adapted := true;
-    END LOOP;
-    RETURN adapted;
+    IF core.partition_open_from() = open_from THEN RETURN installed; END IF;
+    EXECUTE format('CREATE OR REPLACE FUNCTION core.partition_open_from() RETURNS bigint LANGUAGE sql IMMUTABLE AS %L', format('SELECT %s::bigint', open_from));
+    RETURN true;
 END
-$_$;
+$$;
 CREATE FUNCTION core.partition_close() RETURNS TABLE(step text, id integer)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2934,6 +2914,21 @@ CREATE FUNCTION core.partition_follows() RETURNS boolean
     SELECT EXISTS (SELECT FROM pg_subscription_rel r JOIN pg_subscription s ON s.oid = r.srsubid WHERE r.srrelid = 'core.event_log_partition'::regclass
         AND (s.subenabled OR NOT EXISTS (SELECT FROM core.restore_step t WHERE t.identity = core.restore_identity())))
 $$;
+CREATE FUNCTION core.partition_install_variants(p_layout text) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+DECLARE
+    missing text;
+BEGIN
+    FOR missing IN SELECT v.definition FROM core.partition_variants() v WHERE v.layout = p_layout AND NOT EXISTS (SELECT FROM pg_proc p
+        WHERE p.proname = v.routine::name AND p.pronamespace = 'core'::regnamespace AND p.prosrc = split_part(v.definition, repeat('$', 2), 2))
+    LOOP
+        EXECUTE missing;
+    END LOOP;
+    RETURN FOUND;
+END
+$_$;
 CREATE FUNCTION core.partition_last_number() RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3067,17 +3062,8 @@ CREATE FUNCTION core.partition_order_locks() RETURNS boolean
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-DECLARE
-    turn CONSTANT text := 'LOCK TABLE core.event_log_turn';
-    log CONSTANT text := 'PERFORM FROM ONLY core.event_log WHERE false; ';
-    definition text;
 BEGIN
-    FOR definition IN SELECT pg_get_functiondef(p.oid) FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND strpos(p.prosrc, log) = 0
-        AND p.proname IN ('event_append', 'event_append_one', 'event_append_sealed', 'event_append_one_sealed') AND strpos(p.prosrc, turn) > 0
-    LOOP
-        EXECUTE replace(definition, turn, log || turn);
-    END LOOP;
-    RETURN FOUND;
+    RETURN core.partition_install_variants('converting');
 END
 $$;
 CREATE FUNCTION core.partition_outwait_readers() RETURNS boolean
@@ -3210,6 +3196,413 @@ CREATE FUNCTION core.partition_table(p_id integer) RETURNS regclass
     AS $$
     SELECT i.inhrelid::regclass FROM pg_inherits i WHERE i.inhrelid = to_regclass('core.event_log_' || p_id) AND i.inhparent = 'core.event_log'::regclass
 $$;
+CREATE FUNCTION core.partition_variants() RETURNS TABLE(layout text, routine text, definition text)
+    LANGUAGE sql IMMUTABLE
+    AS $_$
+VALUES ('converting', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        -- In a stricter isolation level the look-up would see the log as it was before the wait for the turn.
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2); -- as the column rounds it
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append', $variant$CREATE OR REPLACE PROCEDURE core.event_append(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        -- In a stricter isolation level the look-up would see the log as it was before the wait for the turn.
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- under the turn, so that criado_em never runs against the order
+    -- Elements by their number, from arrays that PL/pgSQL has taken apart once: unnest() of sixteen arrays keeps sixteen lists,
+    -- a quarter of the whole call. The look-up is a value and not a join, so the rows keep the batch's order.
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2); -- as the column rounds it
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_one', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_one', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp(); -- as above; inside the INSERT it would cost a layer of its plan
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN -- core.event_log_flush, without the price of a call
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_one_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_one_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_one_sealed(
+    IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamptz, IN new_origem text,
+    IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text,
+    IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid,
+    IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text,
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_sequence bigint, OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_key e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;$variant$),
+('converting', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    PERFORM FROM ONLY core.event_log WHERE false; LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_append_sealed', $variant$CREATE OR REPLACE PROCEDURE core.event_append_sealed(
+    IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamptz[], IN origens text[],
+    IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[],
+    IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[],
+    IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[],
+    IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean,
+    OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamptz, OUT registry_revision bigint)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_key e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;$variant$),
+('partitioned', 'event_position_of', $variant$CREATE OR REPLACE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_event_position_of($1)
+$$;$variant$),
+('partitioned', 'events_after', $variant$CREATE OR REPLACE FUNCTION core.events_after(p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_events_after($1, $2)
+$$;$variant$),
+('partitioned', 'events_after_cursors', $variant$CREATE OR REPLACE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_events_after_cursors($1, $2, $3)
+$$;$variant$),
+('partitioned', 'events_of_type', $variant$CREATE OR REPLACE FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_events_after_cursors(ARRAY[$1], ARRAY[$2], $3)
+$$;$variant$),
+('partitioned', 'events_of_types', $variant$CREATE OR REPLACE FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)
+$$;$variant$),
+('partitioned', 'events_with_ids', $variant$CREATE OR REPLACE FUNCTION core.events_with_ids(p_ids uuid[]) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_events_with_ids($1)
+$$;$variant$),
+('partitioned', 'newest_event', $variant$CREATE OR REPLACE FUNCTION core.newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid) LANGUAGE sql STABLE AS $$
+    SELECT * FROM core.partition_newest_event()
+$$;$variant$)
+$_$;
 CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3748,6 +4141,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'partition_month()', '', 'EXECUTE', ''),
     ('function', 'partition_table(integer)', '', 'EXECUTE', ''),
     ('function', 'partition_adapt_routines()', '', 'EXECUTE', ''),
+    ('function', 'partition_install_variants(text)', '', 'EXECUTE', ''),
+    ('function', 'partition_variants()', '', 'EXECUTE', ''),
     ('function', 'partition_reset_rights(regclass, regrole)', '', 'EXECUTE', ''),
     ('function', 'partition_create(integer)', '', 'EXECUTE', ''),
     ('function', 'partition_end_after(bigint)', '', 'EXECUTE', ''),
@@ -4931,6 +5326,7 @@ GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_rea
 GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_extend(p_number bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_follows() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_install_variants(p_layout text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_last_number() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_layout() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_lock(VARIADIC p_tables text[]) FROM PUBLIC;
@@ -4960,6 +5356,7 @@ GRANT ALL ON FUNCTION core.partition_state() TO trilha_reader;
 GRANT ALL ON FUNCTION core.partition_state() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_swap() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_table(p_id integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_variants() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_views() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.progress_for_older_holder() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.receiver_history() FROM PUBLIC;

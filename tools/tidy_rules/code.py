@@ -52,7 +52,7 @@ def functions_of(source):
 def files_are_short(tree):
     for path, text in tree.texts():
         # Lists that a program made are not read by people from top to bottom; nor is the dump of what the migrations make.
-        if re.fullmatch(r"sql/[a-z]+/(outbox_)?schema\.sql|tools/lint-exempt\.txt|tools/node/package-lock\.json", path):
+        if re.fullmatch(r"sql/[a-z]+/(outbox_)?schema\.sql|sql/.*/\d+_\w*routines\.sql|tools/lint-exempt\.txt|tools/node/package-lock\.json", path):
             continue
         if path.endswith((".c", ".h", ".cc", ".py", ".sh", ".sql", ".build")) or path.startswith("tools/"):
             lines = text.count("\n")

@@ -68,6 +68,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227234000_registry_applied.sql',
     '../../../sql/postgres/migrations/20261227234500_without_jit.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20261231230000_routines.sql',
+    '../../../sql/postgres/migrations/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -141,6 +143,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227234500_outbox_without_jit.sql',
     '../../../sql/postgres/outbox/20261227235000_outbox_held_leases.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
+    '../../../sql/postgres/outbox/20261231230000_outbox_routines.sql',
+    '../../../sql/postgres/outbox/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

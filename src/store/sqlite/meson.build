@@ -62,6 +62,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227233000_history.sql',
     '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/migrations/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -112,6 +113,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227232100_outbox_retention.sql',
     '../../../sql/sqlite/outbox/20261227232200_outbox_destination_slots.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/outbox/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -148,7 +148,7 @@ def test_reads_by_id_sequence_and_time_skip_other_partitions():
                 f"SELECT * FROM core.event_log WHERE sequence_number > CASE tipo WHEN 'pedido.criado' THEN {created} WHEN 'pedido.pago' THEN {paid} END "
                 f"ORDER BY 1 LIMIT {limit}"), (created, paid, limit)
         assert s.log.sql("SELECT proname FROM pg_proc WHERE pronamespace = 'core'::regnamespace AND prosrc ~ 'event_(log|position) e WHERE e.event_id =' "
-                         "AND proname NOT IN ('events_with_ids', 'partition_adapt_routines', 'refuse_archived_id', 'require_dead_letter_event')") == []
+                         "AND proname NOT IN ('events_with_ids', 'partition_variants', 'refuse_archived_id', 'require_dead_letter_event')") == []
         plan = str(s.log.sql("EXPLAIN SELECT * FROM core.event_log WHERE timestamp BETWEEN '2032-01-01' AND '2032-12-31'"))
         assert set(re.findall(r"on event_log_(\d+) ", plan)) == {"2", "3", "4"}, plan  # 3 is open, and 4 the spare
 

@@ -1,0 +1,49 @@
+-- Retries a dead head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
+-- words, a receipt recorded since its last failure, or an override. Locks the lane; one that is not dead is searched among its tenant's in outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text,
+    p_override boolean)
+    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m {{p}}outbox_message%ROWTYPE;
+    l record;
+    d smallint;
+    said text := nullif(p_reconciliation, '');
+BEGIN
+    SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RAISE EXCEPTION 'this outbox has no message with this id' USING ERRCODE = 'TL006'; END IF;
+    d := {{p}}outbox_destination_number(p_destination);
+    SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+    WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
+    IF NOT FOUND AND p_discard THEN
+        SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X' FOR UPDATE;
+    END IF;
+    IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id
+            AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
+        RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
+            ELSE 'the message is not a dead letter at the head of its lane: only such a one can be retried' END USING ERRCODE = 'TL005';
+    END IF;
+    IF l.state = 'L' AND l.due_at > clock_timestamp() THEN
+        RAISE EXCEPTION 'a worker is sending the message: discard it when the attempt is over' USING ERRCODE = 'TL009';
+    END IF;
+    IF p_discard AND said IS NULL THEN
+        SELECT f.fact || coalesce(': ' || f.note, '') INTO said FROM {{p}}outbox_receipt f
+        WHERE f.message_id = p_message AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+            AND f.destination = d AND f.recorded_at >= coalesce(l.failed_at, '-infinity') ORDER BY f.id DESC LIMIT 1;
+        IF said IS NULL AND l.state = 'R' AND l.lease_token = 0 THEN said := 'no worker has claimed the message'; END IF;
+        IF said IS NULL AND p_override THEN said := 'the destination was not asked (override)'; END IF;
+        IF said IS NULL THEN
+            RAISE EXCEPTION 'nothing says what the destination knows of this message since it failed: reconcile it, state it, or override'
+                USING ERRCODE = 'TL008';
+        END IF;
+    END IF;
+    UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
+        failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
+    WHERE o.ctid = l.row_at;
+    INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
+    VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
+        m.aggregate_sequence, p_message, p_user, p_reason, said);
+    IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1); END IF;
+    PERFORM {{p}}outbox_hint();
+END
+$$;

@@ -1,0 +1,16 @@
+-- Asks for a probe now, also before a time that the destination named. False: nothing has failed since it last accepted a message, and nothing was
+-- written. Locks the breaker's row, then the lanes in backoff.
+CREATE OR REPLACE FUNCTION {{p}}outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    d smallint := {{p}}outbox_destination_number(p_destination);
+BEGIN
+    UPDATE {{p}}outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
+        version = b.version + 1
+    WHERE b.destination = d AND b.failing_since IS NOT NULL;
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
+    PERFORM {{p}}outbox_lanes_wake(d);
+    RETURN true;
+END
+$$;

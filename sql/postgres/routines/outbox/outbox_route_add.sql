@@ -1,0 +1,20 @@
+-- Messages that are in the outbox keep the destinations they were enqueued with.
+CREATE OR REPLACE FUNCTION {{p}}outbox_route_add(type_pattern text, destination_name text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_column
+DECLARE
+    d smallint;
+BEGIN
+    LOCK TABLE {{p}}outbox_destination IN SHARE ROW EXCLUSIVE MODE; -- two that add a destination at once
+    SELECT t.destination INTO d FROM {{p}}outbox_destination t WHERE t.name = outbox_route_add.destination_name;
+    IF d IS NULL THEN
+        SELECT min(n) INTO d FROM generate_series(0, 62) n WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_destination t WHERE t.destination = n);
+        IF d IS NULL THEN
+            d := {{p}}outbox_destination_take_over(outbox_route_add.destination_name);
+        ELSE
+            INSERT INTO {{p}}outbox_destination (destination, name) VALUES (d, outbox_route_add.destination_name);
+        END IF;
+    END IF;
+    INSERT INTO {{p}}outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
+END
+$$;
