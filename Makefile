@@ -7,13 +7,13 @@ PREFIX ?= /usr/local
 # Options for `meson setup`, used when a build folder is made.
 MESON_FLAGS ?=
 # More options for tools/run-tests.
-RUN_FLAGS =
-# SHARE=yes: test, sanitize and threads each run only their share of the tests (tools/test-shares), as in .ci/run.
+RUN_FLAGS ?=
+# SHARE=yes: test, sanitize and threads each run only their share of the tests (tools/test-shares).
 SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -47,6 +47,16 @@ test-all: ## install what is missing, and run all tests (PART=rest: those that m
 	@tools/install-minio >/dev/null || echo "going on: the archive's test on a bucket is skipped"
 	@tools/install-postgres 18 >/dev/null || echo "going on: the tests on PostgreSQL 18 are skipped"
 	@$(RUN_TESTS) $(T) $(if $(PART),--part=$(PART))
+
+test-build: ## compile everything in build-test, and run nothing
+	@$(RUN_TESTS) --build-only
+
+test-shares: ## every test program once, under gcc or the sanitizer that suits it (about 35 minutes)
+	@$(MAKE) --no-print-directory --keep-going SHARE=yes PART=rest TEST_BUILD=build-shares ASAN_BUILD=build-shares-asan test test-all sanitize threads
+	@tools/test-shares check build-shares build-shares-asan build-tsan
+
+test-partitioned: test-build ## the tests of consumers and the archive on a partitioned log
+	@TRILHA_TEST_PARTITIONED=1 $(RUN_TESTS) $$(meson test -C $(TEST_BUILD) --list | sed 's|.* / ||' | grep -E '^(consumer|archive)(-.*)?-postgresql$$')
 
 demo: ## install what is missing, build, and run a guided demonstration
 	@tools/install-deps build
@@ -98,9 +108,9 @@ threads: ## run the threaded tests under the thread sanitizer
 	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
 	  $(or $(T),$(if $(SHARE),--share=thread,--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite))))
 
-model: ## verify the model of the outbox protocol with Spin and record its digest, so that CI need not
+model: ## verify the model of the outbox protocol with Spin
 	@command -v spin >/dev/null || { echo "spin is needed: make deps installs it" >&2; exit 1; }
-	@TRILHA_TEST= python3 tests/model/test_outbox.py && sha256sum tests/model/outbox.pml tests/model/test_outbox.py >tests/model/verified.sha256
+	@TRILHA_TEST= python3 tests/model/test_outbox.py
 
 valgrind: ## every C test program under valgrind, on both stores (hours; T=NAME: one)
 	@tools/install-deps build test valgrind
@@ -236,6 +246,6 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 	@tools/try-fresh
 
 clean: ## remove every build folder
-	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-deb build-portable build-ci \
+	@rm -rf build build-test build-asan build-shares build-shares-asan build-tsan build-bench build-fuzz build-clang build-deb build-portable build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
 	  tests/orm/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

@@ -32,7 +32,7 @@ if get_option('tests')
     runtime = cc.get_id() == 'clang' ? 'libclang_rt.asan-@0@.so'.format(host_machine.cpu_family()) : 'libasan.so'
     node_env += 'TRILHA_TEST_ASAN=' + run_command(cc.cmd_array(), '-print-file-name=' + runtime, check : true).stdout().strip()
   endif
-  # Name, stores and suites. The programs outside the suite `processes` run under AddressSanitizer in CI.
+  # Name, stores and suites. The programs outside the suite `processes` also run under AddressSanitizer in a full CI run.
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
     ['retry', ['sqlite', 'postgresql'], ['node']],

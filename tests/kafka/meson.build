@@ -1,5 +1,5 @@
 kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha_static, dep_pq, dep_sqlite, dep_threads])
-# One test, so that all cases share one broker; it runs their groups in parallel. CI runs it under AddressSanitizer.
+# One test, so that all cases share one broker; it runs their groups in parallel.
 # It runs alone: Linux divides the processors among sessions, so beside other tests all groups would share one test's part.
 # librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
 test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilha, kafka_member, kafka_conformance, node_addon],

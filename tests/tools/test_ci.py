@@ -1,0 +1,141 @@
+# tools: the gate chooses the tests of what changed, and a full run adds up over several calls.
+import contextlib
+import io
+import math
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
+import tap
+from ci_steps import changes, durations, full, runner
+from ci_steps.catalogue import Variant
+from ci_steps.changes import Program
+
+TESTS = {"relay": "tests/relay/one.sh", "relay slow": "tests/relay/two.sh", "log": "tests/log/one.sh"}
+PLAIN = Variant("plain", f"{sys.executable} {ROOT}/tools/run-tests build $RUN_FLAGS", "build")
+PASSES = 'echo "$1" >>ran; echo 1..2; echo ok 1; echo ok 2\n'
+
+
+def write(path, text="changed\n"):
+    pathlib.Path(path).parent.mkdir(parents=True, exist_ok=True)
+    pathlib.Path(path).write_text(text, encoding="utf-8")
+
+
+def commit(*paths):
+    for path in paths:
+        write(path)
+    changes.git("add", "-A")
+    changes.git("-c", "user.name=t", "-c", "user.email=t@example.org", "-c", "commit.gpgsign=false", "commit", "-m", "step")
+    return changes.git("rev-parse", "HEAD")[0]
+
+
+@contextlib.contextmanager
+def project():
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), contextlib.redirect_stdout(io.StringIO()):
+        os.environ["XDG_CACHE_HOME"] = f"{folder}/build-cache"
+        write("meson.build", "project('x')\n" + "".join(
+            f"test('{name}', find_program('sh'), args : [files('{path}'), '{name}'], protocol : 'tap', timeout : 600, workdir : meson.current_build_dir())\n"
+            for name, path in TESTS.items()))
+        for path in TESTS.values():
+            write(path, PASSES)
+        write(".gitignore", "build*\n")
+        write(".ci/affects", "sql/* : tests/log/\n.ci/* *.md : pack\n")
+        write(".ci/allowed-skips", "no such processor\n")
+        durations.write({"relay": 1, "relay slow": 2, "log": 1})
+        changes.git("init")
+        write(changes.VERIFIED, commit())
+        commit()
+        subprocess.run(["meson", "setup", "build"], capture_output=True, check=True)
+        yield
+
+
+def affected():
+    affects = changes.Affects([*changes.programs_of("build").values(), Program("pack")])
+    return [name for name in affects.ranked(changes.changed_files(), durations.of([*TESTS, "pack"])) if name != "pack"]
+
+
+def call(seconds=math.inf, pack="echo pack >>build/ran"):
+    """One call of the full run: what ran, what is left, the totals and the record."""
+    write("build/ran", "")
+    run = runner.Runner()
+    record, left = full.run(run, [PLAIN], {Program("pack"): pack}, time.time() + runner.WIND_DOWN_S + seconds)
+    return sorted(pathlib.Path("build/ran").read_text(encoding="utf-8").splitlines()), [name for _, name in left], (run.passed, run.failed), record
+
+
+def test_the_newest_change_comes_first_and_an_unknown_file_affects_everything_last():
+    with project():
+        commit("tests/relay/README.md")
+        assert affected() == []
+        commit("src/relay/deep/ação.c")
+        assert affected() == ["relay", "relay slow"]
+        commit("include/all.h")
+        assert affected() == ["relay", "relay slow", "log"]
+        commit("sql/append.sql")
+        assert affected() == ["log", "relay", "relay slow"]
+        write("tests/relay/two.sh")
+        assert affected() == ["relay slow", "relay", "log"]
+
+
+def test_without_the_verified_commit_everything_has_changed():
+    with project():
+        write(changes.VERIFIED, "1" * 40)
+        assert sorted(affected()) == sorted(TESTS)
+
+
+def test_a_rule_that_names_no_test_is_an_error():
+    with project(), contextlib.suppress(LookupError):
+        write(".ci/affects", "sql/* : renamed\n")
+        raise AssertionError(affected())
+
+
+def test_a_budget_charges_a_serial_program_in_full_and_passes_over_what_does_not_fit():
+    seconds = {"serial": 80, "too long": 101, "fits": 75, "too much": 50, "short": 20}
+    assert durations.fill([Program(name, parallel=name != "serial") for name in seconds], seconds, 100) == ["serial", "fits", "short"]
+
+
+def test_a_full_run_repeats_only_what_failed_or_is_affected_and_then_records_the_commit():
+    with project():
+        write(TESTS["log"], PASSES + "exit 1\n")
+        assert call(pack="false")[:3] == (["log", "relay", "relay slow"], ["log", "pack"], (6, 2))
+        assert call()[:2] == (["log", "pack"], ["log"])
+        write(TESTS["log"], PASSES)
+        assert call()[:3] == (["log"], [], (7, 0))
+        write("src/relay/claim.c")
+        ran, left, totals, record = call()
+        assert (ran, left, totals) == (["relay", "relay slow"], [], (7, 0))
+        assert "commit your changes" in full.finish(record, "plain")
+        head = commit()
+        ran, _, _, record = call()
+        full.finish(record, "plain")
+        assert ran == [] and changes.VERIFIED.read_text(encoding="utf-8").strip() == head and "pack" in durations.read()
+        assert len(call()[0]) == 4
+
+
+def test_a_skip_is_a_failure_unless_it_is_allowed():
+    with project():
+        write(TESTS["log"], "echo '1..0 # SKIP no server'")
+        write(TESTS["relay"], "echo 1..1; echo 'ok 1 - wide # SKIP no such processor'")
+        assert call()[1:3] == (["log"], (3, 1))
+        write(TESTS["log"], "echo '1..0 # SKIP no such processor'")
+        assert call()[1:3] == ([], (3, 0))
+
+
+def test_a_call_stops_in_time_keeps_its_passes_and_the_next_one_goes_on():
+    with project():
+        write(TESTS["log"], f"{PASSES}test -e go || exec sleep 500\n")
+        for seconds in (6, 20, 60):  # a loaded machine may need a longer call
+            ran, left, totals, _ = call(seconds)
+            if "log" in ran and len(left) == 2:
+                break
+        assert (left, totals) == (["log", "pack"], (4, 0))
+        write("build/go")
+        assert call()[:3] == (["log", "pack"], [], (7, 0))
+
+
+if __name__ == "__main__":
+    tap.run(globals())

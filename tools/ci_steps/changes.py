@@ -1,0 +1,114 @@
+"""What changed since the last full run, and which test programs each file affects."""
+import dataclasses
+import enum
+import fnmatch
+import hashlib
+import json
+import os
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+AFFECTS, VERIFIED = Path(".ci/affects"), Path(".ci/verified")
+
+
+class Link(enum.IntEnum):
+    """How a file affects a program, closest first."""
+    SOURCE = 0
+    RULE = 1
+    FOLDER = 2
+    UNKNOWN = 3  # no rule covers the file
+
+
+@dataclasses.dataclass(frozen=True)
+class Program:
+    name: str
+    sources: tuple[str, ...] = ()  # the first one gives its folder
+    parallel: bool = True
+
+    @property
+    def folder(self) -> str:
+        return os.path.dirname(self.sources[0]) if self.sources else ""
+
+
+def git(*words: str) -> list[str]:
+    output = subprocess.run(["git", "-c", "core.quotePath=false", *words], capture_output=True, text=True, check=True).stdout
+    return output.splitlines()
+
+
+def files() -> list[str]:
+    return sorted(path for path in set(git("ls-files", "--cached", "--others", "--exclude-standard")) if os.path.isfile(path))
+
+
+def changed_files() -> dict[str, int]:
+    """Each file's age: 0 if uncommitted, 1 if the newest commit changed it, and so on. Without that history, every file has changed."""
+    base = VERIFIED.read_text(encoding="utf-8").strip()
+    try:
+        differing = git("diff", "--name-only", "--no-renames", base, "--")
+        log = git("log", "--format=tformat:/", "--name-only", "--no-renames", "--diff-merges=first-parent", "--first-parent", f"{base}..HEAD")
+    except subprocess.CalledProcessError:
+        print(f"this clone lacks commit {base[:8]} of {VERIFIED}, so every file counts as changed")
+        differing, log = files(), []
+    uncommitted = git("diff", "--name-only", "--no-renames", "HEAD") + git("ls-files", "--others", "--exclude-standard")
+    ages, age = dict.fromkeys(uncommitted, 0), 0
+    for line in log:
+        age += line == "/"
+        ages.setdefault(line, age)
+    return {path: ages.get(path, age + 1) for path in uncommitted + differing}
+
+
+def programs_of(build: str) -> dict[str, Program]:
+    """The test programs of a configured build folder."""
+    tests, targets = (json.loads(Path(build, f"meson-info/intro-{what}.json").read_text(encoding="utf-8")) for what in ("tests", "targets"))
+    compiled = {target["filename"][0]: [path for part in target["target_sources"] for path in part.get("sources", [])] for target in targets}
+    found = {}
+    for test in tests:
+        paths = [os.path.relpath(path) for word in test["cmd"] if os.path.isabs(word) for path in compiled.get(os.path.normpath(word), [word])]
+        found[test["name"]] = Program(test["name"], tuple(path for path in paths if path.startswith("tests/")), test["is_parallel"])
+    return found
+
+
+class Affects:
+    """The rules of .ci/affects, applied to a set of programs."""
+
+    def __init__(self, programs: Iterable[Program]) -> None:
+        self.programs = list(programs)
+        self.folders = {program.folder for program in self.programs}
+        lines = [line.split(" : ") for line in AFFECTS.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
+        self.rules = [(patterns.split(), {name for target in targets.split() for name in self.named(target)}) for patterns, targets in lines]
+
+    def named(self, target: str) -> list[str]:
+        names = [each.name for each in self.programs if f"{each.folder}/".startswith(target) or fnmatch.fnmatchcase(each.name, target)]
+        if not names:
+            raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps/gate.py")
+        return names
+
+    def of_file(self, path: str) -> dict[str, Link]:
+        links = {}
+        top, _, rest = path.partition("/")
+        if top in ("src", "tests") and not path.endswith(".md"):
+            nearest = next((str(folder) for folder in Path("tests", rest).parents if str(folder) in self.folders), None)
+            links = {each.name: Link.FOLDER for each in self.programs if each.folder == nearest}
+        for patterns, names in self.rules:
+            if any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns):
+                links.update(dict.fromkeys(names, Link.RULE))
+        links = links or {each.name: Link.UNKNOWN for each in self.programs}
+        return links | {each.name: Link.SOURCE for each in self.programs if path in each.sources}
+
+    def ranked(self, ages: dict[str, int], seconds: dict[str, float]) -> list[str]:
+        """The affected programs: those of the newest change first, then the closest, then the shortest. Unknown links come last."""
+        ranks: dict[str, tuple[bool, int, Link]] = {}
+        for path, age in ages.items():
+            for name, link in self.of_file(path).items():
+                rank = (link == Link.UNKNOWN, age, link)
+                ranks[name] = min(rank, ranks.get(name, rank))
+        return sorted(ranks, key=lambda name: (ranks[name], seconds[name], name))
+
+    def digests(self) -> dict[str, str]:
+        """For each program, a digest of all files that affect it."""
+        digests = {each.name: hashlib.sha256() for each in self.programs}
+        for path in files():
+            content = hashlib.sha256(f"{path}\0".encode() + Path(path).read_bytes()).digest()
+            for name in self.of_file(path):
+                digests[name].update(content)
+        return {name: digest.hexdigest() for name, digest in digests.items()}
