@@ -18,7 +18,7 @@
   F(PQisBusy) F(PQisnonblocking) F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineStatus) F(PQpipelineSync) \
   F(PQregisterEventProc) F(PQresultErrorField) F(PQresultStatus) F(PQsendFlushRequest) F(PQsendPrepare) F(PQsendQuery) \
   F(PQsendQueryParams) F(PQsendQueryPrepared) F(PQsetInstanceData) F(PQsetNoticeReceiver) F(PQsetnonblocking) \
-  F(PQdb) F(PQport) F(PQparameterStatus) F(PQsocket) F(PQstatus) F(PQtransactionStatus)
+  F(PQdb) F(PQlibVersion) F(PQport) F(PQparameterStatus) F(PQsocket) F(PQstatus) F(PQtransactionStatus)
 /* clang-format on */
 
 typedef struct trilha_libpq {
@@ -62,6 +62,7 @@ const trilha_libpq *trilha_libpq_functions(void);
 #define PQinstanceData       (trilha_libpq_functions()->PQinstanceData)
 #define PQisBusy             (trilha_libpq_functions()->PQisBusy)
 #define PQisnonblocking      (trilha_libpq_functions()->PQisnonblocking)
+#define PQlibVersion         (trilha_libpq_functions()->PQlibVersion)
 #define PQnfields            (trilha_libpq_functions()->PQnfields)
 #define PQnotifies           (trilha_libpq_functions()->PQnotifies)
 #define PQntuples            (trilha_libpq_functions()->PQntuples)

@@ -13,16 +13,16 @@ static const char *value_of(const PQconninfoOption *options, const char *keyword
   return value == NULL ? "" : value;
 }
 
-/* The invalid sslmode makes libpq give up before it opens a socket. */
+/* The invalid channel_binding makes libpq give up before it opens a socket. */
 PGconn *trilha_pg_unconnected(const char *conninfo) {
-  const char *const names[] = {"dbname", "sslmode", NULL};
+  const char *const names[] = {"dbname", "channel_binding", NULL};
   const char *const values[] = {conninfo, "do-not-connect", NULL};
   return PQconnectStartParams(names, values, 1);
 }
 
 /* The options after libpq has applied the service file and the environment. libpq reveals them only for a connection
  * object. */
-static PQconninfoOption *effective_options(const char *conninfo) {
+PQconninfoOption *trilha_pg_effective_options(const char *conninfo) {
   PGconn *pg = trilha_pg_unconnected(conninfo);
   if (pg == NULL) return NULL;
   PQconninfoOption *options = PQconninfo(pg);
@@ -82,12 +82,12 @@ static trilha_pg_wanted read_wanted(const PQconninfoOption *given, const PQconni
   return strcmp(attributes, "any") == 0 && !is_set ? TRILHA_PG_WANTS_PRIMARY : TRILHA_PG_WANTS_AS_GIVEN;
 }
 
-/* effective_options() hides the sslmode. */
+/* trilha_pg_effective_options() hides the channel_binding. */
 static trilha_status take_digest(trilha_pg_target *target, const PQconninfoOption *effective, trilha_error *err) {
   TRILHA_BUFFER_SCOPED all = {0};
-  const char *sslmode = getenv("PGSSLMODE");
+  const char *binding = getenv("PGCHANNELBINDING");
   trilha_buffer_add_format(&all, "%d %s ", (int)target->wanted, target->conninfo);
-  if (sslmode != NULL) trilha_pg_conninfo_add(&all, "PGSSLMODE", sslmode);
+  if (binding != NULL) trilha_pg_conninfo_add(&all, "PGCHANNELBINDING", binding);
   for (const PQconninfoOption *option = effective; option->keyword != NULL; option++)
     if (option->val != NULL) trilha_pg_conninfo_add(&all, option->keyword, option->val);
   trilha_sha256(trilha_buffer_text(&all), target->digest);
@@ -114,7 +114,7 @@ trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *connin
                                     trilha_error *err) {
   target->connect_timeout_ms = connect_timeout_ms;
   target->conninfo = strdup(conninfo);
-  PQconninfoOption *given = PQconninfoParse(conninfo, NULL), *effective = effective_options(conninfo);
+  PQconninfoOption *given = PQconninfoParse(conninfo, NULL), *effective = trilha_pg_effective_options(conninfo);
   trilha_status status = target->conninfo == NULL || given == NULL || effective == NULL
                              ? trilha_error_no_memory(err)
                              : read_options(target, given, effective, err);

@@ -96,6 +96,8 @@ trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *connin
 void trilha_pg_target_done(trilha_pg_target *target);
 /* A connection object that has opened no socket; the caller's to PQfinish. NULL: out of memory. */
 PGconn *trilha_pg_unconnected(const char *conninfo);
+/* The options with the service file and the environment applied; NULL without memory. Free with PQconninfoFree(). */
+PQconninfoOption *trilha_pg_effective_options(const char *conninfo);
 
 /* --- search.c ----------------------------------------------------------------------------------------------------- */
 

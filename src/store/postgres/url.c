@@ -32,6 +32,7 @@ trilha_status trilha_pg_url_translate(trilha_text url, trilha_buffer *out, bool 
   trilha_status status = trilha_pg_url_split(url, &pairs, err);
   if (status == TRILHA_OK) status = trilha_libpq_load(err);
   if (status == TRILHA_OK) status = trilha_pg_url_map(&pairs, out, ret_pooled, err);
+  if (status == TRILHA_OK) status = trilha_pg_url_add_trust(pairs.dialect, out, err);
   if (pairs.texts.data != NULL) explicit_bzero(pairs.texts.data, pairs.texts.size);
   trilha_buffer_done(&pairs.texts);
   return status;

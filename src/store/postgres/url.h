@@ -24,6 +24,10 @@ trilha_status trilha_pg_url_split(trilha_text url, trilha_pg_pairs *pairs, trilh
 /* url_parameters.c. Appends the pairs to `out` under libpq's names. */
 trilha_status trilha_pg_url_map(const trilha_pg_pairs *pairs, trilha_buffer *out, bool *ret_pooled,
                                 trilha_error *err) TRILHA_MUST_USE;
+/* url_trust.c. Appends to a mapped string what makes libpq verify the server against the system's certificates, if the
+ * string or the environment asks for that. */
+trilha_status trilha_pg_url_add_trust(trilha_pg_dialect dialect, trilha_buffer *conninfo,
+                                      trilha_error *err) TRILHA_MUST_USE;
 /* url_syntax.c. Adds `host` and `port` lists for "a:5432,[::1],b"; a host without a port gets `port`. */
 trilha_status trilha_pg_url_split_hosts(trilha_text hosts, const char *port, trilha_buffer *names, trilha_buffer *ports,
                                         trilha_error *err) TRILHA_MUST_USE;

@@ -262,12 +262,20 @@ bool trilha_cli_hint_at_service(trilha_cli *cli) {
   return true;
 }
 
+/* libpq has no code for these failures, so they are known by its texts. */
+static bool is_about_server_certificate(const char *text) {
+  return strstr(text, "certificate verify failed") != NULL || strstr(text, "root certificate") != NULL ||
+         strstr(text, "server certificate") != NULL;
+}
+
 void trilha_cli_hint_remedy(trilha_cli *cli, const trilha_error *error) {
   const explained *e = explain(error->code);
   if (strcmp(error->code, "STORE_NOT_INITIALIZED") == 0 && trilha_cli_hint_at_service(cli)) return;
   if (e == NULL || e->remedy.en == NULL) return;
   bool duty = cli->of_outbox && strcmp(error->code, "STORE_DENIED") == 0; /* not the roles of the event log */
   const char *remedy = trilha_cli_choose(cli, duty ? (trilha_cli_words){REMEDY_DUTY} : e->remedy);
+  if (strcmp(error->code, "STORE_UNAVAILABLE") == 0 && is_about_server_certificate(error->text))
+    remedy = trilha_cli_choose(cli, (trilha_cli_words){REMEDY_CERTIFICATE});
   if (remedy[0] != '\0') trilha_cli_hint(cli, SAY_PLAIN, remedy);
 }
 

@@ -89,6 +89,9 @@
 #define REMEDY_SERVER                                                                       \
   "check the host, port, database, role and password in --store, and that the server runs", \
       "confira servidor, porta, banco, usuário e senha em --store e se o servidor está no ar"
+#define REMEDY_CERTIFICATE                                                                              \
+  "check that --store has the certificate's host name, and name the server's CA with sslrootcert=FILE", \
+      "confira se --store tem o nome de servidor do certificado e indique a CA do servidor com sslrootcert=ARQUIVO"
 #define REMEDY_LATER "nothing was stored; try again", "nada foi gravado; tente de novo"
 #define REMEDY_PATH                                                                   \
   "check the path and its permissions; a relative path starts at the current folder", \

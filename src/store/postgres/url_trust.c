@@ -1,0 +1,69 @@
+/* store/postgres/url_trust: verifies the server against the system's certificates, with every version of libpq.
+ *
+ * Prisma, Npgsql and node-postgres use those certificates when no CA is named, whereas libpq fails. libpq 16 added
+ * sslrootcert=system. Earlier versions take that for a missing file, and connect without verifying. */
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "url.h"
+
+enum { ACCOUNT_BYTES = 4096 };
+
+static bool is_empty(const char *value) {
+  return value == NULL || *value == '\0';
+}
+
+/* Looks where libpq looks when no CA is named. */
+static bool has_default_root_file(void) {
+  const char *home = getenv("HOME");
+  struct passwd account, *found = NULL;
+  char texts[ACCOUNT_BYTES], path[PATH_MAX];
+  if (is_empty(home)) {
+    if (getpwuid_r(geteuid(), &account, texts, sizeof texts, &found) != 0 || found == NULL) return false;
+    home = found->pw_dir;
+  }
+  return snprintf(path, sizeof path, "%s/.postgresql/root.crt", home) < (int)sizeof path && access(path, F_OK) == 0;
+}
+
+/* If the system has no bundle, libpq reports that the first one is missing. */
+static const char *system_bundle(void) {
+  static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
+  const char *named = getenv("SSL_CERT_FILE");
+  if (!is_empty(named)) return named;
+  for (size_t i = 0; i < sizeof bundles / sizeof bundles[0]; i++)
+    if (access(bundles[i], R_OK) == 0) return bundles[i];
+  return bundles[0];
+}
+
+static trilha_status add_trust(trilha_pg_dialect dialect, const char *mode, const char *root, trilha_buffer *conninfo,
+                               trilha_error *err) {
+  enum { FIRST_WITH_SYSTEM = 160000 };
+  const bool asks_for_system = root != NULL && strcmp(root, "system") == 0;
+  const bool verifies = strncmp(mode, "verify-", strlen("verify-")) == 0;
+  if (!asks_for_system && (!verifies || !is_empty(root) || has_default_root_file())) return TRILHA_OK;
+  if (strcmp(mode, "disable") == 0)
+    return trilha_pg_url_refuse(
+        err,
+        "sslrootcert=system (or PGSSLROOTCERT) asks to verify the server, but sslmode is disable; remove one of them");
+  /* Anybody can get a certificate from a public CA, so the host name must match too. Only Npgsql does without. */
+  const bool checks_name = asks_for_system || dialect != TRILHA_PG_DIALECT_NPGSQL || strcmp(mode, "verify-full") == 0;
+  if (checks_name) trilha_pg_conninfo_add(conninfo, "sslmode", "verify-full");
+  trilha_pg_conninfo_add(conninfo, "sslrootcert",
+                         checks_name && PQlibVersion() >= FIRST_WITH_SYSTEM ? "system" : system_bundle());
+  return trilha_buffer_check(conninfo, err);
+}
+
+trilha_status trilha_pg_url_add_trust(trilha_pg_dialect dialect, trilha_buffer *conninfo, trilha_error *err) {
+  PQconninfoOption *options = trilha_pg_effective_options(trilha_buffer_text(conninfo).data);
+  if (options == NULL) return trilha_error_no_memory(err);
+  const char *mode = trilha_pg_conninfo_value(options, "sslmode");
+  const trilha_status status =
+      add_trust(dialect, mode == NULL ? "" : mode, trilha_pg_conninfo_value(options, "sslrootcert"), conninfo, err);
+  PQconninfoFree(options);
+  return status;
+}
