@@ -68,14 +68,15 @@ trilha_status trilha_archive_read_secret_file(const char *path, trilha_archive_c
 
 #define COPY(member, name) copy_value(c->member, sizeof c->member, trilha_json_member_string(object, name))
 
-/* Returns what is wrong, or NULL. `aws sts` prints the same members inside "Credentials". */
+/* Returns what is wrong, or NULL. `aws sts` prints the same members inside "Credentials". The
+ * endpoints of ECS and EKS call the session token "Token". */
 static const char *read_members(const trilha_json_value *object, trilha_archive_credentials *c) {
   const trilha_json_value *version = trilha_json_member(object, "Version");
   if (version != NULL && (version->type != TRILHA_JSON_NUMBER || !trilha_text_is(trilha_json_text(version), "1")))
     return "has a Version other than 1";
   if (trilha_json_member(object, "Credentials") != NULL) object = trilha_json_member(object, "Credentials");
   if (!COPY(access_key_id, "AccessKeyId") || !COPY(secret_access_key, "SecretAccessKey") ||
-      !COPY(session_token, "SessionToken"))
+      !COPY(session_token, "SessionToken") || (*c->session_token == '\0' && !COPY(session_token, "Token")))
     return "has a value that is too long or holds a control character";
   if (*c->access_key_id == '\0' || *c->secret_access_key == '\0') return "lacks AccessKeyId or SecretAccessKey";
   const trilha_json_value *expiration = trilha_json_member(object, "Expiration");

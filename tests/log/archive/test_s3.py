@@ -1,8 +1,11 @@
 # archive: buckets that are slow, refuse requests and rotate credentials.
 import concurrent.futures
 import datetime
+import http.server
 import itertools
 import json
+import pathlib
+import re
 import sys
 import threading
 import time
@@ -237,6 +240,32 @@ def test_temporary_credentials_are_renewed_during_a_read():
             assert s.log.replay() == before
             assert [key_id for _, _, key_id in bucket.requests] == ["old"] * (3 + refused) + ["new"] * 3, bucket.requests
             assert len((s.folder.path / "runs").read_text()) == runs
+
+
+def test_the_manuals_recipes_fetch_the_credentials_of_ecs_and_eks():
+    class Platform(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response_only(200 if self.path == "/task" or self.headers["Authorization"] == "pod token" else 403)
+            self.end_headers()
+            self.wfile.write(json.dumps({"AccessKeyId": "role", "SecretAccessKey": SECRET, "Token": "token/1==", "AccountId": "1",
+                                         "Expiration": "2099-01-01T00:00:00Z"}).encode())
+
+    manual = (pathlib.Path(__file__).parents[3] / "docs/operating/archive.md").read_text()
+    ecs, eks = re.findall(r"`\[sh, -c, '(curl .*)'\]`", manual)
+    with Scene((2,)) as s, Bucket() as bucket, http.server.HTTPServer(("127.0.0.1", 0), Platform) as platform:
+        threading.Thread(target=platform.serve_forever, daemon=True).start()
+        archived(s, bucket)
+        url, bucket.keys = f"http://127.0.0.1:{platform.server_port}", {"role": (SECRET, "token/1==")}
+        ecs, replaced = re.subn(r"http://[0-9.]+", url, ecs)
+        assert replaced == 1 and "http" not in eks  # only this test's server is asked
+        s.folder.write("token", "pod token")
+        for command in (ecs, eks):
+            s.folder.write("trilha.yaml", bucket.section(credential_process=["sh", "-c", command]))
+            bucket.requests = []
+            outcome = s.folder.run("events", "replay", TRILHA_STORE=s.log.url, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI="/task",
+                                   AWS_CONTAINER_CREDENTIALS_FULL_URI=f"{url}/pod", AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="token")
+            assert outcome.status == 0 and {key_id for _, _, key_id in bucket.requests} == {"role"}, outcome
+        platform.shutdown()
 
 
 def test_the_service_takes_new_credentials():
