@@ -24,9 +24,10 @@ class Build:
         self.source, self.prefix = target.home / "work" / name, target.home / "prefix"
         self.include, self.lib = self.prefix / "include", self.prefix / "lib"
         self.file = target.library(name)
+        self.version = sources.upstream(sources.SOURCES[name].pin.version)
 
-    def run(self, *words: Word, cwd: str = ".") -> None:
-        run(*words, cwd=self.source / cwd, PKG_CONFIG_LIBDIR=str(self.lib / "pkgconfig"), **self.tools)
+    def run(self, *words: Word) -> None:
+        run(*words, cwd=self.source, PKG_CONFIG_LIBDIR=str(self.lib / "pkgconfig"), **self.tools)
 
     def files(self, *patterns: str) -> list[pathlib.Path]:
         return sorted(path for pattern in patterns for path in self.source.glob(pattern))
@@ -50,16 +51,16 @@ class Build:
         for path in self.files(*patterns):
             shutil.copy(path, self.include / folder)
 
-    def static(self, package: str, version: str, objects: list[Word], cflags: str = "") -> None:
+    def static(self, package: str, objects: list[Word], cflags: str = "") -> None:
         (self.lib / f"lib{self.name}.a").unlink(missing_ok=True)
         self.run(self.tools["AR"], "rcs", self.lib / f"lib{self.name}.a", *objects)
-        describe(self.prefix, package, version, libs=f"-l{self.name} -lm", cflags=cflags)
+        describe(self.prefix, package, self.version, libs=f"-l{self.name} -lm", cflags=cflags)
 
-    def shared(self, package: str, version: str, inputs: list[Word]) -> None:
+    def shared(self, package: str, inputs: list[Word]) -> None:
         naming = ([f"-Wl,-install_name,@rpath/{self.file}", "-Wl,-undefined,dynamic_lookup", "-Wl,-dead_strip"] if self.target.mac
                   else [f"-Wl,-soname,{self.file}", "-Wl,-Bsymbolic"])
         self.run(self.tools["CC"], "-shared", "-s", *naming, "-o", self.lib / self.file, "-Wl,--whole-archive", *inputs, "-Wl,--no-whole-archive")
-        describe(self.prefix, package, version, soname=f"./{self.file}")
+        describe(self.prefix, package, self.version, soname=f"./{self.file}")
 
 
 def describe(prefix: pathlib.Path, package: str, version: str, libs: str = "", cflags: str = "", soname: str = "") -> None:
@@ -75,12 +76,12 @@ def sqlite(b: Build) -> None:
                *(f"ENABLE_{name}" for name in ("COLUMN_METADATA", "DBSTAT_VTAB", "FTS4", "FTS3_PARENTHESIS", "FTS5", "MATH_FUNCTIONS", "RTREE"))]
     b.headers("sqlite3/sqlite3.h")
     system = "-DSQLITE_ENABLE_LOCKING_STYLE=0" if b.target.mac else "-DHAVE_FDATASYNC"  # Trilha's locks need SQLite's plain POSIX ones
-    b.static("sqlite3", "3.55.0", b.compile(b.files("sqlite3/sqlite3.c"), "-fvisibility=hidden", system, *(f"-DSQLITE_{each}" for each in options)))
+    b.static("sqlite3", b.compile(b.files("sqlite3/sqlite3.c"), "-fvisibility=hidden", system, *(f"-DSQLITE_{each}" for each in options)))
 
 
 def utf8proc(b: Build) -> None:
     b.headers("utf8proc.h")
-    b.static("libutf8proc", "2.8.0", b.compile(b.files("utf8proc.c"), "-fvisibility=hidden", "-DUTF8PROC_STATIC"), "-DUTF8PROC_STATIC")
+    b.static("libutf8proc", b.compile(b.files("utf8proc.c"), "-fvisibility=hidden", "-DUTF8PROC_STATIC"), "-DUTF8PROC_STATIC")
 
 
 def idn2(b: Build) -> None:
@@ -90,7 +91,7 @@ def idn2(b: Build) -> None:
         b.make("-C", folder)
     b.headers("lib/idn2.h")
     exports = [] if b.target.mac else ["-Wl,--undefined-version", "-Wl,--version-script=lib/idn2.map"]
-    b.shared("libidn2", "2.3.3", [*b.files("lib/.libs/libidn2.a"), *exports])
+    b.shared("libidn2", [*b.files("lib/.libs/libidn2.a"), *exports])
 
 
 def openssl(b: Build) -> None:
@@ -100,10 +101,10 @@ def openssl(b: Build) -> None:
     without += " async rfc3779 ui-console shared"
     system = f"darwin64-{b.target.cpu.replace('aarch', 'arm')}" if b.target.mac else f"linux-{b.target.cpu}"
     b.run("perl", "Configure", system, "--openssldir=/etc/ssl", f"CFLAGS={SMALL} -w -DOPENSSL_NO_APPLE_CRYPTO_RANDOM",
-          *(f"no-{name}" for name in without.split()), cwd="openssl")
-    b.make("-C", "openssl", "build_libs")
-    b.headers("openssl/include/openssl/*.h", folder="openssl")
-    b.shared("libcrypto", "3.5.5", [*b.files("openssl/libcrypto.a", "openssl/libssl.a")])
+          *(f"no-{name}" for name in without.split()))
+    b.make("build_libs")
+    b.headers("include/openssl/*.h", folder="openssl")
+    b.shared("libcrypto", [*b.files("libcrypto.a", "libssl.a")])
 
 
 def pq(b: Build) -> None:
@@ -120,7 +121,7 @@ def pq(b: Build) -> None:
              "-DPG_MAJORVERSION_NUM=18", "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
     b.headers("source/src/interfaces/libpq/libpq-[fe][ev]*.h", "source/src/include/postgres_ext.h")
     flags += ["-D_FORTIFY_SOURCE=0"] if b.target.mac else ["-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL"]
-    b.shared("libpq", "18.6", b.compile(files, *flags, *([] if b.target.libc == "gnu" else ["-DSTRERROR_R_INT"])))
+    b.shared("libpq", b.compile(files, *flags, *([] if b.target.libc == "gnu" else ["-DSTRERROR_R_INT"])))
 
 
 def pcre2(b: Build) -> None:
@@ -130,12 +131,12 @@ def pcre2(b: Build) -> None:
     files = [path for path in b.files("src/pcre2_*.c") if not path.stem.endswith(unused)]
     b.headers("src/pcre2.h")
     flags = "-DHAVE_CONFIG_H", "-DPCRE2_CODE_UNIT_WIDTH=8", "-DSUPPORT_PCRE2_8", "-DSUPPORT_UNICODE", "-DHAVE_MEMMOVE"
-    b.shared("libpcre2-8", "10.42", b.compile(files, *flags))
+    b.shared("libpcre2-8", b.compile(files, *flags))
 
 
-def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
+def cmake(b: Build, goal: str, *options: str) -> None:
     system = ["-DCMAKE_SYSTEM_NAME=Darwin", "-DCMAKE_INSTALL_NAME_TOOL=/bin/false"] if b.target.mac else ["-DCMAKE_SYSTEM_NAME=Linux"]
-    b.run("cmake", "-G", "Ninja", "-S", folder, "-B", "built", *system, f"-DCMAKE_SYSTEM_PROCESSOR={b.target.cpu}",
+    b.run("cmake", "-G", "Ninja", "-S", ".", "-B", "built", *system, f"-DCMAKE_SYSTEM_PROCESSOR={b.target.cpu}",
           f"-DCMAKE_AR={b.tools['AR']}", f"-DCMAKE_RANLIB={b.tools['RANLIB']}", f"-DCMAKE_C_FLAGS={SMALL} -w", "-DCMAKE_BUILD_TYPE=MinSizeRel",
           "-DCMAKE_POSITION_INDEPENDENT_CODE=ON", "-DBUILD_SHARED_LIBS=OFF", "-DBUILD_TESTING=OFF", f"-DCMAKE_FIND_ROOT_PATH={b.prefix}",
           *(f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY" for kind in ("INCLUDE", "LIBRARY", "PACKAGE")), *options)
@@ -143,32 +144,32 @@ def cmake(b: Build, folder: str, goal: str, *options: str) -> None:
 
 
 def fyaml(b: Build) -> None:
-    cmake(b, ".", "fyaml", "-DENABLE_PORTABLE_TARGET=ON", "-DENABLE_LIBCLANG=OFF", "-DENABLE_NETWORK=OFF")
+    cmake(b, "fyaml", "-DENABLE_PORTABLE_TARGET=ON", "-DENABLE_LIBCLANG=OFF", "-DENABLE_NETWORK=OFF")
     b.headers("include/libfyaml.h")
-    b.shared("libfyaml", "0.9.4", [*b.files("built/libfyaml.a")])
+    b.shared("libfyaml", [*b.files("built/libfyaml.a")])
 
 
 def zstd(b: Build) -> None:
-    b.headers("zstd/lib/zstd*.h")
-    b.shared("libzstd", "1.5.7", b.compile(b.files("zstd/lib/common/*.c", "zstd/lib/*compress/*.c"), "-DZSTD_DISABLE_ASM"))
+    b.headers("lib/zstd*.h")
+    b.shared("libzstd", b.compile(b.files("lib/common/*.c", "lib/*compress/*.c"), "-DZSTD_DISABLE_ASM"))
 
 
 def curl(b: Build) -> None:
     """HTTP and HTTPS only. It trusts the certificates in OpenSSL's default places. A Mac has its own, which trusts the keychain."""
-    b.headers("curl/include/curl/*.h", folder="curl")
+    b.headers("include/curl/*.h", folder="curl")
     if b.target.mac:
-        describe(b.prefix, "libcurl", "8.22.0", soname="/usr/lib/libcurl.4.dylib")
+        describe(b.prefix, "libcurl", b.version, soname="/usr/lib/libcurl.4.dylib")
         return
     off = ("BUILD_CURL_EXE", "BUILD_EXAMPLES", "BUILD_LIBCURL_DOCS", "BUILD_MISC_DOCS", "CURL_USE_LIBPSL", "CURL_USE_LIBSSH2", "CURL_USE_PKGCONFIG",
            "CURL_ZLIB", "CURL_BROTLI", "CURL_ZSTD", "USE_NGHTTP2", "USE_LIBIDN2", "CURL_HIDDEN_SYMBOLS")
     crypto = b.lib / "libtrilha-openssl.so"
-    cmake(b, "curl", "libcurl_static", "-DHTTP_ONLY=ON", "-DCURL_USE_OPENSSL=ON", "-DCURL_CA_BUNDLE=none", "-DCURL_CA_PATH=none", "-DCURL_CA_FALLBACK=ON",
+    cmake(b, "libcurl_static", "-DHTTP_ONLY=ON", "-DCURL_USE_OPENSSL=ON", "-DCURL_CA_BUNDLE=none", "-DCURL_CA_PATH=none", "-DCURL_CA_FALLBACK=ON",
           "-DCURL_DISABLE_INSTALL=ON", "-DCMAKE_DISABLE_FIND_PACKAGE_Perl=ON",
           "-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=50", f"-DOPENSSL_INCLUDE_DIR={b.include}",
           f"-DOPENSSL_CRYPTO_LIBRARY={crypto}", f"-DOPENSSL_SSL_LIBRARY={crypto}", *(f"-D{name}=OFF" for name in off))
     # Node 20 has OpenSSL 3.0, which lacks this function. libcurl only traces its result.
     (b.source / "group.c").write_text("const char *SSL_get0_group_name(void *ssl) { return 0; }")
-    b.shared("libcurl", "8.22.0", [*b.files("built/lib/libcurl.a"), *b.compile(b.files("group.c"), "-fvisibility=hidden")])
+    b.shared("libcurl", [*b.files("built/lib/libcurl.a"), *b.compile(b.files("group.c"), "-fvisibility=hidden")])
 
 
 def gmp(b: Build) -> None:
@@ -188,7 +189,7 @@ def nettle(b: Build) -> None:
     b.headers("*.h", folder="nettle")
     for name in ("nettle", "hogweed"):
         shutil.copy(b.source / f"lib{name}.a", b.lib)
-        describe(b.prefix, name, "3.10.1", libs=f"-l{name} -lnettle -lgmp")
+        describe(b.prefix, name, b.version, libs=f"-l{name} -lnettle -lgmp")
 
 
 def gnutls(b: Build) -> None:
@@ -205,7 +206,7 @@ def gnutls(b: Build) -> None:
     used += " record_* session_?et_ptr strerror transport_* x509_crt_deinit x509_crt_get_expiration_time"
     (b.source / "used.map").write_text(f"{{ global: {''.join(f'gnutls_{name}; ' for name in used.split())}local: *; }};")
     below = (b.lib / f"lib{name}.a" for name in ("hogweed", "nettle", "gmp"))
-    b.shared("gnutls", "3.8.13", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *below, "-Wl,--gc-sections", "-Wl,--version-script=used.map"])
+    b.shared("gnutls", [*b.files("lib/.libs/libgnutls.a"), "-Wl,--no-whole-archive", *below, "-Wl,--gc-sections", "-Wl,--version-script=used.map"])
 
 
 def microhttpd(b: Build) -> None:
@@ -213,8 +214,8 @@ def microhttpd(b: Build) -> None:
     b.configure(*(f"--disable-{name}" for name in ("doc", "examples", "tools", "curl", "dauth", "postprocessor")), *tls)
     b.make("-C", "src/microhttpd", "libmicrohttpd.la")
     b.headers("src/include/microhttpd.h")
-    b.shared("libmicrohttpd", "1.0.1", [*b.files("src/microhttpd/.libs/libmicrohttpd.a"),
-                                        *([] if b.target.mac else [f"-L{b.lib}", "-ltrilha-gnutls", "-Wl,-rpath,$ORIGIN"])])
+    b.shared("libmicrohttpd", [*b.files("src/microhttpd/.libs/libmicrohttpd.a"),
+                               *([] if b.target.mac else [f"-L{b.lib}", "-ltrilha-gnutls", "-Wl,-rpath,$ORIGIN"])])
 
 
 Recipe = Callable[[Build], None]
@@ -226,7 +227,7 @@ NOT_ON_A_MAC = (gmp, nettle, gnutls)
 def mark_of(b: Build, recipe: Recipe) -> pathlib.Path:
     """The file that exists if the library was built from this source, by this recipe, with this compiler and against this other library."""
     compiler = pathlib.Path(b.tools["CC"]).read_text().replace(str(ROOT), "")
-    inputs = [sources.SOURCES[b.name].sha256, (TOOLS / "installed").read_text(), compiler,
+    inputs = [*sources.SOURCES[b.name].pin.files.values(), (TOOLS / "installed").read_text(), compiler,
               inspect.getsource(recipe), inspect.getsource(Build), inspect.getsource(describe), inspect.getsource(cmake), SMALL]
     if needed := NEEDS.get(recipe):
         inputs.append(mark_of(Build(b.target, needed.__name__), needed).name)
@@ -250,7 +251,7 @@ def build(target: Target) -> pathlib.Path:
     missing = {recipe: mark for recipe, mark in marks.items() if not mark.exists()}
     for recipe, mark in missing.items():
         b, source = Build(target, recipe.__name__), sources.SOURCES[recipe.__name__]
-        say(f"building {source.title} for {target.name}")
+        say(f"building {source.title} {source.pin.version} for {target.name}")
         sources.unpack(source, b.source)
         for folder in (b.lib, mark.parent):
             folder.mkdir(parents=True, exist_ok=True)

@@ -1,7 +1,12 @@
-"""The sources of the bundled libraries, pinned by digest. They come from the registries that cargo and apt are configured with."""
+"""The sources of the bundled libraries. pins.json pins each by digest, and tools/dist-pins keeps that file current.
+
+They come from the registries that cargo and apt are configured with."""
 import dataclasses
+import gzip
 import hashlib
+import json
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -10,48 +15,56 @@ import urllib.request
 from . import user_cache
 from .toolchain import run, say
 
+PINS = pathlib.Path(__file__).with_name("pins.json")
+
+
+@dataclasses.dataclass(frozen=True)
+class Pin:
+    version: str  # with Debian's revision if its patches are applied
+    # The SHA-256 of the source, and then of Debian's patches. Each key is a crate as NAME@VERSION, or a path below Debian's pool.
+    files: dict[str, str]
+
 
 @dataclasses.dataclass(frozen=True)
 class Source:
+    name: str
     title: str
-    origin: str  # a crate as NAME@VERSION, or a path below Debian's pool/main
-    sha256: str
     licence: str
     notices: tuple[str, ...]  # files with the licence's text, in the source or, if absolute, on this system; of a header, its first comment
+    debian: str  # the source package
+    suite: str = "sid"  # the release of Debian that the pin follows
+    crate: str = ""  # the source comes from this crate instead; Debian only shows whether it lags
+
+    @property
+    def pin(self) -> Pin:
+        return Pin(**json.loads(PINS.read_text())[self.name])
 
 
-SOURCES = {
-    "sqlite": Source("SQLite 3.55.0", "libsqlite3-sys@0.41.0", "7afda52a0fe64b054cb7027592478e1121f85e3a81cb767e9920eeb4578572aa", "public domain", ()),
-    # Debian 12's version, so that both builds give a subject the same canonical form.
-    "utf8proc": Source("utf8proc 2.8.0", "u/utf8proc/utf8proc_2.8.0.orig.tar.gz",
-                       "a0a60a79fe6f6d54e7d411facbfcc867a6e198608f2cd992490e46f04b1bcecc", "MIT and Unicode", ("LICENSE.md",)),
-    "idn2": Source("libidn2 2.3.3", "libi/libidn2/libidn2_2.3.3.orig.tar.gz", "f3ac987522c00d33d44b323cae424e2cffcb4c63c6aa6cd1376edacbf1c36eb0",
-                   "LGPL 3 or later, as are its parts of libunistring and gnulib; Unicode",
-                   ("COPYING", "COPYING.LESSERv3", "/usr/share/common-licenses/GPL-3", "COPYING.unicode")),
-    "openssl": Source("OpenSSL 3.5.5", "openssl-src@300.5.5+3.5.5", "3f1787d533e03597a7934fd0a765f0d28e94ecc5fb7789f8053b1e699a56f709",
-                      "Apache 2.0", ("openssl/LICENSE.txt",)),
-    "pq": Source("libpq 18.6", "pq-src@0.3.14+libpq-18.6", "b335e98a4cdac5e3bff3fa043a45142a4b6dc9bc02885fc769ba4d30282c4dec",
-                 "PostgreSQL", ("/usr/share/doc/libpq5/copyright",)),
-    # Debian 12's version, so that both builds accept the same patterns.
-    "pcre2": Source("PCRE2 10.42", "p/pcre2/pcre2_10.42.orig.tar.gz", "c33b418e3b936ee3153de2c61cc638e7e4fe3156022a5c77d0711bcbb9d64f1f",
-                    "BSD", ("LICENCE",)),
+SOURCES = {source.name: source for source in (
+    Source("sqlite", "SQLite", "public domain", (), "sqlite3", crate="libsqlite3-sys"),
+    # These three follow Debian 12, so that both builds give a subject the same canonical form, and accept the same host names and patterns.
+    Source("utf8proc", "utf8proc", "MIT and Unicode", ("LICENSE.md",), "utf8proc", "bookworm"),
+    Source("idn2", "libidn2", "LGPL 3 or later, as are its parts of libunistring and gnulib; Unicode",
+           ("COPYING", "COPYING.LESSERv3", "/usr/share/common-licenses/GPL-3", "COPYING.unicode"), "libidn2", "bookworm"),
+    Source("pcre2", "PCRE2", "BSD", ("LICENCE",), "pcre2", "bookworm"),
+    Source("openssl", "OpenSSL", "Apache 2.0", ("LICENSE.txt",), "openssl", "trixie"),
+    Source("pq", "libpq", "PostgreSQL", ("/usr/share/doc/libpq5/copyright",), "postgresql-18", crate="pq-src"),
     # Versions before 0.9 contain a header under the GPL.
-    "fyaml": Source("libfyaml 0.9.4", "libf/libfyaml/libfyaml_0.9.4.orig.tar.gz", "e76b79f0e98dc9a143c57bc4b7dfce27e0155deee4c373a86059d0599cbcc29e",
-                    "MIT; its xxHash is under BSD 2-Clause, and its BLAKE3 under CC0", ("LICENSE", "src/xxhash/xxhash.h")),
-    "zstd": Source("Zstandard 1.5.7", "zstd-sys@2.1.3+zstd.1.5.7", "f729a06d0257428fd9d997ac8db7e1407bd0262ab016b085b36bc52957c0052d",
-                   "BSD", ("zstd/LICENSE",)),
-    "curl": Source("libcurl 8.22.0", "curl-sys@0.4.91+curl-8.22.0", "cd39579123e45bf762716bb893d43886ed1cabe6289455be29a4f1d4e37afb06",
-                   "curl", ("curl/COPYING",)),
-    "microhttpd": Source("libmicrohttpd 1.0.1", "libm/libmicrohttpd/libmicrohttpd_1.0.1.orig.tar.gz",
-                         "a89e09fc9b4de34dde19f4fcb4faaa1ce10299b9908db1132bbfa1de47882b94", "LGPL 2.1 or later", ("COPYING",)),
-    "gmp": Source("GMP 6.3.0", "g/gmp/gmp_6.3.0+dfsg.orig.tar.xz", "bd2966e6d277f79328e894a5a9f3ba3fbf2ed2be81def5f48623e30c23fb1572",
-                  "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", ()),
-    "nettle": Source("Nettle 3.10.1", "n/nettle/nettle_3.10.1.orig.tar.gz", "b0fcdd7fc0cdea6e80dcf1dd85ba794af0d5b4a57e26397eee3bc193272d9132",
-                     "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", ()),
-    "gnutls": Source("GnuTLS 3.8.13", "g/gnutls28/gnutls28_3.8.13.orig.tar.xz", "ffed8ec1bf09c2426d4f14aae377de4753b53e537d685e604e99a8b16ca9c97e",
-                     "LGPL 2.1 or later, whose text is under libmicrohttpd, as is its libtasn1; its parts of libunistring are under LGPL 3 or later;\n"
-                     "its assembly code and inih are under BSD 3-Clause", ("lib/accelerated/x86/license.txt", "lib/inih/LICENSE.txt")),
-}
+    Source("fyaml", "libfyaml", "MIT; its xxHash is under BSD 2-Clause, and its BLAKE3 under CC0", ("LICENSE", "src/xxhash/xxhash.h"), "libfyaml"),
+    Source("zstd", "Zstandard", "BSD", ("LICENSE",), "libzstd", "trixie"),
+    Source("curl", "libcurl", "curl", ("COPYING",), "curl"),
+    Source("microhttpd", "libmicrohttpd", "LGPL 2.1 or later", ("COPYING",), "libmicrohttpd"),
+    Source("gmp", "GMP", "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", (), "gmp"),
+    Source("nettle", "Nettle", "LGPL 3 or later, whose text is under libidn2; in libtrilha-gnutls.so", (), "nettle"),
+    Source("gnutls", "GnuTLS",
+           "LGPL 2.1 or later, whose text is under libmicrohttpd, as is its libtasn1; its parts of libunistring are under LGPL 3 or later;\n"
+           "its assembly code and inih are under BSD 3-Clause", ("lib/accelerated/x86/license.txt", "lib/inih/LICENSE.txt"), "gnutls28"),
+)}
+
+
+def upstream(version: str) -> str:
+    """Without Debian's epoch, revision and mark of repacking."""
+    return re.sub(r"^\d+:|[-+].*", "", version)
 
 
 def from_cargo(origin: str, scratch: pathlib.Path) -> bytes:
@@ -64,44 +77,75 @@ def from_cargo(origin: str, scratch: pathlib.Path) -> bytes:
     return next(scratch.glob(f"registry/cache/*/{name}-{version}.crate")).read_bytes()
 
 
-def from_debian(origin: str, scratch: pathlib.Path) -> bytes:
-    mirror = run("apt-get", "download", "--print-uris", "hostname", cwd=scratch).rpartition("/pool/")[0].rpartition("'")[2]
-    if not mirror.startswith("http"):
-        sys.exit("dist: apt has no Debian mirror over HTTP; run `apt-get update`")
-    with urllib.request.urlopen(f"{mirror}/pool/main/{origin}", timeout=120) as answer:
-        return bytes(answer.read())
+def mirror(security: bool) -> str:
+    found = run("apt-get", "indextargets", "--format", "$(REPO_URI)", f"Label: Debian{'-Security' if security else ''}").split()
+    if not found or not found[0].startswith("http"):
+        sys.exit(f"dist: apt has no mirror of Debian{'-Security' if security else ''} over HTTP; run `apt-get update`")
+    return found[0].rstrip("/")
 
 
-def archive(source: Source) -> pathlib.Path:
-    path = user_cache.folder() / "sources" / source.origin.rpartition("/")[2]
+def from_debian(origin: str) -> bytes:
+    """The pool of the security archive is updates/main. A point release moves its files to main."""
+    security = origin.startswith("updates/")
+    try:
+        with urllib.request.urlopen(f"{mirror(security)}/pool/{origin}", timeout=120) as answer:
+            return bytes(answer.read())
+    except OSError:
+        if not security:
+            raise
+        return from_debian(origin.removeprefix("updates/"))
+
+
+def archive(origin: str, sha256: str) -> pathlib.Path:
+    path = user_cache.folder() / "sources" / origin.rpartition("/")[2]
     path.parent.mkdir(parents=True, exist_ok=True)
     if path.exists():
         content = path.read_bytes()
     else:
-        say(f"downloading {source.title}")
+        say(f"downloading {path.name}")
         with tempfile.TemporaryDirectory() as scratch:
             try:
-                content = (from_cargo if "@" in source.origin else from_debian)(source.origin, pathlib.Path(scratch))
+                content = from_cargo(origin, pathlib.Path(scratch)) if "@" in origin else from_debian(origin)
             except OSError as error:
-                sys.exit(f"dist: cannot download {source.origin}: {error}. A copy of it can be put at {path}")
-    if hashlib.sha256(content).hexdigest() != source.sha256:
+                sys.exit(f"dist: cannot download {origin}: {error}. If Debian has replaced it, run `tools/dist-pins --update`; or put a copy at {path}")
+    if hashlib.sha256(content).hexdigest() != sha256:
         path.unlink(missing_ok=True)
-        sys.exit(f"dist: {source.origin} does not have the pinned SHA-256, and was not used; the next run downloads it again")
+        sys.exit(f"dist: {origin} does not have the pinned SHA-256, and was not used; the next run downloads it again")
     if not path.exists():
         user_cache.write(path, content)
     return path
 
 
+def archives(pin: Pin) -> list[pathlib.Path]:
+    return [archive(origin, sha256) for origin, sha256 in pin.files.items()]
+
+
+def apply_patches(patches: pathlib.Path, folder: pathlib.Path) -> None:
+    """Debian has two formats: one compressed diff, or an archive with a series of patches."""
+    if patches.name.endswith(".diff.gz"):
+        files = [folder / "debian.diff"]
+        files[0].write_bytes(gzip.decompress(patches.read_bytes()))
+    else:
+        run("tar", "-x", "--no-same-owner", "-f", patches, "-C", folder)
+        series = folder / "debian/patches/series"
+        files = [series.parent / name for name in re.findall(r"(?m)^[^#\s]+", series.read_text())]
+    for file in files:
+        run("patch", "--strip=1", "--forward", "--fuzz=0", "--input", file, cwd=folder)
+
+
 def unpack(source: Source, folder: pathlib.Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    run("tar", "-x", "--no-same-owner", "--strip-components=1", "-f", archive(source), "-C", folder)
+    original, *patches = archives(source.pin)
+    run("tar", "-x", "--no-same-owner", "--strip-components=1", "-f", original, "-C", folder)
+    for each in patches:
+        apply_patches(each, folder)
 
 
 def licence_text(source: Source) -> str:
     def read(name: str) -> str:
         if name.startswith("/"):
             return pathlib.Path(name).read_text()
-        text = run("tar", "-xO", "--wildcards", "--no-wildcards-match-slash", "-f", archive(source), f"*/{name}")
+        text = run("tar", "-xO", "--wildcards", "--no-wildcards-match-slash", "-f", archives(source.pin)[0], f"*/{name}")
         return text.partition("*/")[0] if name.endswith(".h") else text
     return "\n".join(map(read, source.notices))
