@@ -73,6 +73,9 @@ typedef struct trilha_restore_options {
   /** Not 0: go on although the erasure ledger is missing, foreign or incomplete. People who were erased after the
    * backup are then readable again. Audited. */
   int64_t accept_ledger_loss;
+  /** Not 0: only report whether the step would be refused, and change nothing. A dry run of begin does not check the
+   * ledger, because begin must hold delivery even without it. */
+  int64_t dry_run;
 } trilha_restore_options;
 
 /** Begins a restore. Call it before the application, workers and consumers start on the restored database.
@@ -90,6 +93,9 @@ TRILHA_API trilha_status trilha_restore_begin(trilha_restore *restore, const tri
 /** Ends a restore: raises the sequence numbers above all that destinations reported, confirms or revokes the restored
  * grants, records the database's identity, and resumes dispatch, consumers and purging. Earlier messages whose numbers
  * a destination refuses, now or later, are sent to it under new ones.
+ *
+ * With a log and outboxes, first make a dry run on each. Then finish the log, call trilha_erasures_sweep(), and finish
+ * the outboxes. Stop at the first failure, or an outbox may send the data of an erased person.
  *
  * CONFLICT: RESTORE_NOT_BEGUN; RESTORE_GRANTS_UNDECIDED when there are restored grants and options->grants is 0. */
 TRILHA_API trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,

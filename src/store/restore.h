@@ -19,6 +19,7 @@ typedef struct trilha_restore_step {
   int64_t next_sequence; /* started, finished; the store never goes below what it has given out */
   trilha_text grants;    /* finished: "confirm", "revoke" or absent */
   bool accept_ledger_loss;
+  bool dry_run;
   const trilha_restore_reconciliation *reconciliation; /* reconciled; otherwise NULL */
 } trilha_restore_step;
 
@@ -34,6 +35,8 @@ typedef struct trilha_restore_operations {
   trilha_status (*state)(trilha_restore_target target, trilha_restore_state *state, trilha_error *err);
   /* The database's own idea of the time: the server's clock; on SQLite this machine's, or a later time in the file. */
   trilha_status (*clock)(trilha_restore_target target, int64_t *ret_now_us, trilha_error *err);
+  /* DENIED unless this role may apply a step. NULL in a store without roles. */
+  trilha_status (*check_rights)(trilha_restore_target target, trilha_error *err);
   /* One transaction. */
   trilha_status (*apply)(trilha_restore_target target, const trilha_restore_step *step, trilha_error *err);
   trilha_status (*destinations)(trilha_outbox_store *outbox, trilha_restore_destination_visit visit, void *user,

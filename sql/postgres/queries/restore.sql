@@ -23,6 +23,16 @@ SELECT * FROM {{p}}outbox_restore_state();
 -- Locks outbox_restore_step. As log_apply; $5 grants, $6 destination, $7 unsettled, $8 missing, $9 highest sequence.
 SELECT {{p}}outbox_restore_apply($1::text, $2::text, $3::text, $4::int8, $5::text, $6::text, $7::int8, $8::int8, $9::int8);
 
+-- name: log_rights
+-- No locks. The server checks the privilege when it starts the statement, and never calls the function.
+/* acknowledges nothing */
+SELECT core.restore_apply('', '', '', 0::int8) LIMIT 0;
+
+-- name: outbox_rights
+-- No locks. As log_rights.
+/* acknowledges nothing */
+SELECT {{p}}outbox_restore_apply('', '', '', 0::int8, '', '', 0::int8, 0::int8, 0::int8) LIMIT 0;
+
 -- name: destinations
 -- No locks.
 /* acknowledges nothing */

@@ -88,6 +88,7 @@ static trilha_status read_options(const trilha_restore_options *given, trilha_re
   step->reason = options.reason;
   step->next_sequence = options.next_sequence;
   step->accept_ledger_loss = options.accept_ledger_loss != 0;
+  step->dry_run = options.dry_run != 0;
   if (strcmp(step->action, "finished") == 0) step->grants = trilha_text_of(grants[options.grants]);
   return check_step(step, options.next_sequence, err);
 }
@@ -112,6 +113,11 @@ static trilha_status read_clock(trilha_restore *restore, int64_t *ret_now_us, tr
                           own, theirs);
 }
 
+static trilha_status apply(trilha_restore *restore, const trilha_restore_step *step, trilha_error *err) {
+  if (!step->dry_run) return restore->op->apply(restore->target, step, err);
+  return restore->op->check_rights == NULL ? TRILHA_OK : restore->op->check_rights(restore->target, err);
+}
+
 static trilha_status apply_erasures(trilha_restore *restore, const trilha_restore_step *step, trilha_error *err) {
   int64_t count = 0;
   if (restore->erasures.apply == NULL) return TRILHA_OK;
@@ -127,7 +133,7 @@ trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore
   trilha_restore_step step = {.action = "started"};
   trilha_status status = read_options(options, &step, error);
   if (status == TRILHA_OK && step.next_sequence == 0) status = read_clock(restore, &step.next_sequence, error);
-  if (status == TRILHA_OK) status = restore->op->apply(restore->target, &step, error);
+  if (status == TRILHA_OK) status = apply(restore, &step, error);
   return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
 }
 
@@ -146,7 +152,7 @@ trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restor
                             (long long)state.restored_grants);
   if (step.next_sequence <= state.highest_reported) step.next_sequence = state.highest_reported + 1;
   status = apply_erasures(restore, &step, error);
-  return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
+  return status == TRILHA_OK ? apply(restore, &step, error) : status;
 }
 
 trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_restore_options *options,
@@ -161,7 +167,7 @@ trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_r
     return trilha_error_set(error, TRILHA_CONFLICT, "RESTORE_IN_PROGRESS",
                             "a restore is in progress: end it with `trilha restore finish`");
   step.next_sequence = 0;
-  status = restore->op->apply(restore->target, &step, error);
+  status = apply(restore, &step, error);
   return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
 }
 

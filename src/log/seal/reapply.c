@@ -204,6 +204,19 @@ static trilha_status checked_restore(trilha_store *log, bool put, bool *ret_chec
   return status;
 }
 
+trilha_status trilha_sealer_check_finish(trilha_sealer *sealer, trilha_error *err) {
+  TRILHA_ERASURES_SCOPED list = {0};
+  bool checked = false;
+  trilha_status status = trilha_erasures_open(&list, sealer, err);
+  if (status != TRILHA_OK || list.index.wrapped[0] == '\0') return status;
+  status = checked_restore(sealer->parts.log, false, &checked, err);
+  if (status != TRILHA_OK || checked) return status;
+  status = trilha_ledger_need(sealer, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
+  if (status == TRILHA_OK) status = require_present(&list, err);
+  return status == TRILHA_OK ? require_complete(&list, err) : status;
+}
+
 trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
                                     bool accept_loss, int64_t *count, trilha_error *err) {
   const bool acknowledges = strcmp(step, "acknowledged") == 0, begins = strcmp(step, "started") == 0;

@@ -131,6 +131,8 @@ trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text us
 /* The ledger's part in a step of a restore; adds to *count. The step is "started", "finished" or "acknowledged". */
 trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
                                     bool accept_loss, int64_t *count, trilha_error *err) TRILHA_MUST_USE;
+/* Fails if the restore in progress cannot be finished for lack of its ledger. Changes nothing. */
+trilha_status trilha_sealer_check_finish(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
                                    trilha_subject_event_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,

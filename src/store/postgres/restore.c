@@ -79,6 +79,14 @@ static void add_count(trilha_pg_parameters *p, int64_t count) {
     trilha_pg_add_i64(p, count);
 }
 
+static trilha_status check_rights(trilha_restore_target target, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  if (target.log == NULL) return call(target.outbox, trilha_sql_postgres_restore_outbox_rights, NULL, &r, err);
+  trilha_pg_store *s = trilha_pg_of(target.log);
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_restore_log_rights, .once = true};
+  return trilha_pg_write_step(s, &query, trilha_deadline_in_ms(s->lock_timeout_ms), &r, err);
+}
+
 static trilha_status apply(trilha_restore_target target, const trilha_restore_step *step, trilha_error *err) {
   static const trilha_restore_reconciliation none = {.unsettled = -1, .missing = -1, .highest_sequence = -1};
   const trilha_restore_reconciliation *found = step->reconciliation == NULL ? &none : step->reconciliation;
@@ -175,6 +183,7 @@ static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_ev
 const trilha_restore_operations trilha_postgres_restore = {.parts = parts,
                                                            .state = state,
                                                            .clock = read_clock,
+                                                           .check_rights = check_rights,
                                                            .apply = apply,
                                                            .destinations = destinations,
                                                            .unsettled = unsettled,

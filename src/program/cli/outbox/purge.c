@@ -9,6 +9,7 @@
 #include "cli/outbox/outbox_options.h"
 #include "cli/outbox/sources.h"
 #include "sources/source_check.h"
+#include "trilha/restore.h"
 
 /* clang-format off */
 #define SAY_RECOGNISED "the inbox recognises a repeated message id only if it accepted the message after %s", \
@@ -122,6 +123,38 @@ static bool show_progress(void *user, const trilha_retention_result *so_far) {
 /* --- one outbox after the other ------------------------------------------------------------------------------------
  */
 
+static bool stop_at_once(void *user, const trilha_retention_result *so_far) {
+  return false;
+}
+
+/* Plans one batch, which checks the periods, the connection, the schema and the role. */
+static int check_source(purging *p, const trilha_config_source *source) {
+  trilha_retention r = {.size = sizeof r};
+  trilha_retention_result result = {.size = sizeof result};
+  trilha_restore_state state = {.size = sizeof state};
+  trilha_outbox_options where = trilha_cli_outbox_options(p->cli, p->args);
+  trilha_outbox *outbox = NULL;
+  trilha_restore *restore = NULL;
+  trilha_error error = {0};
+  const int taken = take_windows(p->cli, p->args, source, &r);
+  if (taken != TRILHA_EXIT_OK) return taken;
+  r.purge.dry_run = true;
+  where.url = source->store.data;
+  where.schema = source->schema.data;
+  trilha_status status = trilha_outbox_open(&where, &outbox, &error);
+  if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &r, stop_at_once, NULL, &result, &error);
+  if (status == TRILHA_OK) status = trilha_restore_of_outbox(outbox, &restore, &error);
+  if (status == TRILHA_OK && rows_of(&result) > 0) status = trilha_restore_status(restore, &state, &error);
+  if (status == TRILHA_OK && state.in_progress)
+    status = trilha_error_set(&error, TRILHA_CONFLICT, "RESTORE_IN_PROGRESS",
+                              "a restore is in progress: end it with `trilha restore finish`");
+  trilha_restore_free(restore);
+  trilha_outbox_close(outbox);
+  if (status == TRILHA_OK) return TRILHA_EXIT_OK;
+  trilha_error_while(&error, "checking before purging the source %s; no source was purged", source->name.data);
+  return trilha_cli_fail(p->cli, &error);
+}
+
 /* After a failure too what was purged by then is gone, and is told. */
 static int purge_one(purging *p, const trilha_config_source *source) {
   char name[256];
@@ -173,6 +206,8 @@ static int purge(trilha_cli *cli, const trilha_cli_args *args, bool dry_run) {
   trilha_cli_progress_begin(cli);
   trilha_cli_rows_begin(&p.rows, cli, p.named ? headings : headings + 1, p.named ? 5 : 4);
   p.rows.table.right[p.named ? 2 : 1] = true;
+  for (size_t i = 0; status == TRILHA_EXIT_OK && !dry_run && sources.count > 1 && i < sources.count; i++)
+    status = check_source(&p, sources.list[i]);
   if (!p.named) status = purge_one(&p, NULL);
   for (size_t i = 0; status == TRILHA_EXIT_OK && i < sources.count && !*trilha_cli_interrupted(); i++)
     status = purge_one(&p, sources.list[i]);

@@ -87,7 +87,8 @@ static int check(trilha_cli *cli, const trilha_cli_args *args, detachment *d) {
     return trilha_cli_fail(cli, &error);
   }
   const bool forced = trilha_cli_has(args, "force");
-  const int status = forced || !d->recognised ? TRILHA_EXIT_OK : trilha_cli_each_part(cli, args, note_writes, d);
+  /* This dry run also finds a part that the role may not detach. */
+  const int status = forced || d->recognised ? trilha_cli_each_part(cli, args, note_writes, d) : TRILHA_EXIT_OK;
   if (status != TRILHA_EXIT_OK) return status;
   if (forced || (d->recognised && !d->written)) return trilha_cli_each_part(cli, args, await_silence, d);
   trilha_error_set(&error, TRILHA_CONFLICT, "COPY_NOT_RECOGNISED", "%s",

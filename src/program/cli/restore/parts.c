@@ -8,10 +8,6 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/subject/subject.h"
 
-#define SAY_PARTS_LEFT_OUT                                                                                  \
-  "this database also holds the log or other outboxes, and they went back in time too: leave out --schema", \
-      "este banco também contém o log ou outros outboxes, que também voltaram no tempo: omita --schema"
-
 typedef struct found_parts {
   bool log;
   size_t outboxes;
@@ -49,13 +45,15 @@ typedef struct job {
   const trilha_cli_args *args;
   trilha_cli_part_work work;
   void *user;
+  bool stops_at_failure, others_left_out;
   int exit_status;
 } job;
 
 static void run_part(job *j, bool is_log, const char *schema) {
+  if (j->stops_at_failure && j->exit_status != TRILHA_EXIT_OK) return;
   char name[80];
   trilha_error error = {0};
-  trilha_cli_part part = {.name = is_log ? "log" : name, .schema = schema};
+  trilha_cli_part part = {.name = is_log ? "log" : name, .schema = schema, .others_left_out = j->others_left_out};
   (void)snprintf(name, sizeof name, "outbox%s%s", schema == NULL ? "" : " ", schema == NULL ? "" : schema);
   trilha_status status = open_part(j->cli, j->args, is_log, &part, &error);
   if (status == TRILHA_OK) status = j->work(j->cli, &part, j->user, &error);
@@ -73,10 +71,9 @@ static trilha_status run_parts(job *j, found_parts *found, trilha_error *error) 
   trilha_status status = trilha_restore_parts(where.url, keep_part, found, error);
   if (status == TRILHA_OK) status = trilha_buffer_check(&found->schemas, error);
   if (status != TRILHA_OK) return status;
-  if (where.schema != NULL) {
-    run_part(j, false, where.schema);
-    if (strcmp(j->cli->verb->name, "begin") == 0 && (found->log || found->outboxes > 1))
-      trilha_cli_say(j->cli, SAY_PARTS_LEFT_OUT);
+  if (where.schema != NULL || trilha_cli_has(j->args, "log-only")) {
+    j->others_left_out = found->outboxes + found->log > 1;
+    run_part(j, where.schema == NULL, where.schema);
     return TRILHA_OK;
   }
   if (!found->log && found->outboxes == 0)
@@ -89,12 +86,20 @@ static trilha_status run_parts(job *j, found_parts *found, trilha_error *error) 
   return TRILHA_OK;
 }
 
-int trilha_cli_each_part(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work, void *user) {
-  job j = {cli, args, work, user, TRILHA_EXIT_OK};
+static int run_job(job j) {
   found_parts found = {.log = false};
   trilha_error error = {0};
   trilha_buffer_init(&found.schemas, 0);
   trilha_status status = run_parts(&j, &found, &error);
   trilha_buffer_done(&found.schemas);
-  return status == TRILHA_OK ? j.exit_status : trilha_cli_fail(cli, &error);
+  return status == TRILHA_OK ? j.exit_status : trilha_cli_fail(j.cli, &error);
+}
+
+int trilha_cli_each_part(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work, void *user) {
+  return run_job((job){cli, args, work, user, .stops_at_failure = false});
+}
+
+int trilha_cli_each_part_until_failure(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work,
+                                       void *user) {
+  return run_job((job){cli, args, work, user, .stops_at_failure = true});
 }

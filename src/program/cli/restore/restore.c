@@ -6,6 +6,7 @@
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/parts.h"
 #include "cli/restore/receiver.h"
@@ -35,6 +36,11 @@
 #define SAY_REAPPLIED   "erasures applied again: %lld", "apagamentos reaplicados: %lld"
 #define SAY_NOT_ERASED  "the erasures are not applied, so do not start the application. Repeat this command with the ledger or, if it is lost, with --accept-ledger-loss", \
                         "os apagamentos não foram aplicados; não inicie a aplicação. Repita este comando com o livro ou, se ele se perdeu, com --accept-ledger-loss"
+#define SAY_PARTS_LEFT  "this database also holds the log or other outboxes, and they went back in time too: leave out --schema and --log-only", \
+                        "este banco também contém o log ou outros outboxes, que também voltaram no tempo: omita --schema e --log-only"
+#define SAY_UNCHANGED   "nothing was changed", "nada mudou"
+#define SAY_BY_OWNER    "if the log and the outboxes have different owners, each owner runs this step with --log-only or --schema", \
+                        "se o log e os outboxes têm donos diferentes, cada dono executa este passo com --log-only ou --schema"
 #define SAY_GRANTS_WORD "--grants must be confirm or revoke", "--grants deve ser confirm ou revoke"
 /* clang-format on */
 
@@ -128,6 +134,9 @@ typedef struct request {
   trilha_restore_options options;
   char user[256];
   size_t in_progress; /* parts that finish found in a restore */
+  bool covers_log;
+  bool denied; /* a part refused this role */
+  trilha_status (*call)(trilha_restore *restore, const trilha_restore_options *options, trilha_error *error);
 } request;
 
 static trilha_status after_step(trilha_cli *cli, const trilha_cli_part *part, trilha_status status,
@@ -152,6 +161,7 @@ static trilha_status erase_payloads_early(trilha_cli *cli, const trilha_cli_part
 
 static trilha_status begin(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const trilha_status status = trilha_restore_begin(part->restore, &((request *)user)->options, error);
+  if (part->others_left_out) trilha_cli_say(cli, SAY_PARTS_LEFT);
   return after_step(cli, part, erase_payloads_early(cli, part, status), error);
 }
 
@@ -187,16 +197,51 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
   trilha_restore_state state = {.size = sizeof state};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || !state.in_progress) return status;
-  r->in_progress++;
-  bool refused = state.restored_grants > 0 && r->options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED;
-  if (part->outbox != NULL && !refused) status = warn_of_destinations(cli, part, state.newest_at, error);
+  if (part->outbox != NULL) status = warn_of_destinations(cli, part, state.newest_at, error);
   if (part->log != NULL)
     status = trilha_cli_review_sealed_grants(cli, part->log, r->options.reason,
                                              r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
   /* Dispatch is still held, so no payload of an erased person is sent. */
-  if (status == TRILHA_OK && !refused) status = erase_payloads(cli, part, true, error);
+  if (status == TRILHA_OK) status = erase_payloads(cli, part, true, error);
   if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
   return after_step(cli, part, status, error);
+}
+
+static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  request *r = user;
+  trilha_restore_options options = r->options;
+  trilha_error own = {0};
+  options.dry_run = true;
+  const trilha_status status = r->call(part->restore, &options, &own);
+  r->covers_log |= part->log != NULL;
+  r->denied |= status == TRILHA_DENIED;
+  if (strcmp(own.code, "RESTORE_NOT_BEGUN") == 0) return TRILHA_OK; /* finish skips this part */
+  r->in_progress++;
+  return status == TRILHA_OK ? TRILHA_OK : after_step(cli, part, trilha_error_copy(error, &own), error);
+}
+
+/* An outbox whose payloads cannot be erased refuses the finish, so this runs before any part is released. */
+static trilha_status prepare_finish(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  const request *r = user;
+  trilha_restore_state state = {.size = sizeof state};
+  if (part->outbox == NULL) return TRILHA_OK;
+  trilha_status status = trilha_restore_status(part->restore, &state, error);
+  if (status != TRILHA_OK || !state.in_progress) return status;
+  if (!r->covers_log) status = trilha_cli_subject_require_ledger(cli, &r->options, error);
+  return status == TRILHA_OK ? erase_payloads(cli, part, false, error) : after_step(cli, part, status, error);
+}
+
+/* Holding a part is always safe, so begin goes on after a failure. The other steps leave the remaining parts as they
+ * are. */
+static int check_and_run(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step, request *r) {
+  r->call = step == begin ? trilha_restore_begin : step == finish ? trilha_restore_finish : trilha_restore_acknowledge;
+  int exit_status = trilha_cli_each_part(cli, args, check, r);
+  if (exit_status != TRILHA_EXIT_OK) trilha_cli_hint(cli, SAY_UNCHANGED);
+  if (r->denied) trilha_cli_hint(cli, SAY_BY_OWNER);
+  if (exit_status == TRILHA_EXIT_OK && step == finish) exit_status = trilha_cli_each_part(cli, args, prepare_finish, r);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  return step == begin ? trilha_cli_each_part(cli, args, step, r)
+                       : trilha_cli_each_part_until_failure(cli, args, step, r);
 }
 
 static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step) {
@@ -211,7 +256,9 @@ static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_par
   if (r.options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   if (grants.data != NULL && r.options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED)
     return trilha_cli_usage(cli, SAY_GRANTS_WORD);
-  int exit_status = trilha_cli_each_part(cli, args, step, &r);
+  if (trilha_cli_has(args, "log-only") && trilha_cli_has(args, "schema"))
+    return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "log-only", "schema");
+  int exit_status = check_and_run(cli, args, step, &r);
   if (exit_status != TRILHA_EXIT_OK || step != finish || r.in_progress > 0) return exit_status;
   trilha_error error = {0};
   trilha_error_set(
@@ -238,7 +285,8 @@ static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* clang-format off */
 #define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
-    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE
+    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE, \
+    {"log-only", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only the log", "só o log"}}
 #define LEDGER_LOSS {"accept-ledger-loss", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
     {"go on without the erasure ledger: people erased after the backup are readable again", \
      "seguir sem o livro de apagamentos: pessoas apagadas após o backup voltam a ser legíveis"}}

@@ -124,3 +124,24 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   if (status != TRILHA_OK && warn_without_log) trilha_cli_hint(cli, SAY_NO_LOG);
   return TRILHA_OK;
 }
+
+/* The outbox's owner may have no rights in the log. The sweep that follows warns of that. */
+trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
+                                                trilha_error *error) {
+  trilha_restore_options options = *finish;
+  trilha_restore *restore = NULL;
+  trilha_error own = {0};
+  trilha *log = find_log(cli);
+  options.dry_run = true;
+  if (log != NULL) trilha_cli_archive_offer(cli, log);
+  trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
+  if (status == TRILHA_OK) status = trilha_restore_of_log(log, &restore, &own);
+  if (status == TRILHA_OK) status = trilha_restore_finish(restore, &options, &own);
+  if ((status == TRILHA_OK || (restore != NULL && status == TRILHA_DENIED)) &&
+      trilha_erasures_reapply(log, options.user, NULL, NULL) != TRILHA_OK)
+    trilha_cli_hint(cli, SAY_NO_LOG);
+  trilha_restore_free(restore);
+  trilha_close(log);
+  const bool lacks_ledger = strncmp(own.code, "ERASURE_LEDGER_", strlen("ERASURE_LEDGER_")) == 0;
+  return lacks_ledger ? trilha_error_copy(error, &own) : TRILHA_OK;
+}

@@ -4,6 +4,7 @@
 
 #include "cli/core/cli_internal.h"
 #include "sources/subject_sources.h"
+#include "trilha/restore.h"
 
 typedef struct trilha_cli_subject_scope {
   trilha_config *config;
@@ -26,5 +27,9 @@ trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_erro
  * could not be applied. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
                                                 bool warn_without_log, trilha_error *error);
+/* Before an outbox is released without its log: if the log is in a restore too, applies its ledger. Fails if the log
+ * could not be finished for lack of that ledger. */
+trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
+                                                trilha_error *error);
 
 #endif
