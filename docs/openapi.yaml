@@ -2586,7 +2586,7 @@ components:
       required: [kind, state]
       additionalProperties: false
       properties:
-        kind: {enum: [event, dead_letter, message, revision, attempt, receipt, inbox, copy, log, outbox, set_aside, tenants, categoria]}
+        kind: {enum: [event, dead_letter, message, revision, attempt, receipt, inbox, copy, log, outbox, set_aside, tenants, tenant, file, categoria]}
         state: {enum: [readable, sealed, expired, erased, unreadable, tombstone, mentioned, not_covered, unreached]}
         fields: {type: array, items: {type: string}, description: The pointers of the person's values}
         event: {type: object}

@@ -23,12 +23,14 @@ typedef struct trilha_subject_source {
 typedef struct trilha_subject_record {
   size_t size;
   /** "event", "dead_letter", "message", "revision", "attempt", "receipt", "inbox" or "copy"; or, for something that was
-   * not searched, "log", "outbox", "set_aside", "tenants" or "categoria". */
+   * not searched, "log", "outbox", "set_aside", "tenants" or "categoria". "tenant": the subject has a live key
+   * in the tenant `source`, or without a tenant. "file": SQLite's files still hold erased text. After an "outbox",
+   * "tenant" or "file" record the request is not complete, even if the call returns OK. */
   const char *kind;
   /** "readable", "sealed", "expired", "erased", "unreadable" or "tombstone"; "mentioned": a payload has the subject's
    * value, but no rule says whose data it is; "not_covered": outside this request; "unreached": it failed. */
   const char *state;
-  const char *source;    /**< the name of the outbox or categoria, or NULL */
+  const char *source;    /**< the name of the outbox, tenant or categoria, or NULL */
   const char *id;        /**< of the message or dead letter, or the event's sequence number; or NULL */
   const char *tipo;      /**< may be NULL */
   const char *timestamp; /**< may be NULL */

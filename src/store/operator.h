@@ -128,7 +128,7 @@ enum {
   X(person_letters, false, "tutttt") /* JSON array of [event id] */ \
   X(person_erasures, false, "tt") /* after this subject, limit: subject and time of its last erasure */ \
   X(person_clear_letters, false, "nn") /* after this id, limit: id and sequence of those with a text that is not sealed */ \
-  X(person_remove_texts, true, "") /* JSON array of event ids, the new text */ \
+  X(person_remove_texts, TRILHA_ERASES, "") /* JSON array of event ids, the new text */ \
   X(person_begin, true, "n") /* search id, subject, user, reason: whether it has messages; below 0: it has this search */ \
   X(person_page, false, "nnutttttnntt") /* search id, tenant, after this aggregate and sequence, limit */ \
   X(person_message, false, "ttt") /* search id, message: kind, destination, status or text */ \
@@ -243,7 +243,15 @@ typedef struct trilha_operator_operations {
   /* Visits these events in the order given. */
   trilha_status (*events)(trilha_store *store, const trilha_event_key *keys, size_t count, trilha_event_visit visit,
                           void *user, trilha_error *err);
+  trilha_status (*empty_wal)(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err); /* may be NULL */
 } trilha_operator_operations;
+
+/* On SQLite, checkpoints and truncates the WAL of a log or else of an outbox, so that no older version of a page stays
+ * in either file. UNAVAILABLE (STORE_BUSY) while another connection's transaction prevents it. */
+static inline trilha_status trilha_empty_wal(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err) {
+  const trilha_operator_operations *op = log != NULL ? log->op->statements : outbox->op->statements;
+  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(log, outbox, err);
+}
 
 static inline trilha_status trilha_statement_run(trilha_store *store, const trilha_statement_call *call,
                                                  trilha_error *err) {

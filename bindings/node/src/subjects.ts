@@ -51,7 +51,9 @@ export type SubjectRecordKind =
   | 'outbox'
   | 'set_aside'
   | 'categoria'
-  | 'tenants';
+  | 'tenants'
+  | 'tenant'
+  | 'file';
 
 export type SubjectRecordState =
   'readable' | 'sealed' | 'expired' | 'erased' | 'unreadable' | 'tombstone' | 'mentioned' | 'not_covered' | 'unreached';
@@ -100,7 +102,8 @@ export interface SubjectRecord {
 }
 
 export interface SubjectReport {
-  /** False on a SubjectIncompleteError, and if events came from an outbox that is not in `sources`. */
+  /** False on a SubjectIncompleteError, and with a record of the kind 'outbox', 'tenant' or 'file'. Its `detail` says
+   * what is left. */
   complete: boolean;
   records: SubjectRecord[];
 }

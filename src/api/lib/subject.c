@@ -4,6 +4,7 @@
 #include "lib/handle.h"
 #include "redaction/subjects.h"
 #include "seal/find.h"
+#include "store/operator.h"
 
 enum { REASON_CHARS_MAX = 1000 };
 
@@ -167,6 +168,21 @@ trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request 
   trilha_status status = read_request(handle, request, false, &own, error);
   if (status == TRILHA_OK) status = check(handle, out != NULL, "the output pointer", error);
   return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, &own, out, error) : status;
+}
+
+trilha_status trilha_subjects_match(trilha *handle, const trilha_subject_request *request,
+                                    trilha_subject_match_visit visit, void *user, trilha_error *error) {
+  trilha_subject_request own;
+  int64_t has_tenants = 1;
+  const trilha_statement_call facts = {TRILHA_STATEMENT_person_facts, .visit = trilha_cells_first_number,
+                                       .user = &has_tenants};
+  trilha_status status = read_request(handle, request, true, &own, error);
+  if (status == TRILHA_OK)
+    status = check(handle, visit != NULL && !own.whole_tenant, "the subjects and the visitor", error);
+  if (status == TRILHA_OK) status = trilha_sealer_match(handle->sealer, &own, false, visit, user, error);
+  if (status == TRILHA_OK && own.tenant_id.data == NULL) status = trilha_statement_on_log(handle->store, &facts, error);
+  if (status != TRILHA_OK || has_tenants == 0) return status;
+  return trilha_sealer_match(handle->sealer, &own, true, visit, user, error);
 }
 
 trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request, trilha_erasure *ret_erasure,

@@ -180,8 +180,35 @@ static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
   return status;
 }
 
+static trilha_status name_tenant(void *user, const trilha_subject_match *match) {
+  trilha_person *p = user;
+  trilha_person_add(p, "tenant_id", match->tenant_id);
+  return notice(p, "tenant", match->tenant_id.data,
+                match->tenant_id.data == NULL ? "this subject has readable events without a tenant: if it is the same "
+                                                "person, repeat the request without a tenant"
+                                              : "this subject has readable events in this tenant: if it is the same "
+                                                "person, repeat the request with this tenant",
+                NULL);
+}
+
+/* The same value in two tenants is two people. But a person's events may have begun without a tenant, and gained one.
+ */
+static trilha_status name_unstated_tenants(trilha_person *p, trilha_error *err) {
+  trilha_error own = {0};
+  if (p->parts->scope.visit == NULL) return TRILHA_OK;
+  const trilha_status status =
+      trilha_sealer_match(trilha_bus_sealer(p->parts->bus), p->request, true, name_tenant, p, &own);
+  if (status == TRILHA_OK || p->stopped != TRILHA_OK) return status;
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  return notice(p, "tenant", NULL,
+                "the log or its archive could not be searched for this subject in other tenants: run `trilha doctor`",
+                err);
+}
+
 static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
   trilha_status status = name_other_kinds(p, err);
+  if (status == TRILHA_OK && (p->request->tenant_id.data != NULL || p->saw_tenant || f->has_tenants != 0))
+    status = name_unstated_tenants(p, err);
   /* An outbox that could not be searched is named already, and may be where the events came from. */
   const size_t origins = p->unreached + p->skipped != 0 ? 0 : TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins);
   for (size_t i = 0; status == TRILHA_OK && i < origins; i++)
@@ -212,6 +239,27 @@ static trilha_status remove_clear_texts(trilha_person *p, trilha_error *err) {
   return trilha_person_unreached(p, (trilha_subject_record){.kind = "dead_letter"}, &own, err);
 }
 
+static trilha_status name_file(trilha_person *p, const char *source, trilha_status emptied, trilha_error *err) {
+  if (emptied == TRILHA_OK) return TRILHA_OK;
+  if (emptied == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  return notice(p, "file", source,
+                "SQLite's files still hold erased text, because the checkpoint failed, as it does while another "
+                "connection keeps a transaction open: end it, and run this again",
+                err);
+}
+
+/* Until a checkpoint, SQLite's main file has the pages as they were before the erasure. */
+static trilha_status empty_wals(trilha_person *p, trilha_error *err) {
+  trilha_status status = name_file(p, NULL, trilha_sealer_empty_wal(trilha_bus_sealer(p->parts->bus), NULL), err);
+  for (size_t i = 0; status == TRILHA_OK && i < p->parts->source_count; i++) {
+    const trilha_person_source *source = &p->parts->sources[i];
+    /* An unregistered outbox is in the log's file. */
+    if (source->active && !source->unregistered)
+      status = name_file(p, source->name, trilha_empty_wal(NULL, source->outbox->store, NULL), err);
+  }
+  return status;
+}
+
 static trilha_status run(trilha_person *p, trilha_error *err) {
   const bool sweeps = p->request->subject.data == NULL;
   unsigned char id[16];
@@ -234,6 +282,7 @@ static trilha_status run(trilha_person *p, trilha_error *err) {
   if (status == TRILHA_OK && !sweeps) status = trilha_person_letters(p, err);
   if (status == TRILHA_OK) status = each_source(p, trilha_person_inbox, err);
   if (status == TRILHA_OK && p->erases && p->unreached == 0) status = each_source(p, record_applied, err);
+  if (status == TRILHA_OK && p->erases) status = empty_wals(p, err);
   if (status == TRILHA_OK) status = trilha_person_emit_counts(p, err);
   return status == TRILHA_OK && !sweeps ? name_the_rest(p, &f, err) : status;
 }
@@ -325,6 +374,7 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   /* A pass also names the sources that could not be counted. */
   status = count.pending + count.unreached != 0 ? run(&p, err) : remove_clear_texts(&p, err);
+  if (status == TRILHA_OK && count.pending + count.unreached == 0) status = empty_wals(&p, err);
   if (status == TRILHA_OK && count.pending + count.unreached == 0 && count.skipped != 0) {
     activate(parts);
     status = each_source(&p, count_pending, err);

@@ -3,14 +3,20 @@
 
 typedef struct collection {
   trilha_buffer records;
-  bool hides_causes;
-  bool lacks_outbox; /* one was not searched */
+  bool hides_causes, hides_tenants;
+  bool incomplete;
 } collection;
+
+bool trilha_view_subject_is_gap(const trilha_subject_record *record) {
+  return strcmp(record->kind, "outbox") == 0 || strcmp(record->kind, "tenant") == 0 ||
+         strcmp(record->kind, "file") == 0;
+}
 
 static trilha_status add_record(void *user, const trilha_subject_record *record) {
   collection *c = user;
   trilha_buffer *out = &c->records;
-  c->lacks_outbox |= strcmp(record->kind, "outbox") == 0;
+  if (c->hides_tenants && strcmp(record->kind, "tenant") == 0) return TRILHA_OK;
+  c->incomplete |= trilha_view_subject_is_gap(record);
   if (c->hides_causes && record->code != NULL) {
     trilha_view_open(out);
     trilha_view_string(out, "state", record->state);
@@ -28,7 +34,8 @@ static trilha_status add_record(void *user, const trilha_subject_record *record)
 
 trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_subject_call *call,
                                          trilha_error *error) {
-  collection c = {.hides_causes = call->hides_causes, .lacks_outbox = call->lacks_outbox};
+  collection c = {
+      .hides_causes = call->hides_causes, .hides_tenants = call->hides_tenants, .incomplete = call->lacks_outbox};
   trilha_erasure erasure = {.size = sizeof erasure};
   trilha_subject_scope scope = call->scope;
   scope.visit = add_record;
@@ -42,7 +49,7 @@ trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_s
   } else if (status == TRILHA_OK || strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
     trilha_view_open(out);
     if (call->erases) trilha_view_erasure(out, &erasure, call->request.dry_run);
-    trilha_view_bool(out, "complete", status == TRILHA_OK && !c.lacks_outbox);
+    trilha_view_bool(out, "complete", status == TRILHA_OK && !c.incomplete);
     trilha_view_json(out, "records", trilha_buffer_text(&c.records));
     trilha_view_close(out);
   }

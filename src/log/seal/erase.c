@@ -20,6 +20,7 @@ typedef struct erasing {
   trilha_buffer targets; /* sorted */
   trilha_buffer keyless; /* the targets that had no live key when they were recorded */
   int64_t recorded_ms;   /* when the last of those was, by the key store's clock */
+  int64_t strangers;     /* subjects with neither a key nor a recorded erasure */
   bool any_live;
 } erasing;
 
@@ -59,7 +60,10 @@ static trilha_status name_subjects(trilha_sealer *sealer, erasing *e, trilha_era
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     trilha_subject_names names;
     if (one.subject_count != 0) one.subject = one.subjects[i];
-    status = trilha_subject_names_in(sealer, &one, forms, one.force, &names, err);
+    status = trilha_subject_check_spelling(one.subject, forms, err);
+    if (status != TRILHA_OK && one.subject_count != 0)
+      trilha_error_while(err, "checking subject %zu of the list", i + 1);
+    if (status == TRILHA_OK) status = trilha_subject_names_in(sealer, &one, forms, one.force, &names, err);
     for (size_t k = 0; status == TRILHA_OK && k < names.count; k++)
       trilha_buffer_append(&e->targets, &(target){names.names[k], i, k < names.in_use}, sizeof(target));
     if (status == TRILHA_OK && one.subject_count == 0)
@@ -147,7 +151,7 @@ static const trilha_key_row *latest_key(const trilha_buffer *all_rows, const tri
   return latest;
 }
 
-enum { LISTED = 1, KNOWN = 2 };
+enum { LISTED = 1, KNOWN = 2, HAD_KEY = 4 };
 
 /* `user`: those flags for each person. A dry run lists the keys that are erased already. */
 static trilha_status survey_batch(erasing *e, const target *targets, size_t count, const trilha_buffer *rows,
@@ -158,6 +162,7 @@ static trilha_status survey_batch(erasing *e, const target *targets, size_t coun
     const trilha_key_row *row = latest_key(rows, &targets[i].name);
     people[targets[i].person] |= row == NULL ? LISTED : LISTED | KNOWN;
     if (row == NULL) continue;
+    if (trilha_key_row_state(row) != TRILHA_SUBJECT_NEVER_SEALED) people[targets[i].person] |= HAD_KEY;
     e->any_live |= row->erased_at[0] == '\0';
     if (e->request->dry_run) status = trilha_erasures_add(&e->list, &(trilha_ledger_entry){.name = row->name}, err);
   }
@@ -173,10 +178,11 @@ static trilha_status survey(erasing *e, trilha_erasure *result, trilha_error *er
   result->subjects = result->unknown = 0;
   for (size_t i = 0; i <= count; i++) {
     result->subjects += people[i] != 0;
-    result->unknown += people[i] == LISTED;
+    result->unknown += people[i] != 0 && (people[i] & HAD_KEY) == 0;
+    e->strangers += people[i] == LISTED;
   }
   free(people);
-  if (status != TRILHA_OK || request->force || result->unknown < result->subjects) return status;
+  if (status != TRILHA_OK || request->force || e->strangers < result->subjects) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
                           "nothing was sealed for %s %s: check the spelling, the tenant and the kind (categoria). If "
                           "messages are still on their way to the log, erase with --force",
@@ -307,6 +313,6 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
         request->dry_run ? trilha_erasures_examine(&e.list, NULL, err) : erase(&e, &tenant, cursor, ret_erasure, err);
   if (status == TRILHA_DENIED) trilha_error_while(err, "erasing, which needs the duties operator and writer");
   ret_erasure->already_erased =
-      !e.any_live && ret_erasure->unknown == 0 && e.list.items.size != 0 && !lacks_a_tombstone(&e.list);
+      !e.any_live && e.strangers == 0 && e.list.items.size != 0 && !lacks_a_tombstone(&e.list);
   return status;
 }

@@ -77,6 +77,35 @@ trilha_status trilha_sealer_kinds(trilha_sealer *sealer, trilha_buffer *kinds, t
 
 /* --- the names of a request -------------------------------------------------------------------------------- */
 
+/* A whole number that was written with decimals (17.0, 1.234,00), or numbers in several columns (17;3). The punctuation
+ * of an id, as in 012.345.678-00 or 12.345.000, is neither. */
+static bool is_decimal_or_columns(trilha_text text) {
+  size_t groups = 0;
+  char before_last = '\0';
+  bool zeros = false, separated = false, columns = false;
+  for (size_t i = 0; i < text.size; i++) {
+    const char c = text.data[i];
+    if ((c | ' ') >= 'a' && (c | ' ') <= 'z') return false;
+    separated |= groups != 0 && (c == ',' || c == ';' || c == '\t' || c == '|');
+    if (c < '0' || c > '9') continue;
+    if (i == 0 || text.data[i - 1] < '0' || text.data[i - 1] > '9') {
+      if (groups++ != 0) before_last = text.data[i - 1];
+      zeros = true;
+    }
+    zeros &= c == '0';
+    columns |= separated;
+  }
+  return columns || (groups == 2 && before_last == '.' && zeros);
+}
+
+trilha_status trilha_subject_check_spelling(trilha_text subject, unsigned forms, trilha_error *err) {
+  const unsigned keep_punctuation = 1U << TRILHA_FORM_EXACT | 1U << TRILHA_FORM_LOWER_CASE;
+  if ((forms & ~keep_punctuation) == 0 || !is_decimal_or_columns(subject)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_INVALID, "SUBJECT_AMBIGUOUS",
+                          "the subject is ambiguous, because its form drops punctuation and would read 17.0 as 170: "
+                          "give only the id's digits");
+}
+
 bool trilha_subject_names_have(const trilha_subject_names *names, const trilha_key_name *subject) {
   for (size_t i = 0; i < names->count; i++)
     if (memcmp(names->names[i].subject, subject->subject, sizeof subject->subject) == 0) return true;
@@ -127,10 +156,10 @@ trilha_status trilha_subject_names_in(trilha_sealer *sealer, const trilha_subjec
 trilha_status trilha_subject_names_of(trilha_sealer *sealer, const trilha_subject_request *request, bool create,
                                       trilha_subject_names *ret_names, trilha_error *err) {
   TRILHA_BUFFER_SCOPED kinds = {0};
-  const trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
-  if (status != TRILHA_OK) return status;
-  return trilha_subject_names_in(sealer, request, trilha_subject_kinds_forms(&kinds, request->kind), create, ret_names,
-                                 err);
+  trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
+  const unsigned forms = trilha_subject_kinds_forms(&kinds, request->kind);
+  if (status == TRILHA_OK) status = trilha_subject_check_spelling(request->subject, forms, err);
+  return status == TRILHA_OK ? trilha_subject_names_in(sealer, request, forms, create, ret_names, err) : status;
 }
 
 trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subject_names *names, trilha_buffer *rows,

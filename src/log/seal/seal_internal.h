@@ -250,6 +250,11 @@ trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_subject_r
 trilha_status trilha_subject_spell_as_given(trilha_text tenant_id, const trilha_subject_ref *subject,
                                             trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 
+/* INVALID (SUBJECT_AMBIGUOUS) if one of these forms would turn a request's value into another person's id. */
+trilha_status trilha_subject_check_spelling(trilha_text subject, unsigned forms, trilha_error *err) TRILHA_MUST_USE;
+/* matching.c */
+trilha_subject_state trilha_key_row_state(const trilha_key_row *row);
+
 enum { TRILHA_SUBJECT_NAMES_MAX = TRILHA_FORMS + 2 };
 
 /* The ids that one person's data may be stored under. The first is the one that a publish uses. */

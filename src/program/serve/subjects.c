@@ -81,7 +81,8 @@ static void answer(trilha_call *call, operation what, const trilha_member *m) {
                                                      .dry_run = !m[DRY_RUN].given || m[DRY_RUN].truth,
                                                      .with_values = what == EXPORT},
                                          .erases = what == ERASE,
-                                         .hides_causes = true};
+                                         .hides_causes = true,
+                                         .hides_tenants = !call->caller.identity.all_tenants};
   const trilha_status status =
       atomic_fetch_add(&serve->subject_requests, 1) < serve->reprocess_most
           ? run(call, work, m[MENTIONS].truth, &result, &error)

@@ -251,7 +251,8 @@ typedef struct trilha_sqlite_store {
   trilha_sqlite_connection *writer;
   int64_t restart_tried_ns;
   int checkpoint_at_pages;
-  bool empty_wal; /* the next commit destroys a key, whose older pages must leave both files */
+  bool empty_wal;        /* the next commit destroys a key, whose older pages must leave both files */
+  bool *ret_wal_emptied; /* with empty_wal: gets the result, instead of a warning; may be NULL */
   int64_t wal_warn_at_bytes;
 } trilha_sqlite_store;
 

@@ -149,11 +149,13 @@ static trilha_status commit(trilha_sqlite_store *s, trilha_error *err) {
 
 trilha_status trilha_sqlite_write_commit(trilha_sqlite_store *s, trilha_error *err) {
   if (TRILHA_FAULT("sqlite.write.before_commit")) {
+    s->ret_wal_emptied = NULL;
     trilha_sqlite_write_abort(s);
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point sqlite.write.before_commit");
   }
   trilha_status status = commit(s, err);
   if (status != TRILHA_OK) {
+    s->ret_wal_emptied = NULL;
     roll_back(s);
     if (status == TRILHA_OUTCOME_UNKNOWN && s->writer != NULL) drop_writer(s);
     trilha_writers_lock_release(s->lock);

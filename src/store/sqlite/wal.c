@@ -64,11 +64,14 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
                    : s->empty_wal ? SQLITE_CHECKPOINT_TRUNCATE
                                   : SQLITE_CHECKPOINT_RESTART;
   int rc = sqlite3_wal_checkpoint_v2(c->db, NULL, mode, &in_log, &copied);
-  if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
+  if (s->ret_wal_emptied != NULL)
+    *s->ret_wal_emptied = rc == SQLITE_OK;
+  else if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
     trilha_emit(
         &s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
         "a reader keeps the destroyed key in the database's files: checkpoint and truncate the WAL after it ends",
         &(trilha_fields){0});
   s->empty_wal = false;
+  s->ret_wal_emptied = NULL;
   say_checkpoint(s, rc, in_log, copied);
 }

@@ -369,7 +369,7 @@ def test_more_aggregates_and_messages_than_one_transaction_takes_are_all_found_a
         now = "1700000000000000" if app.is_sqlite else "now()"
         app.sql(f"INSERT INTO {{p}}outbox_delivery SELECT aggregate_id, 0, 1, last_sequence, {now} FROM {{p}}outbox_aggregate", "DELETE FROM {p}outbox_lane",
                 *(() if app.is_sqlite else ("UPDATE {p}outbox_aggregate SET awake = 0",)))
-        said, _ = report(app.run("restore", "reconcile", *ERP, "--since", "2020-01-01T00:00:00Z", "--received", "-", stdin=""))
+        said, _ = report(app.run("restore", "reconcile", *ERP, "--since", "2020-01-01T00:00:00Z", "--received", "-", "--allow-empty", stdin=""))
         assert len(said) == 2620
         counts = apply(app, "--lost")
         assert (counts["messages"], counts["lanes"]) == (2620, 520)

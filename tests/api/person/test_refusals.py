@@ -36,7 +36,8 @@ def test_an_outbox_that_refuses_a_step_leaves_the_log_as_it_was():
     with Scene() as scene:
         log, db = Log(scene), scene.app
         db.install()
-        db.run("service", "grant", "relay", "--destination", "erp", "--operation", "demand", *BILLING, *ACME, *WHY)
+        role = "relay" if db.is_sqlite else db.sql("SELECT current_user")[0][0]
+        db.run("service", "grant", role, "--destination", "erp", "--operation", "demand", *BILLING, *ACME, *WHY)
         log.run("restore", "begin", *WHY, *BILLING)
         steps = db.number("SELECT count(*) FROM {core}restore_step")
         assert "RESTORE_IN_PROGRESS" in log.run("restore", "acknowledge", *WHY, status=1).err

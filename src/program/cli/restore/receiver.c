@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "cli/outbox/outbox_internal.h"
+#include "input/id_list.h"
 
 enum { PLACE_SIZE = 2400, RECEIVED_BYTES = 1 << 30, EVENTS_PAGE = 500, DIGEST_SIZE = 65, FIRST_ROOM = 1024 };
 
@@ -197,34 +198,41 @@ static trilha_status list_log(trilha_cli_receiver *r, int64_t since_us, trilha_e
 
 /* --- a list that the destination exported --------------------------------------------------------------------- */
 
-/* "ID" or "ID SEQUENCE"; a comma, a tab or a bar may stand for the blank. */
-static bool parse_line(const char *line, trilha_text *ret_id, int64_t *ret_sequence) {
+/* A damaged id has a long run of hexadecimal digits and dashes, and must not be skipped. */
+static bool is_heading(trilha_text row) {
+  enum { ID_PART = 8 };
+  for (size_t i = 0, run = 0; i < row.size; i++) {
+    run = strchr("0123456789abcdefABCDEF-", row.data[i]) != NULL ? run + 1 : 0;
+    if (run == ID_PART) return false;
+  }
+  return true;
+}
+
+typedef struct exported {
+  trilha_cli_receiver *r;
+  size_t rows;
+} exported;
+
+static trilha_status add_row(void *user, const trilha_id_row *row, trilha_error *error) {
+  exported *list = user;
   unsigned char id[16];
-  *ret_id = (trilha_text){line, strcspn(line, " ,|\t")};
-  const char *rest = line + ret_id->size + strspn(line + ret_id->size, " ,|\t");
-  return trilha_uuid_parse(*ret_id, id) &&
-         (*rest == '\0' || (trilha_cli_whole_number(rest, ret_sequence) && *ret_sequence >= 0));
+  int64_t sequence = 0;
+  if (list->rows++ == 0 && is_heading(row->text)) return TRILHA_OK;
+  if (trilha_uuid_parse(row->cells[0], id) &&
+      (row->count == 1 || (row->count == 2 && trilha_cli_whole_number(row->cells[1].data, &sequence) && sequence >= 0)))
+    return add(list->r, row->cells[0], sequence, error);
+  return trilha_error_set(error, TRILHA_INVALID, "RECEIVED_INVALID",
+                          "line %zu of %s must be a message id, optionally followed by its aggregate sequence",
+                          row->line, trilha_cli_value(list->r->args, "received"));
 }
 
 static trilha_status list_file(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
-  const char *path = trilha_cli_value(r->args, "received");
   TRILHA_BUFFER_SCOPED text;
-  trilha_status status = trilha_cli_read_file(path, RECEIVED_BYTES, &text, error);
+  const trilha_status status =
+      trilha_cli_read_file(trilha_cli_value(r->args, "received"), RECEIVED_BYTES, &text, error);
   r->listed = true;
-  for (size_t at = 0, number = 1; status == TRILHA_OK && at < text.size; number++) {
-    char *line = text.data + at;
-    size_t size = strcspn(line, "\n");
-    trilha_text id = {0};
-    int64_t sequence = 0;
-    at += size + 1;
-    line[size > 0 && line[size - 1] == '\r' ? size - 1 : size] = '\0';
-    if (*line != '\0' && !parse_line(line, &id, &sequence))
-      return trilha_error_set(error, TRILHA_INVALID, "RECEIVED_INVALID",
-                              "line %zu of %s must be a message id, optionally followed by its aggregate sequence",
-                              number, path);
-    if (*line != '\0') status = add(r, id, sequence, error);
-  }
-  return status;
+  if (status != TRILHA_OK) return status;
+  return trilha_id_list_read(trilha_buffer_text(&text), " ,;|\t", add_row, &(exported){.r = r}, error);
 }
 
 static trilha_status ask_file(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,

@@ -227,6 +227,27 @@ static void print_summary(const reconciler *r) {
   if (r->purged > 0) trilha_cli_hint(cli, SAY_ABANDON, r->found.destination.data);
 }
 
+/* A failed export leaves an empty file. That is plausible only if nothing was delivered in the period. */
+static trilha_status check_empty_list(const reconciler *r, trilha_error *error) {
+  const char *path = trilha_cli_value(r->receiver.args, "received");
+  char since[TRILHA_TIMESTAMP_SIZE];
+  if (path == NULL || r->receiver.count != 0 || trilha_cli_has(r->receiver.args, "allow-empty")) return TRILHA_OK;
+  trilha_timestamp_format(r->lost_since_us, since);
+  const trilha_outbox_resend_options delivered = {
+      .size = sizeof delivered, .destination = r->found.destination, .since = trilha_text_of(since), .dry_run = true};
+  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  const trilha_status status = trilha_outbox_resend(r->receiver.outbox, &delivered, &counts, error);
+  if (status != TRILHA_OK) return status;
+  if (counts.selected + counts.purged != 0)
+    return trilha_error_set(error, TRILHA_INVALID, "RECEIVED_EMPTY",
+                            "%s lists no message, so everything that was delivered since %s would count as lost. Check "
+                            "the export; if the destination really has none of them, add --allow-empty",
+                            path, since);
+  trilha_cli_hint(r->receiver.cli, "%s lists no message: check that the export worked",
+                  "%s não lista mensagem alguma: confira se a exportação funcionou", path);
+  return TRILHA_OK;
+}
+
 static trilha_status compare(reconciler *r, trilha_restore *restore, trilha_error *error) {
   trilha_restore_state state = {.size = sizeof state};
   trilha_status status = trilha_restore_status(restore, &state, error);
@@ -236,6 +257,7 @@ static trilha_status compare(reconciler *r, trilha_restore *restore, trilha_erro
   if (status != TRILHA_OK) return status;
   status = trilha_cli_receiver_list(&r->receiver, r->missing_since_us != NEVER ? r->missing_since_us : r->lost_since_us,
                                     error);
+  if (status == TRILHA_OK) status = check_empty_list(r, error);
   if (status == TRILHA_OK) status = compare_unsettled(r, restore, error);
   if (status == TRILHA_OK) status = compare_delivered(r, error);
   if (status == TRILHA_OK) status = compare_received(r, error);
@@ -288,6 +310,8 @@ static const trilha_cli_option reconcile_options[] = {
     {"received", 0, TRILHA_CLI_FILE, false, 0, "FILE",
      {"what the destination received: a message id a line, optionally with its aggregate sequence",
       "o que o destino recebeu: um id de mensagem por linha, opcionalmente com sua sequência no agregado"}},
+    {"allow-empty", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"with --received: confirm that an empty list is right", "com --received: confirmar que a lista vazia está certa"}},
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
      {"ask a program about each message, as 'trilha outbox reconcile' does", "perguntar a um programa sobre cada mensagem, como faz 'trilha outbox reconcile'"}},
     {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"with --exec: timeout of one answer; default 10", "com --exec: tempo limite de uma resposta; padrão 10"}},
@@ -304,7 +328,7 @@ const trilha_cli_verb trilha_cli_verb_restore_reconcile =
                 "ser enviadas. Se o outbox voltou no tempo, também anota a resposta do destino sobre cada mensagem pendente, e mostra como Missing as "
                 "mensagens que só o destino tem. Nada muda no destino, e pode ser repetido."},
    .manual = "--since is required if neither side knows the time of its last write. With --log, missing messages are "
-             "selected by the events' timestamps. --received - reads standard input.",
+             "selected by the events' timestamps. --received also reads CSV with a heading, and - is standard input.",
    .operands = "",
    .shared = TRILHA_CLI_STORE,
    .options = reconcile_options,

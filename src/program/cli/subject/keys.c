@@ -98,7 +98,7 @@ static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilh
   if (status != TRILHA_OK) return status;
   trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
   trilha_cli_puts(&cli->out, "\n");
-  return trilha_cli_subject_sweep(cli, handle, error);
+  return trilha_cli_subject_sweep(cli, handle, NULL, error);
 }
 
 static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {

@@ -1,5 +1,6 @@
 /* cli/subject/person: `trilha subject id`, `report`, `export` and `erase`. */
 #include "base/error.h"
+#include "base/store_url.h"
 #include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 
@@ -10,6 +11,8 @@
                             "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
 #define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, consumers' copies or old backups of the keys", \
                             "o apagamento não alcança campos mantidos, hashes sem sal, cópias dos consumidores nem backups antigos das chaves"
+#define SAY_FREE_SPACE      "on SQLite, an application that writes without PRAGMA secure_delete = ON leaves copies of payloads in the file's unused space: VACUUM removes them", \
+                            "no SQLite, uma aplicação que escreve sem PRAGMA secure_delete = ON deixa cópias de payloads no espaço livre do arquivo: VACUUM as remove"
 #define SAY_SUBJECT_NO_EVENTS "nothing is held about this subject", "nada está guardado sobre este titular"
 #define SAY_MENTIONED       "messages that mention the subject, but that no rule attributes to it alone, are not erased: check them with `trilha subject report`, and add --mentions to empty them", \
                             "mensagens que citam o titular, mas que nenhuma regra atribui só a ele, não são apagadas: confira com `trilha subject report` e use --mentions para esvaziá-las"
@@ -44,7 +47,7 @@ static int run_id(trilha_cli *cli, const trilha_cli_args *args) {
 typedef struct listing {
   trilha_cli_rows rows;
   trilha_text tenant_id;
-  bool mentioned;
+  bool mentioned, has_messages;
 } listing;
 
 static trilha_status add_count(void *user, const trilha_subject_record *r) {
@@ -52,6 +55,7 @@ static trilha_status add_count(void *user, const trilha_subject_record *r) {
   trilha_cli_table *table = &l->rows.table;
   if (trilha_cli_subject_notice(l->rows.cli, r)) return TRILHA_OK;
   l->rows.count++;
+  l->has_messages |= strcmp(r->kind, "message") == 0;
   l->mentioned |= strcmp(r->state, "mentioned") == 0;
   const char *const texts[] = {r->kind, r->state, r->source, r->tipo == NULL ? r->id : r->tipo};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(table, trilha_text_of(texts[i]));
@@ -65,6 +69,12 @@ static trilha_status erase_as_json(trilha_cli *cli, const trilha_view_subject_ca
   const trilha_status status = trilha_view_subject_result(&json, call, error);
   if (json.size != 0) trilha_cli_put_record(cli, &json);
   return status;
+}
+
+static bool uses_sqlite(const trilha_cli *cli, const trilha_subject_scope *scope) {
+  for (size_t i = 0; i < scope->source_count; i++)
+    if (trilha_store_url_kind(trilha_text_of(scope->sources[i].url)) != TRILHA_STORE_KIND_POSTGRES) return true;
+  return cli->store_url == NULL || trilha_store_url_kind(trilha_text_of(cli->store_url)) != TRILHA_STORE_KIND_POSTGRES;
 }
 
 static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
@@ -96,6 +106,8 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   trilha_cli_flush(&cli->out);
   if (l.mentioned && !scope.sources.scope.erase_mentions) trilha_cli_hint(cli, SAY_MENTIONED);
   if (status == TRILHA_OK && !request.dry_run) trilha_cli_hint(cli, SAY_SUBJECT_LEFT);
+  if (l.has_messages && !request.dry_run && uses_sqlite(cli, &scope.sources.scope))
+    trilha_cli_hint(cli, SAY_FREE_SPACE);
   return status;
 }
 
@@ -229,7 +241,7 @@ static const trilha_cli_option erase_options[] = {
     TENANT,
     KIND,
     SUBJECT_REASON_REQUIRED,
-    {"list", 0, TRILHA_CLI_TEXT, false, 0, "FILE", {"erase the subjects in this file, one a line, with one wait", "apagar os titulares deste arquivo, um por linha, com uma só espera"}},
+    {"list", 0, TRILHA_CLI_TEXT, false, 0, "FILE", {"erase the subjects in this file, one a line; without --yes, show whom each line matches", "apagar os titulares deste arquivo, um por linha; sem --yes, mostrar a quem cada linha corresponde"}},
     {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase every subject of --tenant; reads the whole log", "apagar todos os titulares de --tenant; lê o log inteiro"}},
     {"force", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"although nothing was sealed yet, so that waiting messages arrive erased", "mesmo que nada tenha sido selado, para que mensagens pendentes cheguem apagadas"}},

@@ -6,6 +6,7 @@
 #include "cli/core/archive_settings.h"
 #include "cli/core/sealing.h"
 #include "cli/serve/serve_internal.h"
+#include "view/subject.h"
 
 /* clang-format off */
 #define SAY_SWEPT        "erasures applied to outboxes: %lld", "apagamentos aplicados a outboxes: %lld"
@@ -50,12 +51,14 @@ typedef struct sweep {
   trilha_cli *cli;
   const char *restored; /* the source that a restore is about, or NULL */
   bool blocked;         /* something of it was not reached */
+  bool incomplete;
 } sweep;
 
 static trilha_status on_swept(void *user, const trilha_subject_record *r) {
   sweep *s = user;
+  s->incomplete |= trilha_view_subject_is_gap(r);
   if (trilha_cli_subject_notice(s->cli, r) && s->restored != NULL && r->source != NULL)
-    s->blocked |= strcmp(r->source, s->restored) == 0;
+    s->blocked |= r->code != NULL && strcmp(r->source, s->restored) == 0;
   return TRILHA_OK;
 }
 
@@ -66,11 +69,13 @@ static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subjec
   return status;
 }
 
-trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_error *error) {
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_complete, trilha_error *error) {
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   sweep s = {.cli = cli};
   trilha_cli_subject_sources(cli, on_swept, &s, &scope);
-  return run_sweep(cli, log, &scope.sources.scope, error);
+  const trilha_status status = run_sweep(cli, log, &scope.sources.scope, error);
+  if (ret_complete != NULL) *ret_complete = !s.incomplete && !scope.lacks_sources;
+  return status;
 }
 
 /* TRILHA_STORE names the restored database here, and must not hide the file's store. */

@@ -21,8 +21,9 @@ void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope);
 /* Prints a record about something that was not searched on standard error. False: it is another record. */
 bool trilha_cli_subject_notice(trilha_cli *cli, const trilha_subject_record *record);
 
-/* Applies the recorded erasures to the outboxes of the configuration and of the log's database. */
-trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_error *error);
+/* Applies the recorded erasures to the outboxes of the configuration and of the log's database. `ret_complete` may be
+ * NULL. */
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_complete, trilha_error *error);
 /* The same for a restored outbox, or with NULL for a restored log. It fails only if that outbox has an erasure that
  * could not be applied. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,

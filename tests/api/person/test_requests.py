@@ -1,0 +1,113 @@
+# person: an erasure hits the people who were meant, and says what it left.
+import contextlib
+import json
+import sqlite3
+import subprocess
+
+from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, send, tap
+
+DIGITS = {"type": "object", "properties": {"who": {"x-redacao": {"selar": {"titular": "/who", "forma": "digitos"}}}}}
+
+
+def erase_list(log, text, *words, **more):
+    (log.folder.path / "people").write_bytes(text.encode())
+    return log.run("subject", "erase", "--list", "people", "--reason", "request", *words, **more)
+
+
+def readable(log):
+    return [payload["who"] for state, payload in log.opened() if state == "completo"]
+
+
+def gaps(outcome, kind):
+    result = json.loads(outcome.out)
+    return result["complete"], [record.get("source") for record in result["records"] if record["kind"] == kind]
+
+
+def test_a_number_that_a_spreadsheet_changed_erases_nobody():
+    with Scene() as scene:
+        log, people = Log(scene, DIGITS), ["17", "170", "012.345.678-90", "12.345.000"]
+        log.publish(*({"who": who} for who in people))
+        for line in ("17.0", '"17,0"', "1;70", "1\t70"):
+            assert "line 3 of people: ambiguous" in erase_list(log, f"17\n\n{line}\n", "--yes", "--force", status=3).err
+        assert "SUBJECT_AMBIGUOUS" in log.erase("17.0", status=3).err
+        assert "SUBJECT_AMBIGUOUS" in log.run("subject", "export", "17.0", "--reason", "request", status=3).err
+        damaged = "cpf\n17\n1234567890\n"
+        preview = erase_list(log, damaged)
+        assert [row.split()[:3] for row in preview.out.splitlines()[1:]] == [["1", "cpf", "nobody"], ["2", "17", "sealed"], ["3", "1234567890", "nobody"]]
+        assert "line 1, line 3 of" in preview.err and "line 1, line 3 of" in erase_list(log, damaged, "--yes", status=1).err
+        assert readable(log) == people and log.tombstones() == []
+        erase_list(log, '17\n="01234567890"\n12.345.000', "--yes")
+        assert readable(log) == ["170"]
+
+
+def test_a_list_is_read_as_spreadsheets_save_it_and_can_be_repeated():
+    with Scene() as scene:
+        log, people = Log(scene), ["c-17", "c-18", 'a "b"', "Silva, Ana", "auth0|7"]
+        log.publish(BIA, *({"who": who} for who in people))
+        text = '\ufeffsep=;\r\nc-17,\r\n;;\r\n \u00a0\r\n"c-18";\ufeff"a ""b"""\rSilva, Ana\nauth0|7\nstranger'
+        first = json.loads(erase_list(log, text, "--yes", "--json", "--force").out)
+        assert [line["state"] for line in first["lines"]] == ["sealed"] * 5 + ["nobody"] and readable(log) == ["bia"]
+        again = json.loads(erase_list(log, text, "--yes", "--json").out)
+        assert [line["state"] for line in again["lines"]] == ["erased"] * 5 + ["never_sealed"]
+        assert first["unknown"] == again["unknown"] == 1 and again["already_erased"] and again["complete"]
+
+
+def test_an_erasure_is_incomplete_while_the_subject_has_a_key_in_an_unstated_tenant():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(ANA)
+        for tenant, payload in (("beta", ANA), ("gamma", BIA), ("acme", ANA), ("beta", ANA)):
+            log.publish(payload, fields={"tenant_id": tenant})
+        assert gaps(log.erase("ana", *ACME, "--json", "--dry-run"), "tenant") == (False, [None])
+        assert gaps(log.erase("ana", "--json"), "tenant") == (False, ["acme", "beta"])
+        assert gaps(log.erase("ana", *ACME, "--json"), "tenant") == (True, []), "in another tenant, she is another person"
+        listed = erase_list(log, "ana", "--yes", "--json")
+        assert not json.loads(listed.out)["complete"] and "tenant beta: line 1" in listed.err and "acme" not in listed.err
+        log.erase("ana", "--tenant", "beta")
+        assert gaps(log.erase("ana", "--json"), "tenant") == (True, [])
+
+
+@tap.only_if(KIND == "sqlite")
+def test_sqlite_s_files_hold_no_erased_text_or_the_result_says_so():
+    with Scene() as scene, contextlib.ExitStack() as stack:
+        log, shop = Log(scene, STRICT), scene.database("shop")
+        for db in (log.db, shop):
+            db.install()
+            for payload in (ANA, BIA):
+                enqueue(db, payload, key=payload["who"])
+            db.run(*WORKER, "erp", "--exec", "sh", "-c", "cat >&2; exit 65")
+            service = stack.enter_context(contextlib.closing(sqlite3.connect(db.path, isolation_level=None)))
+            service.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+        log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": shop.url, "schema": "billing"}]}))
+
+        def files_with(text):
+            """Reading them in this process would drop its SQLite locks."""
+            return subprocess.run(["grep", "-rlF", text, log.folder.path], capture_output=True, check=False).stdout.split()
+        assert len(files_with(SECRET)) == 2
+        assert gaps(log.erase("ana", *ACME, "--json"), "file") == (True, []) and files_with(SECRET) == []
+        service.execute("BEGIN")
+        service.execute("SELECT count(*) FROM billing_outbox_message").fetchall()
+        assert gaps(log.erase("bia", *ACME, "--json"), "file") == (False, ["shop"]) and files_with(BIA["text"])
+        service.execute("COMMIT")
+        log.run("subject", "reapply")
+        assert files_with(BIA["text"]) == []
+
+
+def test_a_list_of_received_messages_is_read_as_csv_and_an_empty_one_needs_a_confirmation():
+    with Scene() as scene:
+        db = scene.app
+        db.install()
+        one, two = enqueue(db, ANA), enqueue(db, BIA)
+        send(db, "cat >/dev/null")
+        reconcile = ("restore", "reconcile", *BILLING, "--destination", "erp", "--since", "1h", "--received", "-")
+        for empty in ("", " \n", "message_id\n"):
+            assert "RECEIVED_EMPTY" in db.run(*reconcile, stdin=empty, status=3).err
+        assert "line 1 " in db.run(*reconcile, stdin=f"{one[1:]}\n{two}", status=3).err
+        assert db.number("SELECT count(*) FROM {p}outbox_receipt") == 0
+        for text in (f'"Message id"\r\n"{one}"\r\n  \r\n"{two}",\r\n', f"id;seq\n{one};1\n\ufeff{two} | 2"):
+            assert "0 lost" in db.run(*reconcile, stdin=text).out
+        assert "2 lost" in db.run(*reconcile, "--allow-empty", stdin="").out
+
+
+if __name__ == "__main__":
+    tap.run(globals())
