@@ -1,5 +1,5 @@
 # release: a database, its roles and a folder, in which any version of the program can be run.
-"""The same commands and SQL on both stores. In SQL, {core} and {p} stand before the log's and the outbox's objects."""
+"""The same commands and SQL on both stores. In SQL, {core} and {p} stand before the log's and the outbox's objects, and {shipping} before a second outbox's."""
 import contextlib
 import http.client
 import json
@@ -127,7 +127,7 @@ class Deployment:
 
     def expand(self, sql):
         mark = "." if self.postgres else "_"
-        return sql.replace("{core}", "core" + mark).replace("{p}", "billing" + mark)
+        return sql.replace("{core}", "core" + mark).replace("{p}", "billing" + mark).replace("{shipping}", "shipping" + mark)
 
     def connect(self):
         return contextlib.closing(sqlite3.connect(self.path / "trilha.db", isolation_level=None, timeout=TIMEOUT_S))
@@ -160,8 +160,10 @@ class Deployment:
         return sorted(row["name"] for row in self.query(query))
 
     def upgrade(self, **more):
-        """What docs/operating/upgrading.md tells an operator to run. Returns the reports of both commands."""
-        return self.json("init", **more) + self.json("outbox", "install", *OUTBOX, **more)
+        """What docs/operating/upgrading.md tells an operator to run. Returns the reports of the commands."""
+        reports = self.json("init", **more)
+        outboxes = ["billing", *["shipping"] * (self.expand("{shipping}outbox_state") in self.tables())]
+        return reports + [row for schema in outboxes for row in self.json("outbox", "install", "--schema", schema, **more)]
 
     def grant_log_roles(self):
         """Role membership is server-wide and so not part of a dump."""

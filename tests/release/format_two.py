@@ -1,10 +1,9 @@
 # release: the data and the surface that 0.2.0 added: sealed fields, the ledger, partitions, the archive and Kafka positions.
 """populate() follows scenario.populate(). It made the fixtures with 0.2.0, and also runs on the current program."""
 import json
-import subprocess
 
 import scenario
-from deployment import OUTBOX, ROOT, records
+from deployment import OUTBOX, records
 from scenario import identifier
 
 WHY = ("--reason", "test")
@@ -12,12 +11,6 @@ COMPLAINTS = (("ana", "archived"), ("bia", "archived and erased"), ("ana", "in t
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/citizen"}}}
 COMPLAINT_TYPE = {"tipo": "complaint.received", "versao": "1.0.0", "descricao": "A citizen's complaint",
                   "schema": {"type": "object", "properties": {"citizen": SEALED, "text": SEALED, "channel": {"type": "string", "x-redacao": "manter"}}}}
-KAFKA = """kafka:
-  brokers: ["{brokers}"]
-  topics: [{{name: orders, types: ["order.*"], partitions: 1}}]
-  forward: {{types: [order.placed], from: start}}
-  consume: {{colonies: [remote]}}
-"""
 SOURCE = "/api/v1/outbox/{source}"
 
 
@@ -41,19 +34,6 @@ def populate(site):
     site.json("subject", "erase", "bia", "--yes", *WHY)
 
 
-def pass_through_kafka(site):
-    """Leaves the forwarder's cursor, a consumer's offset and the ids that it has seen. Only the recording starts a broker."""
-    tool, folder = ROOT / "tools/private-kafka", site.path / "kafka"
-    brokers = subprocess.run([tool, "start", folder], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
-    try:
-        config = ("--config", site.write("kafka.yaml", KAFKA.format(brokers=brokers)))
-        site.run("kafka", "topics", "--create", *config)
-        site.run("kafka", "forward", "--once", *config)
-        site.run("consume", "--colony", "remote", "--type", "order.placed", "--from", "start", "--once", "--each", "--shell", "cat >/dev/null", *config)
-    finally:
-        subprocess.run([tool, "stop", folder], check=True)
-
-
 def complaints(site):
     events = records(site.run("events", "replay", "--type", "complaint.received", "--colony", "triage", "--json").stdout)
     return [(event["payload_estado"], event["payload"].get("text")) for event in events]
@@ -66,7 +46,7 @@ def use(site):
     site.run("archive", "verify")
     again, new = scenario.publish(site, complaint(*COMPLAINTS[0]), complaint("ana", "after the upgrade"))
     assert again["duplicate"] and not new["duplicate"], (again, new)
-    assert site.query("SELECT count(*) AS n FROM {core}kafka_inbox") == [{"n": 6}]
+    assert site.query("SELECT count(*) AS n FROM {core}kafka_inbox WHERE colonia = 'remote'") == [{"n": 6}]
     assert any(row["colonia"] == "remote" and row["tipo"].startswith("kafka:orders/") for row in site.json("consumers", "list"))
 
     ledger = site.read("erasures")

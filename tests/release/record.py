@@ -6,7 +6,9 @@ import re
 import shutil
 import sys
 
+import format_three
 import format_two
+import kafka_data
 import scenario
 import surface
 from deployment import HERE, Deployment
@@ -20,9 +22,11 @@ def save(folder: pathlib.Path, name: str, lines: set[str]) -> None:
 
 
 def save_data(folder: pathlib.Path, site: Deployment) -> None:
+    format_three.expire_ids(site)
     scenario.populate(site)
     format_two.populate(site)
-    format_two.pass_through_kafka(site)
+    format_three.populate(site)
+    kafka_data.populate(site)
     (folder / f"{site.store}.dump").write_text(site.dump(), encoding="utf-8")
     files = folder / f"{site.store}.files"
     shutil.rmtree(files, ignore_errors=True)
@@ -32,6 +36,12 @@ def save_data(folder: pathlib.Path, site: Deployment) -> None:
 
 def without_redundant_nulls(facts: set[str]) -> set[str]:
     return facts - {fact.rpartition(" ")[0] + " null" for fact in facts if not fact.endswith(" null")}
+
+
+def without_timing(facts: set[str]) -> set[str]:
+    """A server's findings depend on the moment of its last poll, so only the names of their members are kept. `trilha doctor` pins the types."""
+    polled = {fact for fact in facts if re.match(r"json GET .*findings\[\]\.", fact)}
+    return facts - polled | {fact.rpartition(" ")[0] + " null" for fact in polled if "actions[]" not in fact}
 
 
 def main(folder: pathlib.Path, tree: pathlib.Path, build: pathlib.Path) -> None:
@@ -48,7 +58,7 @@ def main(folder: pathlib.Path, tree: pathlib.Path, build: pathlib.Path) -> None:
         with Deployment(store, program) as site:
             save_data(folder, site)
         with Deployment(store, program) as site:
-            found[store] = without_redundant_nulls(surface.store_facts(site)[0])
+            found[store] = without_redundant_nulls(without_timing(surface.store_facts(site)[0]))
         answered = {fact.split()[2].partition("?")[0] for fact in found[store] if re.fullmatch(r"route .* answers 20\d", fact)}
         assert documented <= answered, f"no request succeeded on {sorted(documented - answered)}"
     common = found["sqlite"] & found["postgresql"]

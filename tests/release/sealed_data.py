@@ -1,4 +1,4 @@
-# release: a publisher and a consumer of release 0.2.0 beside this version, with sealed fields.
+# release: a publisher and a consumer of an earlier release beside this version, with sealed fields.
 import json
 import uuid
 
@@ -15,7 +15,7 @@ def line(payload, **fields):
     return json.dumps({"tipo": "demand", "origem": "test", "payload": payload, **fields}) + "\n"
 
 
-def roll(store, program, old):
+def roll(store, program, old, release):
     with Deployment(store, program) as site:
         site.variables["TRILHA_ERASURE_LEDGER"] = str(site.path / "ledger")
         site.run("init", program=old)
@@ -37,7 +37,7 @@ def roll(store, program, old):
         site.run("consume", "--colony", "failing", "--type", "demand", "--from", "start", "--once", "--each",
                  "--shell", "echo HIV >&2; exit 1", program=old)
         texts = "SELECT mensagem_erro, pilha_erro FROM {core}dead_letter_queue"
-        assert str(site.query(texts)).count("HIV") == 4
+        assert str(site.query(texts)).count("HIV") == (4 if release == "0.2.0" else 0)  # later releases seal error texts
         if site.postgres:
             site.execute("ANALYZE core.subject_key")
         site.run("init")

@@ -7,7 +7,9 @@ import json
 import re
 import subprocess
 import time
+import urllib.parse
 
+import format_three
 import format_two
 import scenario
 from deployment import HERE, OUTBOX, ROOT, Server, records, until
@@ -148,10 +150,11 @@ def requests():
     yield "POST", SOURCE + "/workers/{worker}/drain", {"reason": "upgrade"}, ""
 
 
-def routes(server, worker, wanted):
+def routes(server, worker, wanted, **more):
+    values = {"source": "billing", "eventId": identifier("unread"), "correlacaoId": CORRELATION, "id": 1, "destination": "erp", "worker": worker,
+              "colonia": "D-4", **{name: urllib.parse.quote(str(value), safe="") for name, value in more.items()}}
     for method, route, body, message in wanted:
-        path = route.format(source="billing", messageId=identifier(message), eventId=identifier("unread"), correlacaoId=CORRELATION, id=1,
-                            destination="erp", worker=worker, colonia="D-4")
+        path = route.format(messageId=identifier(message), **values)
         status, text = server.call(method, path, body, signed(body) if "callbacks" in route else None)
         yield f"route {method} {route} answers {status}"
         yield from members(f"{method} {route}", json.loads(text))
@@ -160,6 +163,7 @@ def routes(server, worker, wanted):
 def monitoring(server):
     until(lambda: server.call("GET", "/readyz", port=server.status_port)[0] == 200, "serve is ready")
     until(lambda: all(part in server.call("GET", "/statusz", port=server.status_port)[1] for part in ('"colonia"', '"value"')), "serve has polled")
+    until(lambda: '"check"' in server.call("GET", "/statusz", port=server.status_port)[1], "serve has findings")
     for path in ("/livez", "/readyz", "/statusz", "/metrics"):
         status, text = server.call("GET", path, port=server.status_port)
         yield f"route GET {path} answers {status}"
@@ -183,6 +187,7 @@ def store_facts(site):
 
     site.observe = observe
     scenario.populate(site)
+    format_two.use_ledger(site)
     site.write("erp.secret", "whsec_" + base64.b64encode(CALLBACK_KEY).decode() + "\n")
     server = Server(site, source_settings=f", callbacks: [{{destination: erp, secret_file: '{site.path}/erp.secret', allow: [127.0.0.0/8]}}]")
     read_commands(site)
@@ -204,4 +209,7 @@ def store_facts(site):
     facts.update(routes(server, worker, format_two.requests()))
     format_two.populate(site)
     format_two.commands(site)
+    format_three.populate(site)
+    format_three.commands(site)
+    facts.update(routes(server, worker, format_three.requests(), **format_three.start_second_instance(site, server)))
     return facts, server

@@ -151,7 +151,8 @@ def nothing_is_lost(site, old, sent_afterwards):
     assert list(dict.fromkeys(old.handled())) == log[log.index("unread"):], (old.handled(), log)
     delivered = dict.fromkeys((int(message["aggregate_sequence"]), message["payload"]["name"]) for message in sent if message["aggregate_key"] == "application")
     assert list(delivered) == list(enumerate([*old.messages, "waiting"], 1)), (delivered, old.messages)
-    assert len(site.json("dlq", "list")) == 3 and [lane["aggregate_key"] for lane in site.json("outbox", "lanes", "--destination", "erp", *OUTBOX)] == ["dead"]
+    assert len(site.json("dlq", "list", "--colony", "D-4")) == 3
+    assert [lane["aggregate_key"] for lane in site.json("outbox", "lanes", "--destination", "erp", *OUTBOX)] == ["dead"]
 
 
 def repair_beside(site, old):
@@ -229,14 +230,14 @@ def test_a_standby_that_adds_a_type_follows_a_released_lease_holder():
         standby.roll(store, PROGRAM, previous().program)
 
 
-@tap.only_if(RELEASE == "0.2.0")
+@tap.only_if(RELEASE != "0.1.0")
 def test_both_releases_open_each_others_sealed_events_on_sqlite():
-    sealed_data.roll("sqlite", PROGRAM, previous().program)
+    sealed_data.roll("sqlite", PROGRAM, previous().program, RELEASE)
 
 
-@tap.only_if(RELEASE == "0.2.0")
+@tap.only_if(RELEASE != "0.1.0")
 def test_both_releases_open_each_others_sealed_events_on_postgresql():
-    sealed_data.roll("postgresql", PROGRAM, previous().program)
+    sealed_data.roll("postgresql", PROGRAM, previous().program, RELEASE)
 
 
 @of_the_first_release

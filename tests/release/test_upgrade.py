@@ -4,7 +4,9 @@ import collections
 import json
 import sys
 
+import format_three
 import format_two
+import kafka_data
 import scenario
 from deployment import OUTBOX, ROOT, Deployment, Server, records, tap
 from scenario import CONSUME, identifier, worker_for
@@ -57,13 +59,13 @@ def use_log(site):
     deprecated, = scenario.publish(site, {**scenario.order("old version"), "versao_schema": "1.0.0"}, status=1)
     assert deprecated["code"] == "EVENT_TYPE_DEPRECATED", deprecated
 
-    letters = site.json("dlq", "list", role="operator")
+    letters = site.json("dlq", "list", "--colony", "D-4", role="operator")
     assert [letter["status"] for letter in letters] == ["pendente", "resolved", "failed_permanent"], letters
     site.run(*CONSUME, "--once", "--each", "--shell", "cat >>handled", role="writer")
     assert [event["payload"]["order"] for event in records(site.read("handled"))] == ["unread", "new"]
     site.run("dlq", "retry", str(letters[2]["id"]), "--reason", "after the upgrade", role="operator")
     site.run("dlq", "reprocess", "--colony", "D-4", "--each", "--shell", "cat >/dev/null", role="writer")
-    assert [letter["status"] for letter in site.json("dlq", "list", role="operator")] == ["resolved"] * 3
+    assert [letter["status"] for letter in site.json("dlq", "list", "--colony", "D-4", role="operator")] == ["resolved"] * 3
     assert "after the upgrade" in site.run("audit", "list", "--json", role="operator").stdout
 
 
@@ -108,7 +110,8 @@ def upgrade_and_use(release):
         before = snapshot(site, tables)
         site.upgrade()
         after = snapshot(site, tables)
-        assert not (found := differences(with_hidden_error_texts(site, before), after)), "\n".join(found)
+        expected = with_hidden_error_texts(site, before) if release in ("0.1.0", "0.2.0") else before
+        assert not (found := differences(expected, after)), "\n".join(found)
 
         folder = ROOT / "sql" / ("postgres" if site.postgres else "sqlite")
         for book, migrations in (("{core}trilha_migration", "migrations"), ("{p}outbox_migration", "outbox")):
@@ -125,6 +128,9 @@ def upgrade_and_use(release):
         # A program compiled against the released headers, on this library.
         assert site.run(program=APPLICATION, stdin="a\nb\n").stdout == "a ok\nb ok\n"
         assert site.query("SELECT count(*) AS n FROM {core}event_log WHERE origem = 'application'") == [{"n": 6}]
+        if release not in ("0.1.0", "0.2.0"):
+            format_three.use(site)
+            kafka_data.use(site)
         if release != "0.1.0":
             format_two.use(site)
         assert site.json("consumers", "retire", "D-4", "--reason", "after the upgrade", "--yes", role="operator")[0]["cursors"] > 0
@@ -136,6 +142,10 @@ def test_a_database_of_the_first_release_is_upgraded_with_every_row_and_then_wor
 
 def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgraded_with_every_row_and_then_works():
     upgrade_and_use("0.2.0")
+
+
+def test_a_database_with_delayed_messages_concurrent_progress_and_waiting_records_is_upgraded_with_every_row_and_then_works():
+    upgrade_and_use("0.3.0")
 
 
 def replace_database(site, release):
