@@ -358,6 +358,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
@@ -2142,6 +2143,7 @@ components:
         untried: {type: integer, minimum: 0}
         first_failed: {type: [string, 'null']}
         unreconciled: {type: integer, minimum: 0, description: 'of the dry run of a discard: heads that need a reconciliation or an override'}
+        old: {type: integer, minimum: 1, description: 'of a retry: heads older than retry_days, which are selected only with allow_old'}
     OutboxRetryMany:
       description: With code, before or both
       anyOf: [{required: [code]}, {required: [before]}]
@@ -2156,6 +2158,7 @@ components:
         before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
+        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
     OutboxDiscardMany:
       description: With code, before or both
       anyOf: [{required: [code]}, {required: [before]}]
@@ -2420,6 +2423,7 @@ components:
       properties:
         destination: {$ref: '#/components/schemas/Source'}
         reason: {type: string, minLength: 1, maxLength: 2000}
+        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
     OutboxDiscard:
       type: object
       required: [destination, reason]
@@ -2758,6 +2762,7 @@ components:
         tenant: {type: string, minLength: 1, maxLength: 300}
         abandon_purged: {type: boolean}
         dry_run: {type: boolean, default: true}
+        allow_old: {type: boolean, description: "also messages older than the source's retry_days, whose effects the receiver may repeat"}
     OutboxResent:
       type: object
       required: [destination, dry_run, selected, messages, lanes, corrected, dead, leased, purged]
@@ -2773,6 +2778,8 @@ components:
         leased: {type: integer, minimum: 0, description: 'lanes that start when a lease has ended'}
         purged: {type: integer, minimum: 0, description: 'aggregates with selected messages that were purged'}
         incomplete: {type: boolean, description: 'present if since reaches back to deleted aggregates, which purged cannot count'}
+        old: {type: integer, minimum: 1, description: 'older than retry_days and not known to be lost; they need allow_old'}
+        erased: {type: integer, minimum: 1, description: 'of the corrected ones: erased, so a conflict counts as a delivery'}
     OutboxAnswer:
       type: object
       required: [destination, at, error_code, status, duration_ms, body]

@@ -183,6 +183,8 @@ export interface Retired {
   paused: boolean;
 }
 export interface OutboxResent {
+  old?: number;
+  erased?: number;
   selected: number;
   messages: number;
   lanes: number;
@@ -205,6 +207,7 @@ export interface OutboxAttemptsRevealed {
   answers: OutboxAnswer[];
 }
 export interface OutboxMany {
+  old?: number;
   unreconciled?: number;
   linhas: OutboxLane[];
   count: number;

@@ -2203,6 +2203,34 @@ BEGIN
     PERFORM "billing".outbox_hint();
 END
 $$;
+CREATE FUNCTION billing.outbox_pass_erased(p_destination smallint, p_aggregate bigint, p_head bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    m record;
+    lane_at tid;
+BEGIN
+    SELECT o.tenant_id, o.aggregate_type, o.aggregate_key INTO m
+    FROM "billing".outbox_message o JOIN "billing".outbox_revision r USING (aggregate_id, aggregate_sequence) JOIN "billing".outbox_destination d ON d.destination = p_destination
+    WHERE o.aggregate_id = p_aggregate AND o.aggregate_sequence = p_head AND o.payload = '{"trilha_apagado":{}}' AND d.name = ANY (string_to_array(r.accepted, ', '))
+        AND NOT EXISTS (SELECT FROM "billing".outbox_receipt f
+            WHERE f.message_id = o.message_id AND f.destination = p_destination AND f.fact = 'Unknown' AND f.recorded_at > r.at);
+    IF NOT FOUND THEN RETURN false; END IF;
+    -- Dead lanes and the others are in different partial indexes.
+    lane_at := coalesce(
+        (SELECT l.ctid FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = m.tenant_id AND l.aggregate_id = p_aggregate AND l.state = 'X'),
+        (SELECT l.ctid FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = m.tenant_id AND l.aggregate_id = p_aggregate AND l.state <> 'X'));
+    UPDATE "billing".outbox_lane l SET state = 'R', head_sequence = p_head + 1, attempts = 0, due_at = clock_timestamp(), error_code = NULL, error_text = NULL, failed_at = NULL
+    WHERE l.ctid = lane_at AND l.head_sequence = p_head AND l.state <> 'L';
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO "billing".outbox_delivery (aggregate_id, destination, sequence_from, sequence_to, delivered_at)
+    VALUES (p_aggregate, p_destination, p_head, p_head, clock_timestamp()) ON CONFLICT DO NOTHING;
+    PERFORM "billing".outbox_lane_park(p_destination, m.tenant_id, m.aggregate_type, m.aggregate_key, p_head + 1);
+    UPDATE "billing".outbox_breaker b SET version = b.version + 1, probe_at = clock_timestamp() WHERE b.destination = p_destination AND b.probe_at > clock_timestamp();
+    RETURN true;
+END
+$$;
 CREATE FUNCTION billing.outbox_path_hold(p_pattern text, p_holder text, p_user text, p_reason text) RETURNS boolean
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2799,7 +2827,10 @@ CREATE FUNCTION billing.outbox_renumber_attempted() RETURNS trigger
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    IF "billing".outbox_is_conflict(NEW.error_code, NEW.error_text) THEN PERFORM "billing".outbox_renumber(NEW.destination, NEW.aggregate_id, NEW.aggregate_sequence); END IF;
+    IF "billing".outbox_is_conflict(NEW.error_code, NEW.error_text) IS NOT TRUE THEN RETURN NULL; END IF;
+    IF NOT "billing".outbox_pass_erased(NEW.destination, NEW.aggregate_id, NEW.aggregate_sequence) THEN
+        PERFORM "billing".outbox_renumber(NEW.destination, NEW.aggregate_id, NEW.aggregate_sequence);
+    END IF;
     RETURN NULL;
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
     RETURN NULL;
@@ -2937,6 +2968,25 @@ BEGIN
     END IF;
     low := CASE WHEN p_lost THEN (SELECT min(x.aggregate_id) - 1 FROM "billing".outbox_lost x WHERE x.destination = d AND x.aggregate_id > p_after) ELSE p_after END;
     SELECT max(a.aggregate_id) INTO high FROM (SELECT g.aggregate_id FROM "billing".outbox_aggregate g WHERE g.aggregate_id > low ORDER BY 1 LIMIT p_limit) a;
+END
+$$;
+CREATE FUNCTION billing.outbox_resend_risks(p_destination text, p_lanes jsonb, p_before timestamp with time zone) RETURNS TABLE(too_old bigint, erased bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    d smallint := "billing".outbox_destination_number(p_destination);
+BEGIN
+    RETURN QUERY SELECT count(*) FILTER (WHERE least(m.created_at, v.delivered_at) < p_before AND NOT EXISTS (SELECT FROM "billing".outbox_lost x
+            WHERE x.destination = d AND x.aggregate_id = v.aggregate_id AND x.aggregate_sequence = v.aggregate_sequence)),
+        count(*) FILTER (WHERE m.payload = '{"trilha_apagado":{}}' AND EXISTS (SELECT FROM "billing".outbox_revision r
+            WHERE r.aggregate_id = v.aggregate_id AND r.aggregate_sequence = v.aggregate_sequence AND r.at > v.delivered_at))
+    FROM jsonb_array_elements(p_lanes) e
+    CROSS JOIN LATERAL (SELECT y.* FROM "billing".outbox_delivered y
+        WHERE y.aggregate_id = (e ->> 0)::bigint AND y.destination = d AND y.aggregate_sequence >= (e ->> 1)::bigint OFFSET 0) v
+    CROSS JOIN LATERAL (SELECT o.created_at, o.payload FROM "billing".outbox_message o
+        WHERE o.aggregate_id = v.aggregate_id AND o.aggregate_sequence = v.aggregate_sequence OFFSET 0) m;
 END
 $$;
 CREATE FUNCTION billing.outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint, p_grants text, p_destination text, p_unsettled bigint, p_missing bigint, p_highest bigint) RETURNS void
@@ -3324,6 +3374,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_position(text, text, text, text)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'inbox_history()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_copy_detach(boolean, text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_resend_risks(text, jsonb, timestamptz)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_pass_erased(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('table', 'inbox_purged', '', 'SELECT', ''),
     ('table', 'inbox_last_purge', '', 'SELECT', ''),
     ('function', 'inbox_mark_purged()', '', 'EXECUTE', ''),

@@ -602,6 +602,26 @@ CREATE TRIGGER billing_outbox_enqueue_delayed_insert INSTEAD OF INSERT ON billin
     DELETE FROM billing_outbox_delayed WHERE tenant_id = NEW.tenant_id AND delay_key = NEW.delay_key AND id < (SELECT max(d.id) FROM billing_outbox_delayed d);
 END;
 
+CREATE VIEW billing_outbox_erased_conflict AS
+SELECT l.destination, l.aggregate_id, l.head_sequence, l.failed_us FROM billing_outbox_lane l
+WHERE (l.error_code IN ('AGGREGATE_SEQUENCE_REUSED', 'INBOX_CONFLICT', 'COMMAND_REFUSED')
+        OR (l.error_code = 'WEBHOOK_REFUSED' AND (l.error_text LIKE '%answered 409%' OR l.error_text LIKE '%answered 422%')))
+    AND l.state <> 'L' AND EXISTS (SELECT 1 FROM billing_outbox_revision r CROSS JOIN billing_outbox_message m CROSS JOIN billing_outbox_destination d
+        WHERE r.aggregate_id = l.aggregate_id AND r.aggregate_sequence = l.head_sequence AND m.message_id = r.message_id AND m.payload = '{"trilha_apagado":{}}'
+            AND d.destination = l.destination AND instr(', ' || r.accepted || ',', ', ' || d.name || ',') > 0
+            AND NOT EXISTS (SELECT 1 FROM billing_outbox_receipt f
+                WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.fact = 'Unknown' AND f.recorded_us > r.at_us));
+
+CREATE TRIGGER billing_outbox_erased_conflict_passes INSTEAD OF DELETE ON billing_outbox_erased_conflict BEGIN
+    INSERT INTO billing_outbox_delivery (aggregate_id, destination, sequence_from, sequence_to, delivered_us)
+    VALUES (OLD.aggregate_id, OLD.destination, OLD.head_sequence, OLD.head_sequence, OLD.failed_us) ON CONFLICT DO NOTHING;
+    UPDATE billing_outbox_lane SET state = 'R', head_sequence = head_sequence + 1, attempts = 0, due_us = OLD.failed_us, error_code = NULL, error_text = NULL, failed_us = NULL
+    WHERE destination = OLD.destination AND aggregate_id = OLD.aggregate_id;
+    DELETE FROM billing_outbox_lane WHERE destination = OLD.destination AND aggregate_id = OLD.aggregate_id AND NOT EXISTS (SELECT 1 FROM billing_outbox_message m
+        WHERE m.aggregate_id = OLD.aggregate_id AND m.aggregate_sequence > OLD.head_sequence AND (m.destinations >> OLD.destination) & 1 = 1);
+    UPDATE billing_outbox_breaker SET version = version + 1, probe_us = OLD.failed_us WHERE destination = OLD.destination AND probe_us > OLD.failed_us;
+END;
+
 CREATE TABLE billing_outbox_fencing (
     id    INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
     token INTEGER NOT NULL
@@ -696,6 +716,7 @@ END;
 
 CREATE TRIGGER billing_outbox_lane_renumbers AFTER UPDATE OF failed_us ON billing_outbox_lane
 WHEN NEW.failed_us IS NOT NULL AND NEW.failed_us IS NOT OLD.failed_us BEGIN
+    DELETE FROM billing_outbox_erased_conflict WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
     UPDATE billing_outbox_conflict SET step = step WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
 END;
 

@@ -86,6 +86,7 @@ enum {
   /* Resends, in queries/resend.sql. Each starts with the destination; times are numbers. */ \
   X(resend_range, false, "nn") /* after this aggregate, limit, lost only, message: (low, high]; no row: unknown destination */ \
   X(resend_plan, false, "nnnnnnnn") /* low, high, tenant, since, lost only, message */ \
+  X(resend_risks, false, "nn") /* lanes as JSON, time: messages from before it, messages erased since their delivery */ \
   X(resend, true, "nn") /* lanes as JSON, user, reason, now: aggregate and new head of each lane that it handled */ \
   X(delivered_page, false, "nnnutttn") /* since, after this aggregate, run and sequence, high, limit */ \
   X(purged_page, false, "nnnutttn") /* since, low, high */ \

@@ -52,6 +52,25 @@ const discardNeeds = (unreconciled, all) =>
       )
     : all && t('There is nothing to reconcile: only a reason is needed.', 'Não há nada a conciliar: basta um motivo.');
 
+/** The consent to send old messages. It appears once the server has counted some in `v.old`.
+ * @param {Values} v @returns {NonNullable<Action['fields']>} */
+export const oldFields = (v) =>
+  Number(v.old) > 0
+    ? [
+        {
+          name: 'allow_old',
+          kind: 'checkbox',
+          label: t(
+            `Include messages older than retry_days (${number(Number(v.old))}), although the receiver may repeat their effects`,
+            `Incluir mensagens mais antigas que retry_days (${number(Number(v.old))}), embora o destino possa repetir seus efeitos`,
+          ),
+        },
+      ]
+    : [];
+
+/** @param {Values} v */
+export const oldMembers = (v) => (v.allow_old ? { allow_old: true } : {});
+
 /** Retries or discards a group's heads: never more than the preview announced, and none that failed after it.
  * @param {Values} v @param {'retry' | 'discard'} verb @returns {Pick<Action, 'preview' | 'run'>} */
 function bulk(v, verb) {
@@ -60,18 +79,19 @@ function bulk(v, verb) {
     async preview() {
       v.before = new Date(now()).toISOString();
       /** @type {OutboxMany} */
-      const { linhas, unreconciled } = await post(outbox(v.source, verb), {
-        ...selection(),
-        limit: BULK_ROWS,
-        ...DRY_RUN,
-      });
+      const {
+        linhas,
+        unreconciled,
+        old = 0,
+      } = await post(outbox(v.source, verb), { ...selection(), limit: BULK_ROWS, ...DRY_RUN });
       const all = linhas.length < BULK_ROWS,
         total = all ? linhas.length : Math.max(BULK_ROWS, Number(v.lanes));
       const behind = messages(linhas.reduce((sum, lane) => sum + lane.behind, 0));
-      v.left = String(total);
+      v.old = String(old);
+      v.left = String(all ? total + old : total);
       v.done = '0';
       return {
-        possible: total > 0,
+        possible: total + old > 0,
         body: [
           t('This changes the head of ', 'Isto altera a primeira mensagem de '),
           e('strong', lanes(total)),
@@ -90,7 +110,7 @@ function bulk(v, verb) {
           /** @type {OutboxMany} */
           const result = await post(outbox(v.source, verb), {
             ...selection(),
-            ...(verb === 'discard' && discardMembers(v)),
+            ...(verb === 'discard' ? discardMembers(v) : oldMembers(v)),
             limit,
             reason: v.reason,
             dry_run: false,
@@ -201,10 +221,16 @@ export const outboxActions = {
       ),
     ],
     confirm: t('Retry', 'Repetir'),
-    run: () =>
-      post(message(v, 'retry'), { destination: v.destination, reason: v.reason }).then(() =>
-        t('Queued for delivery.', 'Mensagem à espera de envio.'),
-      ),
+    fields: oldFields(v),
+    async run() {
+      try {
+        await post(message(v, 'retry'), { destination: v.destination, reason: v.reason, ...oldMembers(v) });
+      } catch (error) {
+        if (error instanceof ApiError && error.code === 'MESSAGE_TOO_OLD') v.old = '1';
+        throw error;
+      }
+      return t('Queued for delivery.', 'Mensagem à espera de envio.');
+    },
   }),
   discard: (v) => ({
     title: t('Discard this message', 'Descartar esta mensagem'),
@@ -227,6 +253,7 @@ export const outboxActions = {
     title: t('Retry these lanes', 'Repetir estas faixas'),
     text: target(v),
     confirm: t('Retry', 'Repetir'),
+    fields: oldFields(v),
     ...bulk(v, 'retry'),
   }),
   discardGroup: (v) => ({

@@ -7,6 +7,7 @@ import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
 import { count, deadLetters, events, lanes, messages, number, t } from '../core/words.js';
+import { oldFields, oldMembers } from './outbox.js';
 
 /** Reveals a message's error texts and answers, which is audited. Returns them as JSON text. @param {Values} v */
 export const revealAnswers = async (v) =>
@@ -84,9 +85,14 @@ function resendPreview(r) {
           'Mensagens posteriores dos mesmos agregados, também enviadas para manter a ordem',
         ),
         item(
-          r.corrected,
+          r.corrected - (r.erased ?? 0),
           'Corrected since their delivery; an inbox that has the earlier content reports a conflict',
           'Corrigidas após a entrega; um inbox com o conteúdo anterior acusa conflito',
+        ),
+        item(
+          r.erased ?? 0,
+          'Erased since their delivery; a conflict counts as delivered',
+          'Apagadas após a entrega; um conflito conta como entrega',
         ),
         item(r.dead, 'Dead messages that get new attempts', 'Mensagens mortas que ganham novas tentativas'),
         item(
@@ -128,10 +134,15 @@ function resend(v, selection) {
   const path = outbox(v.source, 'destinations', v.destination, 'resend');
   return {
     confirm: t('Send again', 'Enviar de novo'),
-    preview: async () => resendPreview(await post(path, { ...selection(), ...DRY_RUN })),
+    async preview() {
+      /** @type {OutboxResent} */
+      const counts = await post(path, { ...selection(), ...DRY_RUN });
+      v.old = String(counts.old ?? 0);
+      return resendPreview(counts);
+    },
     async run() {
       /** @type {OutboxResent} */
-      const result = await post(path, { ...selection(), reason: v.reason, dry_run: false });
+      const result = await post(path, { ...selection(), ...oldMembers(v), reason: v.reason, dry_run: false });
       return t(
         `Queued again: ${messages(result.messages)}.`,
         `De novo à espera de envio: ${messages(result.messages)}.`,
@@ -202,6 +213,7 @@ export const repairActions = {
   resendMessage: (v) => ({
     title: t('Send this message again', 'Enviar esta mensagem de novo'),
     text: facts([t('Message', 'Mensagem'), code(v.id)], [t('Destination', 'Destino'), v.destination]),
+    fields: oldFields(v),
     ...resend(v, () => ({ message_id: v.id, tenant: v.tenant })),
   }),
   resendSince: (v) => ({
@@ -216,6 +228,7 @@ export const repairActions = {
           'Um instante no seu fuso como 15/06/2026 10:30, ou 2h para esse tempo atrás.',
         ),
       },
+      ...oldFields(v),
     ],
     previewsFields: true,
     ...resend(v, () => ({

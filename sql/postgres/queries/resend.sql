@@ -9,6 +9,10 @@ SELECT f.low, f.high FROM {{p}}outbox_resend_range($1::text, $2::int8, $3::int8,
 SELECT f.aggregate_id, f.first_sequence, f.selected, f.messages, f.corrected, f.dead, f.leased, f.purged
 FROM {{p}}outbox_resend_plan($1::text, $2::int8, $3::int8, $4::text, timestamptz 'epoch' + $5::int8 * interval '1 microsecond', $6::int8 <> 0, $7::uuid) f;
 
+-- name: resend_risks
+-- The function's source names its locks and index.
+SELECT f.too_old, f.erased FROM {{p}}outbox_resend_risks($1::text, $2::text::jsonb, timestamptz 'epoch' + $3::int8 * interval '1 microsecond') f;
+
 -- name: resend
 -- The function's migration names its locks and index. $5 is for SQLite.
 SELECT f.aggregate, f.head, $5::int8 FROM {{p}}outbox_resend($1::text, $2::text::jsonb, $3::text, $4::text) f;

@@ -30,6 +30,16 @@ LEFT JOIN {{p}}outbox_purged_last p ON ?7 IS NULL AND p.aggregate_id = a.aggrega
 WHERE d.name = ?1 AND a.aggregate_id > ?2 AND a.aggregate_id <= ?3 AND (?4 IS NULL OR +a.tenant_id = ?4) AND (c.first IS NOT NULL OR p.aggregate_id IS NOT NULL)
 ORDER BY a.aggregate_id;
 
+-- name: resend_risks
+-- No locks. Index: the primary keys.
+SELECT count(*) FILTER (WHERE min(m.created_us, v.delivered_us) < ?3 AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_lost x
+        WHERE x.destination = v.destination AND x.aggregate_id = v.aggregate_id AND x.aggregate_sequence = v.aggregate_sequence)),
+    count(*) FILTER (WHERE EXISTS (SELECT 1 FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = v.aggregate_id AND r.aggregate_sequence = v.aggregate_sequence AND r.at_us > v.delivered_us) AND m.payload = '{"trilha_apagado":{}}')
+FROM json_each(?2) j CROSS JOIN {{p}}outbox_delivered v CROSS JOIN {{p}}outbox_message m
+WHERE v.aggregate_id = json_extract(j.value, '$[0]') AND v.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1)
+    AND v.aggregate_sequence >= json_extract(j.value, '$[1]') AND m.aggregate_id = v.aggregate_id AND m.aggregate_sequence = v.aggregate_sequence;
+
 -- name: resend
 -- Needs the write transaction. Index: the primary keys. The audit rows come first and name the lanes for the other statements: those of this call are among
 -- the newest, and have the time ?5. A worker goes on sending what it has fetched until its lease ends, so a live lease is fenced and left to run out.

@@ -12,6 +12,8 @@ void trilha_view_resend(trilha_buffer *out, const trilha_outbox_resend_options *
   trilha_view_number(out, "dead", counts->dead);
   trilha_view_number(out, "leased", counts->leased);
   trilha_view_number(out, "purged", counts->purged);
+  if (counts->old != 0) trilha_view_number(out, "old", counts->old);
+  if (counts->erased != 0) trilha_view_number(out, "erased", counts->erased);
   if (counts->incomplete) trilha_view_bool(out, "incomplete", true);
 }
 

@@ -5,10 +5,13 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/moment.h"
+#include "base/sized.h"
 #include "base/uuid.h"
 #include "json/json.h"
 #include "outbox/delayed.h"
 #include "outbox/outbox.h"
+#include "outbox/resend.h"
+#include "trilha/resend.h"
 
 enum { LANES_DEFAULT = 100 };
 
@@ -195,11 +198,23 @@ typedef struct selected {
   size_t count;
   trilha_outbox_lane_visit visit;
   void *user;
+  size_t limit;
+  int64_t old_before_us, old; /* 0: no message is old; how many were */
+  bool leaves_old;
 } selected;
+
+/* Counts an old message, and returns whether it stays dead. */
+static bool is_left(selected *s, trilha_text created_at) {
+  int64_t us = 0;
+  if (s->old_before_us == 0 || !trilha_timestamp_parse(created_at, &us) || us >= s->old_before_us) return false;
+  s->old++;
+  return s->leaves_old;
+}
 
 static trilha_status select_lane(void *user, const trilha_outbox_lane *lane) {
   selected *s = user;
   if (lane->message_id.size != TRILHA_UUID_TEXT_SIZE - 1) return TRILHA_OK;
+  if (s->count == s->limit || is_left(s, lane->head_at)) return TRILHA_OK;
   memcpy(s->ids[s->count], lane->message_id.data, lane->message_id.size);
   s->ids[s->count++][lane->message_id.size] = '\0';
   return s->visit == NULL ? TRILHA_OK : s->visit(s->user, lane);
@@ -263,6 +278,8 @@ static trilha_status operate_all(trilha_outbox *outbox, const trilha_outbox_lane
   each.destination = asked.destination;
   s->ids = calloc((size_t)asked.limit, sizeof *s->ids);
   if (s->ids == NULL) return trilha_error_no_memory(error);
+  s->limit = (size_t)asked.limit;
+  if (s->leaves_old) asked.limit = TRILHA_OUTBOX_LANES_MAX; /* old heads must not use up the limit */
   status = trilha_outbox_lanes(outbox, &asked, select_lane, s, error);
   if (status == TRILHA_OK) {
     ret_tally->selected = (int64_t)s->count;
@@ -279,6 +296,39 @@ trilha_status trilha_outbox_retry_all(trilha_outbox *outbox, const trilha_outbox
                                       trilha_error *error) {
   selected s = {.visit = visit, .user = user};
   return operate_all(outbox, selection, operation, false, dry_run, &s, ret_tally, error);
+}
+
+typedef struct one_message {
+  selected *s;
+  trilha_text destination;
+  bool left;
+} one_message;
+
+static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
+  one_message *one = user;
+  if (trilha_text_equal(entry->destination, one->destination) && trilha_text_is(entry->status, "DeadLettered"))
+    one->left = is_left(one->s, entry->created_at);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_outbox_retry_options *options,
+                                         trilha_outbox_tally *ret_tally, int64_t *ret_old, trilha_error *error) {
+  trilha_outbox_retry_options o;
+  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_outbox_retry_options", error);
+  if (status != TRILHA_OK) return status;
+  if (o.operation == NULL || ret_old == NULL) return trilha_outbox_missing(error, "the operation and ret_old");
+  selected s = {.visit = o.visit,
+                .user = o.user,
+                .old_before_us = trilha_resend_old_before_us(o.retry_ms),
+                .leaves_old = !o.allow_old};
+  one_message one = {&s, o.operation->destination};
+  status = o.selection != NULL ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
+                               : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
+  *ret_old = s.old;
+  if (status != TRILHA_OK || o.dry_run) return status;
+  if (o.selection == NULL)
+    return one.left ? trilha_resend_refuse_old(1, error) : operate(outbox, o.operation, false, error);
+  return s.count == 0 && s.old != 0 ? trilha_resend_refuse_old(s.old, error) : TRILHA_OK;
 }
 
 trilha_status trilha_outbox_discard_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,

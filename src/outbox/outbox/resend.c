@@ -37,6 +37,19 @@ trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilh
   return TRILHA_OK;
 }
 
+int64_t trilha_resend_old_before_us(int64_t retry_ms) {
+  const int64_t now_ms = trilha_clock_wall_us() / 1000;
+  return retry_ms <= 0 || retry_ms > now_ms ? 0 : (now_ms - retry_ms) * 1000;
+}
+
+trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err) {
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "MESSAGE_TOO_OLD",
+      "messages older than retry_days: %lld. The receiver may have forgotten their ids and would then repeat their "
+      "effects, so nothing was changed. Check the receiver, then add --allow-old (allow_old in the API)",
+      (long long)count);
+}
+
 /* --- one range ------------------------------------------------------------------------------------------------ */
 
 typedef struct planned_lane {
@@ -97,17 +110,40 @@ static trilha_status keep_head(void *user, const trilha_cell *row, trilha_error 
   return TRILHA_OK;
 }
 
-/* One transaction. It handles the first lane, and the others unless a producer holds their aggregates. */
-static trilha_status move_heads(resend *r, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED json;
-  trilha_buffer_init(&json, 0);
-  if (r->count == 0) trilha_buffer_add_char(&json, '[');
+static void write_lanes(const resend *r, trilha_buffer *json) {
+  if (r->count == 0) trilha_buffer_add_char(json, '[');
   for (size_t i = 0; i < r->count; i++) {
     const planned_lane *lane = &r->lanes[i];
-    trilha_buffer_add_format(&json, "%c[%lld,%lld,%d]", i == 0 ? '[' : ',', (long long)lane->aggregate_id,
+    trilha_buffer_add_format(json, "%c[%lld,%lld,%d]", i == 0 ? '[' : ',', (long long)lane->aggregate_id,
                              (long long)(lane->first > 0 ? lane->first : INT64_MAX), abandons(r, lane));
   }
-  trilha_buffer_add_char(&json, ']');
+  trilha_buffer_add_char(json, ']');
+}
+
+static trilha_status add_risks(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_outbox_resend_counts *counts = user;
+  counts->old += row[0].number;
+  counts->erased += row[1].number;
+  return TRILHA_OK;
+}
+
+static trilha_status count_risks(resend *r, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_error own = {0};
+  write_lanes(r, &json);
+  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(trilha_buffer_text(&json)),
+                                 trilha_value_number(trilha_resend_old_before_us(r->options.retry_ms))};
+  trilha_status status = trilha_buffer_check(&json, &own);
+  if (status == TRILHA_OK) status = TRILHA_RESEND_RUN(r->outbox, resend_risks, values, add_risks, &r->counts, &own);
+  /* An outbox that is not upgraded cannot count them, and resends as release 0.3.0 did. */
+  if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
+  return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
+}
+
+/* One transaction. It handles the first lane, and the others unless a producer holds their aggregates. */
+static trilha_status move_heads(resend *r, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  write_lanes(r, &json);
   const int64_t now_us = trilha_clock_wall_us();
   r->now_us = now_us > r->now_us ? now_us : r->now_us + 1; /* identifies the transaction's audit rows */
   const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(trilha_buffer_text(&json)),
@@ -146,6 +182,7 @@ static void count_handled(resend *r) {
 
 static trilha_status resend_range(resend *r, trilha_error *err) {
   trilha_status status = plan(r, err);
+  if (status == TRILHA_OK && r->count != 0) status = count_risks(r, err);
   for (size_t i = 0; i < r->count; i++) {
     planned_lane *lane = &r->lanes[i];
     lane->handled = r->options.dry_run || (lane->first == 0 && !abandons(r, lane));
@@ -233,6 +270,22 @@ static trilha_status check_complete(resend *r, trilha_error *err) {
   return trilha_statement_on_outbox(r->outbox->store, &call, err);
 }
 
+/* Reads every range before the first one is changed. */
+static trilha_status check_age(resend *r, trilha_error *err) {
+  if (r->options.dry_run || r->options.allow_old || r->options.retry_ms <= 0) return TRILHA_OK;
+  const trilha_aggregate_range start = r->range;
+  trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
+  while (status == TRILHA_OK && !r->range.ended) {
+    status = plan(r, err);
+    if (status == TRILHA_OK && r->count != 0) status = count_risks(r, err);
+    if (status == TRILHA_OK) status = trilha_aggregate_range_next(r->outbox, &r->range, err);
+  }
+  r->range = start;
+  r->count = 0;
+  r->counts.erased = 0;
+  return status == TRILHA_OK && r->counts.old != 0 ? trilha_resend_refuse_old(r->counts.old, err) : status;
+}
+
 static trilha_status run(resend *r, trilha_error *err) {
   trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
   while (status == TRILHA_OK && !r->range.ended) {
@@ -260,7 +313,8 @@ trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_re
   trilha_status status = trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, error);
   if (status == TRILHA_OK) status = read_options(r, options, id, error);
   if (status == TRILHA_OK) {
-    status = run(r, error);
+    status = check_age(r, error);
+    if (status == TRILHA_OK) status = run(r, error);
     (void)!trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, NULL); /* its size was accepted above */
   }
   free(r);

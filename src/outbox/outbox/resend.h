@@ -22,6 +22,11 @@ trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregat
 /* USAGE (RESEND_OPTIONS) unless `since` is an ISO-8601 time. A time before 1970 gives 0. */
 trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) TRILHA_MUST_USE;
 
+/* The time before which a message is old; 0: none is. */
+int64_t trilha_resend_old_before_us(int64_t retry_ms);
+/* Returns CONFLICT (MESSAGE_TOO_OLD). */
+trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err);
+
 #define TRILHA_RESEND_RUN(outbox, statement, values, visit, user, err)                                    \
   trilha_statement_on_outbox((outbox)->store,                                                             \
                              &(trilha_statement_call){TRILHA_STATEMENT_##statement, values,               \

@@ -160,3 +160,9 @@ const trilha_config_source *trilha_config_outbox(const trilha_config *config, tr
 void trilha_config_source_show(const trilha_config_source *source, trilha_buffer *out) {
   trilha_config_show_url(source->store, out);
 }
+
+int64_t trilha_config_retry_ms(const trilha_config_source *source) {
+  enum { DEFAULT_DAYS = 30, MS_PER_DAY = 86400000 }; /* the default is that of docs/trilha.schema.json */
+  const int64_t days = source == NULL ? DEFAULT_DAYS : source->retry_days;
+  return days == 0 ? 1 : days * MS_PER_DAY;
+}

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "serve/serve_internal.h"
+#include "trilha/resend.h"
 #include "view/outbox.h"
 #include "view/repair.h"
 
@@ -25,7 +26,9 @@ static void act(trilha_call *call, trilha_member *members, size_t count, trilha_
 /* --- retry and discard of one ------------------------------------------------------------------------------------ */
 
 enum { ONE_DESTINATION, ONE_REASON, ONE_RECONCILIATION, ONE_OVERRIDE, ONE_COUNT };
-enum { RETRY_COUNT = ONE_REASON + 1 };
+/* After the reason, a retry has its own member instead of those of a discard. */
+enum { RETRY_ALLOW_OLD = ONE_REASON + 1, RETRY_COUNT };
+static const trilha_member ALLOW_OLD = {.name = "allow_old", .kind = TRILHA_MEMBER_BOOLEAN};
 
 #define ONE_MEMBERS                                                                                       \
   {                                                                                                       \
@@ -45,14 +48,24 @@ static trilha_outbox_operation operation_of(const trilha_call *call, const trilh
                                    .override_reconciliation = m[ONE_OVERRIDE].truth};
 }
 
+static trilha_outbox_retry_options retry_options_of(const trilha_call *call, const trilha_member *m,
+                                                    const trilha_outbox_operation *operation) {
+  return (trilha_outbox_retry_options){.size = sizeof(trilha_outbox_retry_options),
+                                       .operation = operation,
+                                       .retry_ms = trilha_sources_retry_ms(call->serve->sources, call->operands[0]),
+                                       .allow_old = m[RETRY_ALLOW_OLD].truth};
+}
+
 static trilha_status operate_one(trilha_call *call, trilha_outbox *outbox, const trilha_member *m, bool discard,
                                  trilha_error *error) {
   trilha_outbox_operation operation = operation_of(call, m);
   operation.message_id = call->operands[1];
+  const trilha_outbox_retry_options options = retry_options_of(call, m, &operation);
+  int64_t old = 0;
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK)
-    status =
-        discard ? trilha_outbox_discard(outbox, &operation, error) : trilha_outbox_retry(outbox, &operation, error);
+    status = discard ? trilha_outbox_discard(outbox, &operation, error)
+                     : trilha_outbox_retry_recent(outbox, &options, NULL, &old, error);
   if (status != TRILHA_OK) return status;
   TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_operated, &operation, discard);
   return TRILHA_OK;
@@ -68,6 +81,7 @@ static trilha_status discard(trilha_call *call, trilha_outbox *outbox, void *use
 
 void trilha_api_outbox_retry(trilha_call *call) {
   trilha_member m[ONE_COUNT] = ONE_MEMBERS;
+  m[RETRY_ALLOW_OLD] = ALLOW_OLD;
   act(call, m, RETRY_COUNT, retry);
 }
 
@@ -113,12 +127,19 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
   selected_lanes *selected = calloc(1, sizeof *selected);
   if (selected == NULL) return trilha_error_no_memory(error);
   selected->out = out;
+  int64_t old = 0;
+  trilha_outbox_retry_options options = retry_options_of(call, m + MANY_ONE, &operation);
+  options.selection = &selection;
+  options.dry_run = dry_run;
+  options.visit = add_selected;
+  options.user = selected;
   trilha_view_open_list(out);
   trilha_status status =
       discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error)
-              : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error);
+              : trilha_outbox_retry_recent(outbox, &options, t, &old, error);
   trilha_view_close_array(out);
   trilha_view_tally(out, t, dry_run);
+  if (old != 0) trilha_view_number(out, "old", old);
   if (status == TRILHA_OK && discard && dry_run) {
     int64_t unreconciled = 0;
     status = trilha_outbox_count_unreconciled(outbox, operation.destination, selected->heads.ids, selected->heads.count,
@@ -158,6 +179,7 @@ static void act_on_many(trilha_call *call, size_t count, trilha_outbox_work work
               }};
   trilha_json_document *document = NULL;
   memcpy(all.m + MANY_ONE, one, sizeof one);
+  if (work == retry_many) all.m[MANY_ONE + RETRY_ALLOW_OLD] = ALLOW_OLD;
   if (!trilha_api_no_parameters(call)) return;
   bool read = trilha_api_body(call, all.m, count, &document);
   if (read && !all.m[MANY_CODE].given && !all.m[MANY_BEFORE].given) {

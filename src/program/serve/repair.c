@@ -102,6 +102,7 @@ enum {
   RESEND_LOST,
   RESEND_TENANT,
   RESEND_ABANDON,
+  RESEND_ALLOW_OLD,
   RESEND_MEMBERS
 };
 
@@ -113,16 +114,19 @@ static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user
     return trilha_error_set(error, TRILHA_USAGE, "RESEND_OPTIONS", "since must be %s",
                             trilha_moment_expected(m[RESEND_SINCE].text));
   trilha_timestamp_format(since_us < 0 ? 0 : since_us, since);
-  const trilha_outbox_resend_options options = {.size = sizeof options,
-                                                .destination = call->operands[1],
-                                                .message_id = m[RESEND_MESSAGE].text,
-                                                .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
-                                                .lost = m[RESEND_LOST].truth,
-                                                .tenant_id = m[RESEND_TENANT].text,
-                                                .abandon_purged = m[RESEND_ABANDON].truth,
-                                                .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
-                                                .user = subject_of(call),
-                                                .reason = m[RESEND_REASON].text};
+  const trilha_outbox_resend_options options = {
+      .size = sizeof options,
+      .destination = call->operands[1],
+      .message_id = m[RESEND_MESSAGE].text,
+      .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
+      .lost = m[RESEND_LOST].truth,
+      .tenant_id = m[RESEND_TENANT].text,
+      .abandon_purged = m[RESEND_ABANDON].truth,
+      .retry_ms = trilha_sources_retry_ms(call->serve->sources, call->operands[0]),
+      .allow_old = m[RESEND_ALLOW_OLD].truth,
+      .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
+      .user = subject_of(call),
+      .reason = m[RESEND_REASON].text};
   trilha_outbox_resend_counts counts = {.size = sizeof counts};
   trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
   if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
@@ -136,6 +140,7 @@ void trilha_api_outbox_resend(trilha_call *call) {
                                      [RESEND_SINCE] = {.name = "since", .chars_max = SHORT_CHARS},
                                      [RESEND_LOST] = {.name = "lost", .kind = TRILHA_MEMBER_BOOLEAN},
                                      [RESEND_TENANT] = {.name = "tenant", .chars_max = NAME_CHARS},
+                                     [RESEND_ALLOW_OLD] = {.name = "allow_old", .kind = TRILHA_MEMBER_BOOLEAN},
                                      [RESEND_ABANDON] = {.name = "abandon_purged", .kind = TRILHA_MEMBER_BOOLEAN}};
   trilha_json_document *document = NULL;
   if (trilha_api_no_parameters(call) && trilha_api_body(call, m, RESEND_MEMBERS, &document) &&

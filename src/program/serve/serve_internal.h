@@ -201,6 +201,7 @@ trilha_status trilha_sources_check(trilha_sources *sources, trilha_text name, tr
 
 /* Whether there is one of this name. */
 bool trilha_sources_know(trilha_sources *sources, trilha_text name);
+int64_t trilha_sources_retry_ms(trilha_sources *all, trilha_text name);
 
 /* --- counters (metrics.c) ---------------------------------------------------------------------------------------- */
 

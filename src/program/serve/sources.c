@@ -124,6 +124,11 @@ static served *find(trilha_sources *all, trilha_text name) {
   return NULL;
 }
 
+int64_t trilha_sources_retry_ms(trilha_sources *all, trilha_text name) {
+  const served *found = find(all, name);
+  return trilha_config_retry_ms(found == NULL ? NULL : &found->source);
+}
+
 bool trilha_sources_know(trilha_sources *all, trilha_text name) {
   return find(all, name) != NULL;
 }

@@ -113,6 +113,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227232100_outbox_retention.sql',
     '../../../sql/sqlite/outbox/20261227232200_outbox_destination_slots.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/outbox/20261231090000_outbox_erased_resend.sql',
     '../../../sql/sqlite/outbox/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

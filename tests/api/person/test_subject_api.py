@@ -46,6 +46,12 @@ def test_an_operator_reports_exports_and_erases_within_the_tenants_of_the_token(
         assert {row["action"] for row in trail} >= {"trilha.subject.reported", "trilha.subject.exported", "trilha.subject.erased"}
         assert {row["user"] for row in trail} == {"bia"} and WHO not in json.dumps(trail)
 
+        assert server.store.run("publish", "--type", "a", "--origin", "app", stdin=payload).status == 0
+        untenanted = ask("erase", everyone)
+        assert not untenanted["complete"] and [r["tenant_id"] for r in untenanted["records"] if r["kind"] == "tenant"] == ["beta"]
+        assert not ask("report", everyone, tenant="acme")["complete"] and ask("report", acme)["complete"], "a tenant learns nothing of the others"
+        ask("erase", everyone, dry_run=False)
+
         configure("sources: [{name: shop, store: 'sqlite:hidden-path.db'}]\n")
         problem = ask("report", everyone, 503, tenant="beta")
         assert problem["code"] == "SUBJECT_INCOMPLETE" and "hidden-path" not in json.dumps(problem)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { Site, TIMEOUT_MS, launchBrowser, show, until } from './site.mjs';
 
@@ -64,6 +65,35 @@ const cases = {
     await confirm('Send again');
     await settled(8);
     assert.deepEqual(delivered(), [1, 2, 3, 2, 3, 1, 2, 3]);
+  },
+
+  async an_old_message_is_retried_and_sent_again_only_with_consent() {
+    const id = site.enqueue('acme', 'old', '{"n": 4, "note": "refused"}'), consent = page.getByLabel('Include messages older than retry_days (1)');
+    const reaches = (status) => until(() => rows(`outbox show ${id}`).some((row) => row.destination === 'erp' && row.status === status));
+    const guards = "FROM sqlite_master WHERE tbl_name = 'billing_outbox_message' AND sql LIKE '%BEFORE UPDATE%'";
+    site.sql('', `BEGIN IMMEDIATE; ${site.sql('', `SELECT 'DROP TRIGGER ' || name || ';' ${guards}`)}
+      UPDATE billing_outbox_message SET created_us = created_us - 31 * 86400000000 WHERE message_id = '${id}'; ${site.sql('', `SELECT sql || ';' ${guards}`)} COMMIT`);
+    await reaches('DeadLettered');
+    await show(page, 'lanes?destination=erp');
+    await button(page, 'Retry all').click();
+    await consent.check();
+    await confirm('Retry');
+    await see(page, 'Retried: 1.');
+    await reaches('DeadLettered');
+    site.write('fixed', '');
+    await show(page, `message?id=${id}`);
+    await button(page, 'Retry').click();
+    await page.getByLabel('Reason').fill('ticket 12');
+    await button(dialog, 'Retry').click();
+    await consent.check();
+    await confirm('Retry');
+    await reaches('Dispatched');
+    await reload(`message?id=${id}`);
+    await button(page, 'Send again').click();
+    await consent.check();
+    await confirm('Send again');
+    await until(() => delivered().filter((n) => n === 4).length === 2);
+    rmSync(`${site.folder}/fixed`);
   },
 
   async one_dead_letter_and_then_the_counted_ones_of_a_group_are_dismissed() {

@@ -254,5 +254,19 @@ def test_the_preview_of_a_discard_names_what_it_needs():
         assert post(server, BASE + "/discard", dry_run=False, **selection)["done"] == 1
 
 
+def test_the_api_sends_messages_older_than_retry_days_only_when_asked():
+    with Server() as server, Receiver() as receiver:
+        outbox = Outbox(server, more=", retry_days: 0")
+        message = outbox.say("acme", "1")
+        many = {"destination": "erp", "code": "WEBHOOK_REFUSED", "dry_run": False}
+        for receiver.status, path, body in ((422, f"/messages/{message}/retry", {"destination": "erp"}), (422, "/retry", many),
+                                            (200, "/destinations/erp/resend", {"since": "1h", "dry_run": False})):
+            outbox.work(*receiver.words)
+            assert "dry_run" not in body or post(server, BASE + path, **{**body, "dry_run": True})["old"] == 1
+            assert post(server, BASE + path, 409, **body)["code"] == "MESSAGE_TOO_OLD"
+            post(server, BASE + path, allow_old=True, **body)
+        assert len(outbox.trail()) == len(receiver.got) == 3
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -9,6 +9,8 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/outbox/sources.h"
+#include "trilha/resend.h"
 #include "view/outbox.h"
 #include "view/repair.h"
 
@@ -84,11 +86,28 @@ static trilha_status print_needs(trilha_cli *cli, trilha_outbox *outbox, const t
   return status;
 }
 
+static trilha_status retry_recent(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                  trilha_outbox_retry_options options, trilha_outbox_tally *ret_tally, int64_t *ret_old,
+                                  trilha_error *error) {
+  options.size = sizeof options;
+  options.retry_ms = trilha_cli_retry_ms(cli, args);
+  options.allow_old = trilha_cli_has(args, "allow-old");
+  const trilha_status status = trilha_outbox_retry_recent(outbox, &options, ret_tally, ret_old, error);
+  if (status == TRILHA_OK && *ret_old > 0 && !options.allow_old)
+    trilha_cli_say(cli,
+                   "messages older than retry_days: %lld. They stay dead without --allow-old, because the receiver may "
+                   "repeat their effects",
+                   "mensagens mais antigas que retry_days: %lld. Continuam mortas sem --allow-old, pois o destino pode "
+                   "repetir seus efeitos",
+                   (long long)*ret_old);
+  return status;
+}
+
 static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
-                              trilha_error *error) {
+                              bool too_old, trilha_error *error) {
   sought s = {.destination = o->destination, .message_id = o->message_id};
   trilha_status status = trilha_outbox_message(outbox, o->message_id, find_status, &s, error);
-  s.would = strcmp(s.status, "DeadLettered") == 0;
+  s.would = strcmp(s.status, "DeadLettered") == 0 && !too_old;
   if (status == TRILHA_OK && discard && (strcmp(s.status, "Pending") == 0 || strcmp(s.status, "Failed") == 0))
     status = find_waiting_head(outbox, &s, error);
   if (status != TRILHA_OK) return status;
@@ -97,6 +116,7 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
     TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status, s.would);
     return TRILHA_OK;
   }
+  if (too_old) return TRILHA_OK; /* retry_recent() has said so */
   TRILHA_BUFFER_SCOPED state = {0};
   trilha_cli_add_state(cli, &state, trilha_text_of(s.status));
   if (s.status[0] == '\0')
@@ -112,9 +132,12 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  if (cli->dry_run) return foretell(cli, outbox, operation, discard, error);
-  trilha_status status =
-      discard ? trilha_outbox_discard(outbox, operation, error) : trilha_outbox_retry(outbox, operation, error);
+  const trilha_outbox_retry_options one = {.operation = operation, .dry_run = cli->dry_run};
+  int64_t old = 0;
+  trilha_status status = discard ? TRILHA_OK : retry_recent(cli, args, outbox, one, NULL, &old, error);
+  if (status == TRILHA_OK && cli->dry_run)
+    return foretell(cli, outbox, operation, discard, old > 0 && !trilha_cli_has(args, "allow-old"), error);
+  if (discard) status = trilha_outbox_discard(outbox, operation, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_operated, operation, discard);
@@ -148,10 +171,15 @@ static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
   return TRILHA_OK;
 }
 
+static void tally_members(trilha_buffer *out, const trilha_outbox_tally *t, bool dry_run, int64_t old) {
+  trilha_view_tally(out, t, dry_run);
+  if (old != 0) trilha_view_number(out, "old", old);
+}
+
 /* What was done and what not, also when it ends with an error, which follows. */
-static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run) {
+static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run, int64_t old) {
   if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_tally, t, dry_run);
+    TRILHA_CLI_PUT_RECORD(cli, tally_members, t, dry_run, old);
     return;
   }
   if (dry_run)
@@ -173,10 +201,13 @@ static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, 
   bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
   trilha_outbox_tally tally = {0};
   selection_printer printer = {.cli = cli};
+  const trilha_outbox_retry_options many = {
+      .operation = operation, .selection = &selection, .dry_run = dry_run, .visit = put_selected, .user = &printer};
+  int64_t old = 0;
   trilha_status status =
       discard ? trilha_outbox_discard_all(outbox, &selection, operation, dry_run, put_selected, &printer, &tally, error)
-              : trilha_outbox_retry_all(outbox, &selection, operation, dry_run, put_selected, &printer, &tally, error);
-  if (status == TRILHA_OK || tally.selected > 0) tell_tally(cli, &tally, dry_run);
+              : retry_recent(cli, args, outbox, many, &tally, &old, error);
+  if (status == TRILHA_OK || tally.selected > 0) tell_tally(cli, &tally, dry_run, old);
   if (status == TRILHA_OK && discard && dry_run) status = print_needs(cli, outbox, operation, &printer.heads, error);
   return status;
 }
@@ -333,7 +364,7 @@ static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args 
 
 /* clang-format off */
 static const trilha_cli_option outbox_retry_options[] = {
-    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, ALLOW_OLD, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_retry =
   {.noun = "outbox",

@@ -5,6 +5,7 @@
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/outbox/sources.h"
 
 /* clang-format off */
 #define SAY_SELECT    "give either a message id, or --lost or --since", "indique um id de mensagem, ou --lost ou --since"
@@ -13,6 +14,9 @@
 #define SAY_FOLLOWING "  not selected, but after a selected message in their lane: %lld\n", "  não selecionadas, mas após uma selecionada em sua faixa: %lld\n"
 #define SAY_CORRECTED "  corrected since their delivery; an inbox that has the earlier content answers conflict: %lld\n", \
                       "  corrigidas após a entrega; um inbox com o conteúdo anterior responde conflict: %lld\n"
+#define SAY_ERASED    "  erased since their delivery; a conflict counts as delivered: %lld\n", "  apagadas após a entrega; um conflito conta como entrega: %lld\n"
+#define SAY_OLD       "  older than retry_days, so the receiver may repeat their effects; they need --allow-old: %lld\n", \
+                      "  mais antigas que retry_days, e o destino pode repetir seus efeitos; exigem --allow-old: %lld\n"
 #define SAY_DEAD      "  lanes whose dead letter is tried again: %lld\n", "  faixas cuja dead letter é tentada de novo: %lld\n"
 #define SAY_LEASED    "  lanes that start when a worker's lease has run out: %lld\n", "  faixas que começam quando o lease de um worker vencer: %lld\n"
 #define SAY_PURGED    "  aggregates whose purged messages cannot be sent: %lld; an ordered inbox waits for them until --abandon-purged\n", \
@@ -34,7 +38,9 @@ static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o,
   else
     trilha_cli_tell(cli, SAY_WILL, (long long)c->messages, (long long)c->lanes);
   if (c->messages > c->selected) trilha_cli_tell(cli, SAY_FOLLOWING, (long long)(c->messages - c->selected));
-  if (c->corrected > 0) trilha_cli_tell(cli, SAY_CORRECTED, (long long)c->corrected);
+  if (c->corrected > c->erased) trilha_cli_tell(cli, SAY_CORRECTED, (long long)(c->corrected - c->erased));
+  if (c->erased > 0) trilha_cli_tell(cli, SAY_ERASED, (long long)c->erased);
+  if (c->old > 0 && o->dry_run) trilha_cli_tell(cli, SAY_OLD, (long long)c->old);
   if (c->dead > 0) trilha_cli_tell(cli, SAY_DEAD, (long long)c->dead);
   if (c->leased > 0) trilha_cli_tell(cli, SAY_LEASED, (long long)c->leased);
   if (c->purged > 0 && o->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, (long long)c->purged);
@@ -53,6 +59,8 @@ static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha
       .lost = trilha_cli_has(args, "lost"),
       .tenant_id = trilha_cli_text(args, "tenant"),
       .abandon_purged = trilha_cli_has(args, "abandon-purged"),
+      .retry_ms = trilha_cli_retry_ms(cli, args),
+      .allow_old = trilha_cli_has(args, "allow-old"),
       .dry_run = !trilha_cli_has(args, "yes"),
       .user = trilha_cli_user(name, sizeof name),
       .reason = trilha_cli_text(args, "reason")};
@@ -90,6 +98,7 @@ static const trilha_cli_option options[] = {
     {"abandon-purged", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"give up selected messages that were purged, so that an ordered inbox accepts those after them",
       "desistir das mensagens selecionadas já removidas, para que um inbox ordenado aceite as seguintes"}},
+    ALLOW_OLD,
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT",
      {"the reason, for the audit trail (required with --yes)", "o motivo, para a trilha de auditoria (obrigatório com --yes)"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"send them again; without it, only count", "reenviá-las; sem esta opção, só contar"}},

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/outbox.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/serve/serve_internal.h"
 
@@ -58,4 +59,31 @@ bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text de
   for (size_t i = 0; i < source->destination_count; i++)
     if (trilha_text_equal(source->destinations[i], destination)) return true;
   return source->destination_count == 0;
+}
+
+/* A command that names its outbox with --store must work although the configuration is unreadable. */
+static trilha_config *load_sources_quietly(const trilha_cli *cli) {
+  enum { FILE_MAX = 1 << 20 };
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  trilha_config *config = NULL;
+  if (cli->config_path == NULL || trilha_cli_read_file(cli->config_path, FILE_MAX, &yaml, NULL) != TRILHA_OK)
+    return NULL;
+  const trilha_config_sources from = {
+      .yaml = trilha_buffer_text(&yaml), .path = cli->config_path, .environment = getenv, .part = "sources"};
+  return trilha_config_load(&from, &config, NULL) == TRILHA_OK ? config : NULL;
+}
+
+int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args) {
+  const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
+  trilha_config *config = load_sources_quietly(cli);
+  size_t count = 0;
+  const trilha_config_source *all = config == NULL ? NULL : trilha_config_outboxes(config, &count), *found = NULL;
+  /* An operator's URL often has another role than the source's, so the schema alone matches too. */
+  for (size_t i = 0; i < count; i++)
+    if (trilha_text_equal(all[i].schema, trilha_text_of(where.schema)) &&
+        (found == NULL || trilha_text_is(all[i].store, where.url)))
+      found = &all[i];
+  const int64_t retry_ms = trilha_config_retry_ms(found);
+  trilha_config_free(config);
+  return retry_ms;
 }

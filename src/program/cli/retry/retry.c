@@ -49,6 +49,7 @@ static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const tr
       {"reason", reason == NULL ? "count" : reason}, /* required, though a count stores none */
       {"code", trilha_cli_value(args, "code")},
       {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
+      {"allow-old", trilha_cli_value(args, "allow-old")},
       {"yes", trilha_cli_value(args, "yes")},
       {NULL, NULL}};
   cli->store_url = outbox->url;
@@ -267,6 +268,7 @@ static const trilha_cli_option retry_options[] = {
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},
     {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
     {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
+    ALLOW_OLD,
     SCHEMA,
     TRILHA_CLI_OPTIONS_END};
 
