@@ -25,3 +25,7 @@ if get_option('b_sanitize') == 'none'
       protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
   endforeach
 endif
+foreach release : ['0.1.0', '0.2.0', '0.3.0']
+  test('release-gives-way-' + release, python, args : [files('test_gives_way.py'), exe_trilha, release], env : own_server,
+    protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
+endforeach

@@ -84,7 +84,7 @@ export interface BusOptions {
   maxPendingDeliveries?: number;
   /** The same for their size. Default: 64 MiB. */
   maxPendingDeliveryBytes?: number;
-  /** How long a publish waits for the log's append lock. Default: 30,000. */
+  /** How long a publish waits for the log's append lock (default 30,000), and `migrate` for its locks (600,000). */
   lockTimeoutMs?: number;
   /** How long another process's change to the registry may go unseen. Default: 1,000. */
   registryRefreshMs?: number;

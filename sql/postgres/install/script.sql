@@ -1,8 +1,12 @@
--- Migrations as text for other tools. The marks are those of rights.sql, and {{name}}, {{checksum}} and {{body}}.
+-- What surrounds the migrations, in the library and as text for other tools. The marks are those of rights.sql, and {{name}}, {{checksum}} and {{body}}.
 
--- name: lock
--- Held until the migrating transaction ends. Advisory, because the first migration has no table to lock yet.
-SELECT pg_catalog.pg_advisory_xact_lock({{lock}});
+-- name: announce
+-- Tells the library which migration an error belongs to.
+SELECT '{{name}}' AS applying;
+
+-- name: record
+-- Under the migration lock.
+INSERT INTO {{p}}{{n}}migration (name, checksum) VALUES ('{{name}}', '{{checksum}}');
 
 -- name: prepare
 -- Under the migration lock. IF NOT EXISTS would need the right to create even when there is nothing to create.
@@ -28,16 +32,17 @@ END
 $prepare$;
 
 -- name: block_begin
--- A block is one statement, so it is atomic with or without a transaction around it. It puts the caller's search_path back.
+-- A block is one statement, so it is atomic with or without a transaction around it. It puts the caller's settings back.
 DO $trilha$
 DECLARE
     callers_path pg_catalog.text := pg_catalog.current_setting('search_path');
+    callers_timeout pg_catalog.text := pg_catalog.current_setting('lock_timeout');
 BEGIN
 PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
 PERFORM pg_advisory_xact_lock({{lock}});
 
 -- name: block_end
-PERFORM set_config('search_path', callers_path, true);
+PERFORM set_config('lock_timeout', callers_timeout, true), set_config('search_path', callers_path, true);
 END
 $trilha$;
 
@@ -51,7 +56,7 @@ $step$;
 IF NOT EXISTS (SELECT FROM {{p}}{{n}}migration m WHERE m.name = '{{name}}') THEN
 EXECUTE $migration$
 {{body}}
-INSERT INTO {{p}}{{n}}migration (name, checksum) VALUES ('{{name}}', '{{checksum}}');
+{{record}};
 $migration$;
 END IF;
 

@@ -10,10 +10,6 @@ SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_class c WHERE c.relname = 'outbox_mig
 -- The whole table, which is small.
 SELECT m.name, m.checksum FROM {{p}}outbox_migration m ORDER BY m.name COLLATE "C";
 
--- name: record
--- $1 name, $2 checksum.
-INSERT INTO {{p}}outbox_migration (name, checksum) VALUES ($1::text, $2::text);
-
 -- name: grant
 -- $1 role, $2 duty.
 SELECT {{p}}outbox_grant($1::text, $2::text);

@@ -19,10 +19,6 @@ SELECT pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
 -- No locks. The whole table, which is small.
 SELECT m.name, m.checksum FROM core.trilha_migration m ORDER BY m.name COLLATE "C";
 
--- name: migration_record
--- $1 name, $2 checksum.
-INSERT INTO core.trilha_migration (name, checksum) VALUES ($1::text, $2::text);
-
 -- name: adoption_has_second
 -- Whether another tool applied the second specified migration too. No locks.
 SELECT count(*) > 0 FROM pg_catalog.pg_class c

@@ -88,6 +88,12 @@ static void on_rights_diagnostic(void *user, const trilha_diagnostic *diagnostic
     fix_by_installing(d);
     bool differ = strcmp(name, "rights.differ") == 0;
     trilha_doctor_report(d, differ ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING, "%s", "%s", message);
+  } else if (strcmp(name, "migration.index_missing") == 0) {
+    const char *check = d->check;
+    d->check = "migrations";
+    fix_by_installing(d);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s", "%s", message);
+    d->check = check;
   } else if (strcmp(name, "rights.kept") == 0) {
     trilha_doctor_fix(d, d->where == NULL ? "revoke ROLE --duty extra" : "outbox revoke ROLE --duty extra");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s", "%s", message);

@@ -183,10 +183,13 @@ postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgr
   command : [tool_embed_sql, 'queries', 'postgres_unit', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_install_queries = custom_target('postgres_install_queries', output : ['postgres_install_queries.c', 'postgres_install_queries.h'],
-  input : files('../../../sql/postgres/install/rights.sql', '../../../sql/postgres/install/script.sql'),
+  input : files('../../../sql/postgres/install/rights.sql', '../../../sql/postgres/install/script.sql',
+    '../../../sql/postgres/install/locks.sql', '../../../sql/postgres/install/indexes.sql'),
   command : [tool_embed_sql, 'queries', 'install', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 postgres_rights = custom_target('postgres_rights', output : ['postgres_rights.c', 'postgres_rights.h'], depfile : 'postgres_rights.d',
   command : [find_program('../../../tools/embed-rights'), meson.project_source_root() / 'sql/postgres', '@OUTPUT0@', '@OUTPUT1@', '@DEPFILE@'])
+postgres_locks = custom_target('postgres_locks', output : ['postgres_locks.c', 'postgres_locks.h'], depfile : 'postgres_locks.d',
+  command : [find_program('../../../tools/embed-locks'), meson.project_source_root() / 'sql/postgres', '@OUTPUT0@', '@OUTPUT1@', '@DEPFILE@'])
 
 lib_store_postgres = static_library('trilha_store_postgres',
   files(
@@ -203,9 +206,11 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'exchange.c',
     'failure.c',
     'hosts.c',
+    'install/indexes.c',
     'install/rights.c',
     'install/script.c',
     'install/template.c',
+    'install/upgrade.c',
     'late_pq.c',
     'inspect.c',
     'kafka.c',
@@ -250,7 +255,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'write.c',
   ),
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,
-  postgres_install_queries, postgres_rights,
+  postgres_install_queries, postgres_rights, postgres_locks,
   postgres_inspect_queries,
   postgres_archive_queries,
   postgres_kafka_queries,

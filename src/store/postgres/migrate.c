@@ -7,8 +7,6 @@
 
 enum { MIGRATIONS = TRILHA_SQL_POSTGRES_MIGRATION_COUNT };
 
-typedef enum migration_fate { PENDING, PRESENT, ADOPTED, APPLIED } migration_fate;
-
 typedef struct schema_state {
   bool has_schema, has_book, has_log, may_use;
 } schema_state;
@@ -81,38 +79,11 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
 /* --- migrating -----------------------------------------------------------------------------------------------------
  */
 
-typedef struct migration_run {
-  trilha_pg_store *s;
-  trilha_pg_connection *c;
-  bool dry_run, newer;
-  migration_fate fates[MIGRATIONS];
-  trilha_pg_rights rights;
-} migration_run;
-
-static trilha_status ask(migration_run *m, const char *sql, const trilha_pg_parameters *p, PGresult **ret_result,
+static trilha_status ask(trilha_pg_upgrade *m, const char *sql, const trilha_pg_parameters *p, PGresult **ret_result,
                          trilha_error *err) {
   const trilha_pg_step step = {.sql = sql, .parameters = p, .once = true};
   trilha_pg_reach reach;
   return trilha_pg_run(m->c, &step, 1, TRILHA_NO_DEADLINE, ret_result, &reach, err);
-}
-
-static trilha_status tell(migration_run *m, const char *sql, const trilha_pg_parameters *p, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *result = NULL;
-  return ask(m, sql, p, &result, err);
-}
-
-static trilha_status begin(migration_run *m, trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED settings;
-  trilha_pg_parameters_init(&settings);
-  trilha_pg_add_i64(&settings, 0);
-  trilha_pg_add_i64(&settings, m->s->lock_timeout_ms); /* ALTER TABLE behind a long reader would hold up everybody */
-  trilha_pg_add_text(&settings, trilha_text_of(trilha_pg_plan_mode(true)));
-  trilha_status status = tell(m, trilha_sql_postgres_transaction_begin_write, NULL, err);
-  if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_transaction_settings, &settings, err);
-  if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_transaction_free_plans, NULL, err);
-  if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_migration_search_path, NULL, err);
-  if (status == TRILHA_OK) status = trilha_pg_install_lock(m->c, NULL, err);
-  return status;
 }
 
 static void add_difference(trilha_buffer *b, const PGresult *differences, int row) {
@@ -147,7 +118,7 @@ static trilha_status refuse_differences(const PGresult *differences, trilha_erro
 }
 
 /* Tables that another tool made from the same specification are taken over, once they prove equal (ruling R13). */
-static trilha_status adopt(migration_run *m, trilha_error *err) {
+static trilha_status adopt(trilha_pg_upgrade *m, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *second = NULL;
   trilha_status status = ask(m, trilha_sql_postgres_adoption_has_second, NULL, &second, err);
   if (status != TRILHA_OK) return status;
@@ -159,101 +130,38 @@ static trilha_status adopt(migration_run *m, trilha_error *err) {
   status = ask(m, trilha_sql_postgres_adoption_differences, &p, &differences, err);
   if (status == TRILHA_OK) status = refuse_differences(differences, err);
   if (status != TRILHA_OK) return status;
-  m->fates[0] = ADOPTED;
-  if (has_second) m->fates[1] = ADOPTED;
+  m->adopted = has_second ? 2 : 1;
   return TRILHA_OK;
 }
 
-static trilha_status find_fates(migration_run *m, const schema_state *state, trilha_error *err) {
-  if (!state->has_book) return state->has_log ? adopt(m, err) : TRILHA_OK;
-  TRILHA_PG_RESULT_SCOPED *book = NULL;
-  trilha_status status = ask(m, trilha_sql_postgres_migration_list, NULL, &book, err);
-  if (status != TRILHA_OK) return status;
-  if (PQntuples(book) == 0 && state->has_log) return adopt(m, err);
-  bool applied[MIGRATIONS] = {false};
-  trilha_migrations found = migrations_of_log(applied);
-  status = trilha_pg_install_compare(book, &found, err);
-  for (int i = 0; i < MIGRATIONS; i++) m->fates[i] = applied[i] ? PRESENT : PENDING;
-  m->newer = found.newer[0] != '\0';
-  return status;
-}
-
-static trilha_status record(migration_run *m, const trilha_sql_migration *migration, trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, trilha_text_of(migration->name));
-  trilha_pg_add_text(&p, trilha_text_of(migration->sha256));
-  return tell(m, trilha_sql_postgres_migration_record, &p, err);
-}
-
-static trilha_status apply_one(migration_run *m, int i, trilha_error *err) {
-  const trilha_sql_migration *migration = &trilha_sql_postgres_migrations[i];
-  trilha_status status = TRILHA_OK;
-  if (m->fates[i] == PRESENT) return TRILHA_OK;
-  if (m->fates[i] == PENDING) {
-    status = trilha_pg_install_run(m->c, NULL, migration, err);
-    if (status == TRILHA_OK) m->fates[i] = APPLIED;
-  }
-  if (status == TRILHA_OK) status = record(m, migration, err);
-  if (status != TRILHA_OK) trilha_error_while(err, "applying migration %s", migration->name);
-  return status;
-}
-
-static trilha_status apply_all(migration_run *m, trilha_error *err) {
-  trilha_status status = trilha_pg_install_prepare(m->c, NULL, err);
-  for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++) status = apply_one(m, i, err);
-  if (status != TRILHA_OK) return status;
-  TRILHA_PG_RESULT_SCOPED *alterations = NULL;
-  status = ask(m, trilha_sql_postgres_store_alterations, NULL, &alterations, err);
-  return status == TRILHA_OK ? refuse_alterations(alterations, err) : status;
-}
-
-static trilha_status run_in_transaction(migration_run *m, trilha_error *err) {
+static trilha_status inspect(trilha_pg_upgrade *m, trilha_error *err) {
   schema_state state = {0};
   TRILHA_PG_RESULT_SCOPED *found = NULL;
-  trilha_status status = begin(m, err);
-  if (status == TRILHA_OK) status = ask(m, trilha_sql_postgres_migration_state, NULL, &found, err);
+  trilha_status status = ask(m, trilha_sql_postgres_migration_state, NULL, &found, err);
   if (status != TRILHA_OK) return status;
   fill_state(found, &state);
-  status = find_fates(m, &state, err);
-  if (status != TRILHA_OK || m->newer) return status;
-  bool migrating = false;
-  for (int i = 0; i < MIGRATIONS; i++) migrating = migrating || m->fates[i] == PENDING;
-  status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
-  if (status == TRILHA_OK && !m->dry_run) status = apply_all(m, err);
-  if (status == TRILHA_OK) status = trilha_pg_rights_repair(&m->rights, m->c, err);
-  return status == TRILHA_OK ? trilha_pg_commit_migration(m->s, m->c, m->dry_run, err) : status;
+  if (!state.has_book) return state.has_log ? adopt(m, err) : TRILHA_OK;
+  TRILHA_PG_RESULT_SCOPED *book = NULL;
+  status = ask(m, trilha_sql_postgres_migration_list, NULL, &book, err);
+  if (status != TRILHA_OK) return status;
+  if (PQntuples(book) == 0 && state.has_log) return adopt(m, err);
+  return trilha_pg_install_compare(book, &m->found, err);
 }
 
-static const char *word_of(migration_fate fate) {
-  switch (fate) {
-    case PENDING:
-      return "pending";
-    case PRESENT:
-      return "present";
-    case ADOPTED:
-      return "adopted";
-    case APPLIED:
-      return "applied";
-  }
-  return "?";
+static trilha_status verify(trilha_pg_upgrade *m, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *alterations = NULL;
+  trilha_status status = ask(m, trilha_sql_postgres_store_alterations, NULL, &alterations, err);
+  return status == TRILHA_OK ? refuse_alterations(alterations, err) : status;
 }
 
 trilha_status trilha_pg_migrate(trilha_store *store, bool dry_run,
                                 void (*report)(void *user, const char *name, const char *what), void *user,
                                 trilha_error *err) {
-  migration_run m = {.s = trilha_pg_of(store), .dry_run = dry_run, .rights = {.dry_run = dry_run}};
-  trilha_status status = trilha_pg_take(m.s, TRILHA_PG_MIGRATE, TRILHA_NO_DEADLINE, &m.c, err);
-  if (status != TRILHA_OK) return status;
-  status = run_in_transaction(&m, err);
-  trilha_pg_disconnect(m.c); /* rolls back what is open, and ends what the scripts left in the session */
-  bool applied = false;      /* then the statements that other sessions prepared may not fit */
-  for (int i = 0; i < MIGRATIONS; i++) applied = applied || m.fates[i] == APPLIED;
-  if (applied) trilha_pg_renew_sessions(m.s);
-  trilha_pg_give_back(m.s, m.c);
-  if (status == TRILHA_OK && !m.newer) trilha_pg_rights_report(&m.rights, &m.s->diagnostics);
-  trilha_pg_rights_done(&m.rights);
-  for (int i = 0; status == TRILHA_OK && report != NULL && i < MIGRATIONS; i++)
-    report(user, trilha_sql_postgres_migrations[i].name, word_of(m.fates[i]));
-  return status;
+  bool applied[MIGRATIONS] = {false};
+  trilha_pg_upgrade m = {.s = trilha_pg_of(store),
+                         .dry_run = dry_run,
+                         .found = migrations_of_log(applied),
+                         .inspect = inspect,
+                         .verify = verify};
+  return trilha_pg_upgrade_run(&m, report, user, err);
 }

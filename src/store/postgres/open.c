@@ -63,7 +63,7 @@ static int64_t or_default(int64_t value, int64_t otherwise) {
 
 /* Returns NULL after a failure. Appends and relays give a session different settings, each with its lock timeout. */
 static trilha_pg_store *new_store(const trilha_store_options *o, const char *schema, bool shared, trilha_error *err) {
-  enum { LOCK_MS = 30000, READERS = 4 };
+  enum { LOCK_MS = 30000, MIGRATION_WAIT_MS = 600000, READERS = 4 };
   trilha_pg_store *s = calloc(1, sizeof *s);
   if (s == NULL) return trilha_error_no_memory(err), NULL;
   pthread_mutex_init(&s->lock, NULL);
@@ -73,6 +73,7 @@ static trilha_pg_store *new_store(const trilha_store_options *o, const char *sch
   s->port.delivery = &trilha_postgres_delivery;
   snprintf(s->schema, sizeof s->schema, "%s", schema);
   s->lock_timeout_ms = or_default(o->lock_timeout_ms, LOCK_MS);
+  s->migration_wait_ms = or_default(o->lock_timeout_ms, MIGRATION_WAIT_MS);
   s->profile = *schema == '\0' ? s->lock_timeout_ms : -s->lock_timeout_ms;
   s->scan_interval_ms = or_default(o->scan_interval_ms, TRILHA_STORE_SCAN_MS_POSTGRES);
   s->durable = !o->unsafe_no_fsync;

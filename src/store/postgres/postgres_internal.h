@@ -251,7 +251,7 @@ typedef struct trilha_pg_store {
   unsigned reader_count;
   uint64_t generations[TRILHA_PG_POOL_SIZE]; /* of each connection at its last use; for the thread that holds it */
   atomic_bool behind_pooler;                 /* in transaction mode, at its last call */
-  int64_t lock_timeout_ms, scan_interval_ms;
+  int64_t lock_timeout_ms, migration_wait_ms, scan_interval_ms;
   bool durable;
   trilha_diagnostics diagnostics;
 

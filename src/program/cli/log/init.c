@@ -51,6 +51,7 @@ static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_error error = {0};
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
+  options.lock_timeout_ms = trilha_cli_migration_wait_ms(args);
   if (trilha_migrate(&options, cli->dry_run, trilha_cli_print_migration, cli, &error) != TRILHA_OK) {
     return trilha_cli_fail(cli, &error);
   }
@@ -69,6 +70,7 @@ static const trilha_cli_option init_options[] = {
      {"print the SQL of all migrations instead of running them",
       "mostrar o SQL de todas as migrações em vez de executá-las"}},
     TRILHA_CLI_SCRIPT_OPTIONS,
+    TRILHA_CLI_MIGRATION_WAIT,
     {"dev",
      0,
      TRILHA_CLI_FLAG,

@@ -166,6 +166,11 @@ static int print_script(trilha_cli *cli, const trilha_script_options *options) {
   return TRILHA_EXIT_OK;
 }
 
+unsigned trilha_cli_migration_wait_ms(const trilha_cli_args *args) {
+  const int64_t seconds = trilha_cli_number(args, "wait", 0);
+  return seconds > INT32_MAX / 1000 ? INT32_MAX : (unsigned)seconds * 1000;
+}
+
 bool trilha_cli_wants_scripts(const trilha_cli_args *args) {
   return trilha_cli_has(args, "no-transaction") || trilha_cli_has(args, "write-sql") ||
          trilha_cli_has(args, "file-name") || trilha_cli_has(args, "pending");

@@ -18,9 +18,16 @@
     {"pending", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
      {"with --print-sql or --write-sql: only the migrations that the store lacks", \
       "com --print-sql ou --write-sql: só as migrações que faltam ao armazenamento"}}
+#define TRILHA_CLI_MIGRATION_WAIT \
+    {"wait", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", \
+     {"how long to wait for sessions in the way; default 600, on SQLite 30", \
+      "quanto tempo esperar por sessões no caminho; padrão 600, no SQLite 30"}}
 /* clang-format on */
 
-/* Whether one of these options was given. */
+/* The value of --wait as a lock_timeout_ms. */
+unsigned trilha_cli_migration_wait_ms(const trilha_cli_args *args);
+
+/* Whether one of TRILHA_CLI_SCRIPT_OPTIONS was given. */
 bool trilha_cli_wants_scripts(const trilha_cli_args *args);
 /* Prints or writes the migrations of the log or of the outbox in --schema. Returns the exit status. */
 int trilha_cli_run_scripts(trilha_cli *cli, const trilha_cli_args *args, bool outbox);

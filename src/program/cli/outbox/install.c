@@ -20,10 +20,16 @@ static void on_migration(void *user, const char *name, const char *what) {
   trilha_cli_print_migration(cli, name, what);
 }
 
-static trilha_status install(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  trilha_status status = trilha_outbox_install(outbox, cli->dry_run, on_migration, cli, error);
+static int install(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha_outbox_options options = trilha_cli_outbox_options(cli, args);
+  options.lock_timeout_ms = trilha_cli_migration_wait_ms(args);
+  trilha_outbox *outbox = NULL;
+  trilha_error error = {0};
+  trilha_status status = trilha_outbox_open(&options, &outbox, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_install(outbox, cli->dry_run, on_migration, cli, &error);
   if (status == TRILHA_OK) trilha_cli_warn_of_sqlite_bug(cli);
-  return status;
+  trilha_outbox_close(outbox);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
 
 static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
@@ -42,7 +48,7 @@ static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
 
 static int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, true);
-  return trilha_cli_has(args, "print-sql") ? print_sql(cli, args) : trilha_cli_with_outbox(cli, args, install);
+  return trilha_cli_has(args, "print-sql") ? print_sql(cli, args) : install(cli, args);
 }
 
 static trilha_status grant(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
@@ -69,6 +75,7 @@ static const trilha_cli_option outbox_install_options[] = {
     {"print-sql", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"print the SQL instead, for the producer's own migrations", "mostrar o SQL em vez disso, para as migrações do próprio produtor"}},
     TRILHA_CLI_SCRIPT_OPTIONS,
+    TRILHA_CLI_MIGRATION_WAIT,
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_install =

@@ -13,6 +13,8 @@
 #include "trilha/transport.h"
 
 enum { TRILHA_PART_NAME_SIZE = 256 };
+/* A waiting migration does not see a request to stop, so the service waits in rounds of this length. */
+enum { TRILHA_PART_MIGRATION_WAIT_MS = 30000 };
 
 typedef struct trilha_part trilha_part;
 typedef struct trilha_plan trilha_plan;

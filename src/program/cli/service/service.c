@@ -62,6 +62,7 @@ static void write_instance(void *user, trilha_buffer *out) {
 static trilha_status open_log(trilha_service *service, bool is_first_try, trilha_error *error) {
   const trilha_options options = {.store_url = trilha_config_text(service->config, TRILHA_SETTING_STORE).data,
                                   .user = service->cli->user,
+                                  .lock_timeout_ms = TRILHA_PART_MIGRATION_WAIT_MS,
                                   .diagnostics = service->diagnostics};
   bool migrates = trilha_text_is(trilha_config_text(service->config, TRILHA_SETTING_SERVE_MIGRATE), "true");
   trilha_error own = {0};

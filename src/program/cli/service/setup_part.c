@@ -125,7 +125,8 @@ static trilha_status apply_routes(const trilha_part *part, trilha_outbox *outbox
 }
 
 static trilha_status run_setup(trilha_part *part, trilha_error *error) {
-  const trilha_outbox_options where = trilha_part_outbox(part);
+  trilha_outbox_options where = trilha_part_outbox(part);
+  where.lock_timeout_ms = TRILHA_PART_MIGRATION_WAIT_MS;
   trilha_outbox *outbox = NULL;
   trilha_status status = trilha_outbox_open(&where, &outbox, error);
   if (status == TRILHA_OK && migrates(part->config)) status = trilha_outbox_install(outbox, false, NULL, NULL, error);

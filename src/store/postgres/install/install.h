@@ -17,21 +17,29 @@ typedef struct trilha_pg_marks {
   const char *recorded;                  /* NULL: the query recorded_duties */
   const trilha_sql_migration *migration; /* when set, {{manifest}} holds only the objects that it creates */
   const char *body;                      /* inserted as it is */
+  const struct trilha_sql_index *index;
+  bool caller_retries; /* lock_tables gives up soon, so that the caller can release the migration lock */
 } trilha_pg_marks;
 
 void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks);
+/* The same, with a semicolon. */
+void trilha_pg_add_statement(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks);
+/* Extends a VALUES list by the tables that a migration locks or reads. */
+void trilha_pg_add_locks(trilha_buffer *rows, const char *outbox, const trilha_sql_migration *migration,
+                         bool and_later);
+const struct trilha_sql_index *trilha_pg_indexes_of(const char *outbox);
 bool trilha_pg_creates_objects(const char *outbox, const trilha_sql_migration *migration);
-/* Appends the migration's text without the statements that the rights step replaces. */
+/* Appends the migration's text without the statements that the rights step replaces. It indexes only small tables. */
 void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilha_sql_migration *migration);
 /* Appends the statements that follow all migrations. */
 void trilha_pg_add_rights_step(trilha_buffer *out, const char *outbox);
 
-/* Within the migrating transaction: take the migration lock, create the schema and its table of migrations where they
- * are missing, run one migration. */
-trilha_status trilha_pg_install_lock(trilha_pg_connection *c, const char *outbox, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_pg_install_prepare(trilha_pg_connection *c, const char *outbox, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_pg_install_run(trilha_pg_connection *c, const char *outbox, const trilha_sql_migration *migration,
-                                    trilha_error *err) TRILHA_MUST_USE;
+/* Fill in the marks, and run several statements or one query. */
+trilha_status trilha_pg_install_script(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
+                                       trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pg_install_query(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
+                                      const trilha_pg_parameters *p, PGresult **ret_result,
+                                      trilha_error *err) TRILHA_MUST_USE;
 
 /* Compares the rows (name, checksum) of a table of migrations with this release. */
 trilha_status trilha_pg_install_compare(const PGresult *rows, trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
@@ -54,5 +62,30 @@ trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection 
 /* Emits the findings as diagnostics. Call it after the commit. */
 void trilha_pg_rights_report(const trilha_pg_rights *r, const trilha_diagnostics *sink);
 void trilha_pg_rights_done(trilha_pg_rights *r);
+
+/* --- upgrade.c, indexes.c -------------------------------------------------------------------------------- */
+
+/* One run of `trilha init` or `trilha outbox install`. Set the members down to `verify`, and zero the rest. */
+typedef struct trilha_pg_upgrade {
+  trilha_pg_store *s;
+  const char *outbox;
+  bool dry_run;
+  trilha_migrations found;
+  /* Fills in `found` and `adopted`. It runs in every attempt, under the migration lock. */
+  trilha_status (*inspect)(struct trilha_pg_upgrade *u, trilha_error *err);
+  /* Optional. Checks the migrated schema before the commit. */
+  trilha_status (*verify)(struct trilha_pg_upgrade *u, trilha_error *err);
+  int adopted; /* how many of the first migrations another tool has applied; they are only recorded */
+  trilha_pg_connection *c;
+  trilha_deadline next_report;
+} trilha_pg_upgrade;
+
+/* Returns TIMEOUT (STORE_BUSY) if other sessions were in the way for s->migration_wait_ms. */
+trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_report report, void *user,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* Emits migration.waiting, unless it did so recently. */
+void trilha_pg_upgrade_report_wait(trilha_pg_upgrade *u, const char *obstacle);
+/* Builds missing and invalid indexes, outside any transaction. A dry run only reports them. */
+trilha_status trilha_pg_finish_indexes(trilha_pg_upgrade *u, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

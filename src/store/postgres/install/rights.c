@@ -10,37 +10,26 @@ enum { STAGE, ROLE, OBJECT, STATEMENT };                   /* columns of the que
 enum { STAGE_OWNER = 1, STAGE_GRANT = 4, STAGE_KEPT = 5 }; /* stages 2 and 3 revoke */
 enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER };            /* columns of the query state */
 
-static trilha_status query(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
-                           const trilha_pg_parameters *p, PGresult **ret_result, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED sql;
-  trilha_buffer_init(&sql, 0);
-  trilha_pg_fill(&sql, text, marks);
-  trilha_status status = trilha_buffer_check(&sql, err);
-  if (status != TRILHA_OK) return status;
-  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .once = true};
-  trilha_pg_reach reach;
-  return trilha_pg_run(c, &step, 1, TRILHA_NO_DEADLINE, ret_result, &reach, err);
-}
-
 trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection *c, bool migrating,
                                        trilha_error *err) {
   trilha_pg_marks marks = {.outbox = r->outbox};
   TRILHA_PG_RESULT_SCOPED *state = NULL;
-  trilha_status status = query(c, trilha_sql_install_state, &marks, NULL, &state, err);
+  trilha_status status = trilha_pg_install_query(c, trilha_sql_install_state, &marks, NULL, &state, err);
   if (status != TRILHA_OK) return status;
   r->migrating = migrating;
   r->is_owner = trilha_pg_get_bool(state, 0, IS_OWNER);
   if (!r->is_owner || !trilha_pg_get_bool(state, 0, HAS_OBJECTS)) return TRILHA_OK;
   if (trilha_pg_get_bool(state, 0, HAS_DUTY_TABLE))
-    status = query(c, trilha_sql_install_missing_roles, &marks, NULL, &r->missing_roles, err);
+    status = trilha_pg_install_query(c, trilha_sql_install_missing_roles, &marks, NULL, &r->missing_roles, err);
   else
     marks.recorded = r->outbox == NULL ? trilha_sql_install_recorded_none : trilha_sql_install_recorded_by_functions;
   if (marks.recorded == trilha_sql_install_recorded_by_functions)
-    status = query(c, trilha_sql_install_assumed_duties, &marks, NULL, &r->assumed_duties, err);
+    status = trilha_pg_install_query(c, trilha_sql_install_assumed_duties, &marks, NULL, &r->assumed_duties, err);
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   trilha_pg_add_null(&p, TRILHA_PG_TEXT);
-  if (status == TRILHA_OK) status = query(c, trilha_sql_install_differences, &marks, &p, &r->differences, err);
+  if (status == TRILHA_OK)
+    status = trilha_pg_install_query(c, trilha_sql_install_differences, &marks, &p, &r->differences, err);
   if (status != TRILHA_OK) trilha_error_while(err, "comparing the rights");
   return status;
 }
@@ -56,7 +45,8 @@ trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection 
     if (status != TRILHA_OK) trilha_error_while(err, "setting the rights");
   }
   if (status != TRILHA_OK || r->outbox != NULL || !r->is_owner) return status;
-  return query(c, trilha_sql_install_shared_reach, &(trilha_pg_marks){0}, NULL, &r->shared_reach, err);
+  return trilha_pg_install_query(c, trilha_sql_install_shared_reach, &(trilha_pg_marks){0}, NULL, &r->shared_reach,
+                                 err);
 }
 
 void trilha_pg_rights_done(trilha_pg_rights *r) {

@@ -9,8 +9,7 @@ static void wrap(trilha_buffer *out, const char *wrapper, const trilha_script_pa
   const trilha_pg_marks marks = {
       .outbox = part->schema, .migration = part->migration, .body = trilha_buffer_text(body).data};
   if (body->failed != TRILHA_OK) out->failed = body->failed;
-  trilha_pg_fill(out, wrapper, &marks);
-  trilha_buffer_add_string(out, ";\n");
+  trilha_pg_add_statement(out, wrapper, &marks);
   trilha_buffer_clear(body);
 }
 
@@ -21,6 +20,9 @@ static void add_part(trilha_buffer *out, const trilha_script_part *part) {
   trilha_buffer_add_format(out, "-- migration %s\n", part->migration->name);
   wrap(out, trilha_sql_install_block_begin, part, &body);
   if (part->first) wrap(out, trilha_sql_install_prepare, part, &body);
+  /* The first part locks for all, in case they share a transaction. Each also locks for itself, in case they do not. */
+  trilha_pg_add_locks(&body, part->schema, part->migration, part->first);
+  if (body.size > 0 || body.failed != TRILHA_OK) wrap(out, trilha_sql_install_lock_tables, part, &body);
   if (!part->adopted) {
     trilha_pg_add_migration(&body, part->schema, part->migration);
     if (part->own_file && !part->last && trilha_pg_creates_objects(part->schema, part->migration)) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "postgres_locks.h"
 #include "postgres_rights.h"
 #include "store/postgres/install/install.h"
 #include "store/postgres/outbox/outbox.h"
@@ -30,6 +31,7 @@ static const struct {
     {"20261130030210_outbox_quotas", 84, 107},
     {"20261225030100_restore", 24, 24, CATCH_ABSENT_TOO},
     {"20261225030100_outbox_restore", 32, 32, CATCH_ABSENT_TOO},
+    {"20261227232100_outbox_retention", 3, 10}, /* indexes.c replaces an invalid index without blocking */
 };
 
 static const char *line_start(const char *text, int number) {
@@ -43,19 +45,52 @@ static void add_for_schema(trilha_buffer *out, const char *outbox, const char *s
   trilha_outbox_sql(out, sql, prefix);
 }
 
-void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilha_sql_migration *migration) {
-  TRILHA_BUFFER_SCOPED kept;
-  trilha_buffer_init(&kept, 0);
+const trilha_sql_index *trilha_pg_indexes_of(const char *outbox) {
+  return outbox == NULL ? trilha_sql_core_indexes : trilha_sql_outbox_indexes;
+}
+
+void trilha_pg_add_locks(trilha_buffer *rows, const char *outbox, const trilha_sql_migration *migration,
+                         bool and_later) {
+  const trilha_sql_lock *lock = outbox == NULL ? trilha_sql_core_locks : trilha_sql_outbox_locks;
+  for (; lock->migration != NULL; lock++) {
+    const int order = strcmp(lock->migration, migration->name);
+    if (order == 0 || (order > 0 && and_later))
+      trilha_buffer_add_format(rows, "%s    %s", rows->size > 0 ? ",\n" : "", lock->row);
+  }
+}
+
+static void add_kept_lines(trilha_buffer *kept, const trilha_sql_migration *migration) {
   const char *rest = migration->sql;
   for (size_t i = 0; i < sizeof omitted / sizeof omitted[0]; i++) {
     if (strcmp(omitted[i].migration, migration->name) != 0) continue;
-    trilha_buffer_append(&kept, rest, (size_t)(line_start(rest, omitted[i].first) - rest));
-    if (omitted[i].instead != NULL) trilha_buffer_add_string(&kept, omitted[i].instead);
+    trilha_buffer_append(kept, rest, (size_t)(line_start(rest, omitted[i].first) - rest));
+    if (omitted[i].instead != NULL) trilha_buffer_add_string(kept, omitted[i].instead);
     rest = line_start(rest, omitted[i].last + 1);
   }
-  trilha_buffer_add_string(&kept, rest);
-  if (kept.failed != TRILHA_OK) out->failed = kept.failed;
-  add_for_schema(out, outbox, trilha_buffer_text(&kept).data);
+  trilha_buffer_add_string(kept, rest);
+}
+
+void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilha_sql_migration *migration) {
+  TRILHA_BUFFER_SCOPED kept = {0};
+  TRILHA_BUFFER_SCOPED sql = {0};
+  add_kept_lines(&kept, migration);
+  if (kept.failed != TRILHA_OK) {
+    out->failed = kept.failed;
+    return;
+  }
+  const char *rest = trilha_buffer_text(&kept).data;
+  for (const trilha_sql_index *index = trilha_pg_indexes_of(outbox); index->migration != NULL; index++) {
+    if (strcmp(index->migration, migration->name) != 0) continue;
+    const char *statement = strstr(rest, index->statement);
+    TRILHA_ASSERT(statement != NULL);
+    trilha_buffer_append(&sql, rest, (size_t)(statement - rest));
+    trilha_pg_add_statement(&sql, trilha_sql_install_index_if_small,
+                            &(trilha_pg_marks){.outbox = outbox, .index = index});
+    rest = statement + strlen(index->statement);
+  }
+  trilha_buffer_add_string(&sql, rest);
+  if (sql.failed != TRILHA_OK) out->failed = sql.failed;
+  add_for_schema(out, outbox, trilha_buffer_text(&sql).data);
 }
 
 static const trilha_sql_right *rights_of(const char *outbox) {
@@ -94,7 +129,22 @@ static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
   if (trilha_text_is(mark, "body")) return marks->body;
   if (marks->migration != NULL && trilha_text_is(mark, "name")) return marks->migration->name;
   if (marks->migration != NULL && trilha_text_is(mark, "checksum")) return marks->migration->sha256;
+  if (marks->index != NULL && trilha_text_is(mark, "index")) return marks->index->name;
+  if (marks->index != NULL && trilha_text_is(mark, "table")) return marks->index->table;
+  if (trilha_text_is(mark, "wait")) return marks->caller_retries ? "1s" : "10min";
+  if (trilha_text_is(mark, "attempts")) return marks->caller_retries ? "12" : "600";
   return NULL;
+}
+
+/* The marks that stand for SQL with marks of its own. Any query of sql/postgres/install can be included by its name. */
+static const char *fragment_of(trilha_text mark, const trilha_pg_marks *marks) {
+  if (trilha_text_is(mark, "recorded"))
+    return marks->recorded == NULL ? trilha_sql_install_recorded_duties : marks->recorded;
+  if (marks->index != NULL && trilha_text_is(mark, "definition")) return marks->index->definition;
+  int i = 0;
+  while (i < TRILHA_SQL_INSTALL_QUERY_COUNT && !trilha_text_is(mark, trilha_sql_install_queries[i].name)) i++;
+  TRILHA_ASSERT(i < TRILHA_SQL_INSTALL_QUERY_COUNT);
+  return trilha_sql_install_queries[i].sql;
 }
 
 void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks) {
@@ -109,11 +159,8 @@ void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *
       add_for_schema(out, marks->outbox, "{{p}}");
     } else if (trilha_text_is(mark, "manifest")) {
       add_manifest(out, marks);
-    } else if (trilha_text_is(mark, "recorded")) {
-      trilha_pg_fill(out, marks->recorded == NULL ? trilha_sql_install_recorded_duties : marks->recorded, marks);
     } else {
-      TRILHA_ASSERT(trilha_text_is(mark, "differences"));
-      trilha_pg_fill(out, trilha_sql_install_differences, marks);
+      trilha_pg_fill(out, fragment_of(mark, marks), marks);
     }
   }
   trilha_buffer_add_string(out, sql);
@@ -125,29 +172,30 @@ void trilha_pg_add_rights_step(trilha_buffer *out, const char *outbox) {
   trilha_buffer_add_char(out, ';');
 }
 
-static trilha_status run_template(trilha_pg_connection *c, const char *outbox, const char *text, trilha_error *err) {
+void trilha_pg_add_statement(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks) {
+  trilha_pg_fill(out, sql, marks);
+  trilha_buffer_add_string(out, ";\n");
+}
+
+trilha_status trilha_pg_install_script(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
+                                       trilha_error *err) {
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
-  trilha_pg_fill(&sql, text, &(trilha_pg_marks){.outbox = outbox});
+  trilha_pg_fill(&sql, text, marks);
   trilha_status status = trilha_buffer_check(&sql, err);
   return status == TRILHA_OK ? trilha_pg_script(c, sql.data, err) : status;
 }
 
-trilha_status trilha_pg_install_lock(trilha_pg_connection *c, const char *outbox, trilha_error *err) {
-  return run_template(c, outbox, trilha_sql_install_lock, err);
-}
-
-trilha_status trilha_pg_install_prepare(trilha_pg_connection *c, const char *outbox, trilha_error *err) {
-  return run_template(c, outbox, trilha_sql_install_prepare, err);
-}
-
-trilha_status trilha_pg_install_run(trilha_pg_connection *c, const char *outbox, const trilha_sql_migration *migration,
-                                    trilha_error *err) {
+trilha_status trilha_pg_install_query(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
+                                      const trilha_pg_parameters *p, PGresult **ret_result, trilha_error *err) {
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
-  trilha_pg_add_migration(&sql, outbox, migration);
+  trilha_pg_fill(&sql, text, marks);
   trilha_status status = trilha_buffer_check(&sql, err);
-  return status == TRILHA_OK && sql.size > 0 ? trilha_pg_script(c, sql.data, err) : status;
+  if (status != TRILHA_OK) return status;
+  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .once = true};
+  trilha_pg_reach reach;
+  return trilha_pg_run(c, &step, 1, TRILHA_NO_DEADLINE, ret_result, &reach, err);
 }
 
 trilha_status trilha_pg_install_compare(const PGresult *rows, trilha_migrations *m, trilha_error *err) {

@@ -1,0 +1,294 @@
+# release: upgrading a release's database fails no transaction of the running application, and makes none wait for long.
+"""test_gives_way.py PROGRAM RELEASE. It needs a server of its own, because it changes autovacuum's settings."""
+import concurrent.futures
+import contextlib
+import functools
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import urllib.parse
+
+import previous
+import scenario
+from deployment import OUTBOX, SERVER, TIMEOUT_S, Deployment, psql, tap, until
+from traffic import Session, Traffic, enqueue
+
+import postgres
+
+PROGRAM, RELEASE = sys.argv[1:3]
+INIT, INSTALL = COMMANDS = ("init",), ("outbox", "install", *OUTBOX)
+released = functools.cache(lambda: previous.build(RELEASE) / "trilha")
+once = tap.only_if(RELEASE == "0.2.0")  # a case about the mechanism, for which any upgrade that locks tables will do
+LARGE = 100_000  # rows that make a table large
+FILL = f"""INSERT INTO billing.outbox_purged (aggregate_id, destination, last_sequence) SELECT -n, 0, 1 FROM generate_series(1, {LARGE}) n;
+    ANALYZE billing.outbox_purged"""
+
+
+@contextlib.contextmanager
+def installed(store="postgresql", partitioned=False):
+    with Deployment(store, released()) as site:
+        scenario.install(site)
+        site.json("registry", "apply", site.write("type.json", json.dumps(scenario.order_type("1.1.0"))), role="writer")
+        if site.postgres:
+            site.run("outbox", "grant", site.role("producer"), "--duty", "consumer", *OUTBOX)
+        if site.postgres and partitioned and RELEASE != "0.1.0":
+            site.run("log", "partition", "--yes")
+        site.program = os.path.abspath(PROGRAM)
+        yield site
+
+
+def as_superuser(site):
+    return urllib.parse.urlsplit(SERVER)._replace(path="/" + site.name).geturl()
+
+
+def sessions(site, condition):
+    return [pid for pid, in postgres.query(SERVER, f"SELECT pid FROM pg_stat_activity WHERE datname = '{site.name}' AND {condition}")]
+
+
+def upgrades(site, condition="true"):
+    return sessions(site, f"usename = '{site.role('owner')}' AND {condition}")
+
+
+def succeeds(site, name, process):
+    assert process.wait(TIMEOUT_S) == 0, site.read(f"{name}.err")
+
+
+def assert_current(site):
+    for command in COMMANDS:
+        done = site.run(*command, "--dry-run", "--json")
+        assert '"pending"' not in done.stdout and "(migration." not in done.stderr, done
+
+
+def start_psql(site, name, *words):
+    return site.start(name, "-Xq", "-v", "ON_ERROR_STOP=1", site.url(), *words, program=shutil.which("psql"))
+
+
+def export(site, command):
+    return [row["file"] for row in site.json(*command, "--pending", "--write-sql", "migrations")]
+
+
+def start_two_replicas(site, *words):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda _: [site.run(*command, *words) for command in COMMANDS], range(2)))
+
+
+@contextlib.contextmanager
+def dump_in_progress(site):
+    """pg_dump has locked all tables when it begins to write, and stops when nobody reads its output."""
+    with subprocess.Popen(["pg_dump", as_superuser(site)], stdout=subprocess.PIPE) as dump:
+        dump.stdout.read(1)
+        yield sessions(site, "application_name = 'pg_dump'")[0]
+        dump.stdout.read()
+    assert dump.returncode == 0
+
+
+@contextlib.contextmanager
+def open_batch(site):
+    with Session(site.url("producer")) as batch:
+        batch.run("BEGIN;" + enqueue("batch"))
+        yield batch.pid
+        batch.run(enqueue("end of batch") + "COMMIT")
+
+
+def start_pooler(site):
+    """Returns the owner's URL through PgBouncer in transaction mode."""
+    program, server = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin"), urllib.parse.urlsplit(SERVER)
+    if not program:
+        tap.skip("pgbouncer is not installed")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    site.write("pooler.ini", f"[databases]\n{site.name} = host={server.hostname} port={server.port} user={site.role('owner')} password={site.password}\n"
+               f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n")
+    site.start("pooler", *(["--user=nobody"] if os.geteuid() == 0 else []), "pooler.ini", program=program)
+    until(lambda: "process up" in site.read("pooler.err"), "the pooler listens")
+    return f"postgresql://{site.role('owner')}@127.0.0.1:{port}/{site.name}"
+
+
+def test_two_replicas_upgrade_under_traffic():
+    for store in ("postgresql", "sqlite"):
+        with installed(store, partitioned=True) as site:
+            with Traffic(site, released()):
+                start_two_replicas(site)
+            assert_current(site)
+            if RELEASE not in ("0.1.0", "0.2.0"):  # an instance of the release restarts
+                site.upgrade(program=released())
+                assert scenario.publish(site, scenario.order("restarted"), program=released())[0]["status"] == "ok"
+                site.run(*scenario.worker_for(site, "erp"), "--once", "--stdout", role="relay", program=released())
+
+
+def test_it_waits_for_pg_dump_and_a_long_transaction_alone_and_names_them():
+    with installed() as site, Traffic(site, released()) as traffic:
+        for command, obstacle, conflict in ((INIT, dump_in_progress, "briefly blocks reads"), (INSTALL, open_batch, "briefly blocks")):
+            may_wait = conflict in site.run(*command, "--dry-run").stderr
+            with obstacle(site) as pid:
+                upgrade = site.start("upgrade", *command)
+                until(lambda p=upgrade, pid=pid: p.poll() is not None or f"session {pid} (" in site.read("upgrade.err"), "it ends or names the session")
+                assert may_wait or upgrade.poll() == 0, site.read("upgrade.err")
+                traffic.goes_on()
+            succeeds(site, "upgrade", upgrade)
+        assert_current(site)
+
+
+def test_exported_files_give_way_with_one_transaction_or_many():
+    for options in (["--single-transaction"], []):
+        with installed() as site, Traffic(site, released()):
+            for command in COMMANDS:
+                if files := export(site, command):
+                    succeeds(site, "psql", start_psql(site, "psql", *options, *(f"--file={file}" for file in files)))
+            assert_current(site)
+
+
+# Tables that grow with the traffic. Only these released migrations read them under their locks; upgrading.md lists them.
+GROWING = {"event_log", "event_key", "archived_event", "audit_log", "dead_letter_queue", "subject_key", "kafka_inbox", "kafka_handled", "outbox_progress",
+           "outbox_aggregate", "outbox_lane_key", "outbox_lane", "outbox_message", "outbox_delivery", "outbox_purged", "outbox_receipt", "outbox_attempt",
+           "outbox_delayed", "inbox_message", "inbox_order", "inbox_purged"}
+KNOWN_SCANS = {"erased_letters": {"dead_letter_queue"}, "key_format": {"subject_key"}, "inbox_purge_marks": {"inbox_order"},
+               "outbox_sequence_guards": {"outbox_aggregate"}, "outbox_answers": {"outbox_lane"}}
+LOCKS = """SELECT c.relname, max(CASE l.mode WHEN 'AccessExclusiveLock' THEN 3 WHEN 'ShareUpdateExclusiveLock' THEN 1 ELSE 2 END)
+    FROM pg_locks l JOIN pg_class c ON c.oid = l.relation WHERE l.pid = pg_backend_pid() AND l.mode !~ '^(AccessShare|Row)' GROUP BY 1"""
+SCANS = """SELECT relname, pg_stat_get_xact_numscans(oid) FROM pg_class
+    WHERE relkind IN ('r', 'p', 'v', 'S') AND relnamespace::regnamespace::text IN ('core', 'billing')"""
+
+
+def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_growing_table():
+    with installed(partitioned=True) as site:
+        sql = functools.partial(postgres.query, site.url() + "?options=-cclient_min_messages%3Derror%20-cenable_seqscan%3Doff%20-cjit%3Doff")
+        for file in export(site, INIT) + export(site, INSTALL):
+            text = (site.path / file).read_text(encoding="utf-8")
+            name = text.split()[2]
+            derived = {table: (strength, read) for table, strength, read in re.findall(rf"\('{name}', '(\w+)', (\d), (\w+)\)", text)}
+            before = dict(sql("BEGIN;" + SCANS))
+            sql(re.sub(r"(?s)<<locks>>.*?END locks;|DO \$index\$.*?\$index\$;", "", text))
+            if name.endswith("_routines"):
+                assert all(strength < "3" for strength, _ in derived.values()), f"{name} would wait for pg_dump"
+            for table, strength in sql(LOCKS):
+                parent = re.sub(r"_\d+$", "", table)
+                assert table not in before or strength <= derived.get(parent, "0")[0], f"tools/embed-locks misses that {name} locks {table}"
+            scanned = {re.sub(r"_\d+$", "", table) for table, scans in sql(SCANS) if scans != before.get(table, scans)} & GROWING
+            assert scanned <= KNOWN_SCANS.get(name.partition("_")[2], set()), f"{name} scans {scanned} while the application waits"
+            assert all(derived[table][1] == "true" for table in scanned), f"the dry run misses that {name} scans {scanned}"
+            sql("COMMIT")
+
+
+@once
+def test_no_lock_order_makes_the_application_a_deadlock_victim():
+    """The transaction holds one table, and asks for the other as soon as the upgrade has it. Its deadlock check comes first."""
+    script = """DO $$ BEGIN LOCK billing.{0} IN ROW EXCLUSIVE MODE;
+        FOR i IN 1..20 LOOP EXIT WHEN EXISTS (SELECT FROM pg_locks WHERE relation = 'billing.{1}'::regclass AND mode ~ '^(Access)?Exclusive');
+            PERFORM pg_sleep(0.002); END LOOP;
+        LOCK billing.{1} IN ROW EXCLUSIVE MODE; END $$"""
+
+    def contend(tables):
+        with Session(as_superuser(site)) as session:
+            session.run("SET deadlock_timeout = '1ms'")
+            while "migration.waiting" not in site.read("upgrade.err") and upgrade.poll() is None:
+                session.run(script.format(*tables))
+
+    with installed() as site, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        upgrade = site.start("upgrade", *INSTALL)
+        list(pool.map(contend, 2 * [("outbox_lane", "outbox_message"), ("outbox_message", "outbox_lane")]))
+        succeeds(site, "upgrade", upgrade)
+
+
+@once
+def test_a_killed_upgrade_leaves_no_backend():
+    with installed() as site, open_batch(site) as pid:
+        site.write("upgrade.sql", site.run(*INSTALL, "--print-sql").stdout)
+        command, script = lambda: site.start("upgrade", *INSTALL), lambda: start_psql(site, "upgrade", "--file=upgrade.sql")
+        for start, number in ((command, signal.SIGTERM), (command, signal.SIGKILL), (script, signal.SIGKILL)):
+            upgrade = start()
+            until(lambda: f"session {pid} (" in site.read("upgrade.err") and upgrades(site, "state = 'active'"), "it names the session")
+            site.execute("SET lock_timeout = '1ms';" + enqueue("another"), role="producer")
+            upgrade.send_signal(number)
+            until(lambda: not upgrades(site), "its backend has ended")
+
+
+@once
+def test_an_upgrade_that_fails_halfway_says_what_runs_and_what_to_do():
+    with installed() as site:
+        site.run(*INIT)
+        with open_batch(site) as pid:
+            busy = site.run(*INSTALL, "--wait", "1", status=None)
+        assert busy.returncode and "STORE_BUSY" in busy.stderr and f"session {pid} (" in busy.stderr, busy
+        site.execute("CREATE TABLE billing.outbox_answer ()")
+        broken = site.run(*INSTALL, status=None)
+        assert broken.returncode and "migration 20261227200000_outbox_answers" in broken.stderr, broken
+        for words in ("This outbox was not changed", "Running processes keep working", "cannot restart", "`trilha outbox install --schema billing` again"):
+            assert words in busy.stderr and words in broken.stderr, (busy, broken)
+        assert {row["what"] for row in site.json(*INSTALL, program=released())} == {"present"}
+
+
+@once
+def test_a_tool_that_holds_other_locks_fails_instead_of_keeping_them():
+    with installed() as site, open_batch(site):
+        site.execute("CREATE TABLE customer ()")
+        tool = start_psql(site, "tool", "--single-transaction", "--command=ALTER TABLE customer ADD name text", f"--file={export(site, INSTALL)[0]}")
+        until(lambda: upgrades(site, "wait_event = 'PgSleep'"), "the tool waits")
+        site.query("SELECT * FROM customer")
+        assert tool.wait(TIMEOUT_S) and "commit before this migration" in site.read("tool.err"), site.read("tool.err")
+
+
+@once
+def test_an_autovacuum_in_the_way_is_cancelled():
+    with installed() as site:
+        site.execute(FILL + "; DELETE FROM billing.outbox_purged WHERE aggregate_id % 2 = 0;"
+                     "ALTER TABLE billing.outbox_purged SET (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)")
+        psql(SERVER, "ALTER SYSTEM SET autovacuum_naptime = 1; SELECT pg_reload_conf()")
+        try:
+            until(lambda: sessions(site, "query LIKE 'autovacuum:%outbox_purged'"), "autovacuum crawls through the table")
+        finally:
+            psql(SERVER, "ALTER SYSTEM RESET autovacuum_naptime; SELECT pg_reload_conf()")
+        site.run(*INSTALL, "--wait", "20")
+
+
+@once
+def test_a_large_index_is_built_beside_writers_and_purges_and_repaired_after_a_kill():
+    with installed() as site, Session(site.url("reader")) as report:
+        site.execute(FILL)
+        site.run(*INIT)
+        plan = site.run(*INSTALL, "--dry-run").stderr
+        assert re.search("blocks reads and writes .*outbox_message", plan) and "it reads at most about" in plan, plan
+        assert re.search(r"outbox_purged_due will be built beside the writers, from about \d{6} rows", plan), plan
+        report.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")  # a concurrent build waits for older snapshots
+        upgrade = site.start("upgrade", *INSTALL)
+        until(lambda: f"session {report.pid} (" in site.read("upgrade.err"), "the build names the session")
+        site.execute(enqueue("during the build"), role="producer")
+        site.execute("LOCK TABLE billing.outbox_purged IN SHARE ROW EXCLUSIVE MODE")  # as a purge begins
+        until(lambda: upgrades(site, "query ~ 'CREATE INDEX' AND wait_event = 'virtualxid'"), "the build has started again")
+        upgrade.kill()
+        until(lambda: not upgrades(site), "its backends have ended")
+        findings = site.run("doctor", "--json", status=1).stdout
+        assert re.search("migrations.*outbox_purged_due is missing or invalid", findings), findings
+        assert "The migrations are committed" in site.run(*INSTALL, "--wait", "1", status=None).stderr
+        report.run("COMMIT")
+        start_two_replicas(site)
+        assert_current(site)
+        assert site.query("SELECT indisvalid FROM pg_index WHERE indexrelid = 'billing.outbox_purged_due'::regclass") == [{"indisvalid": True}]
+
+
+@once
+def test_a_script_leaves_a_large_index_to_the_command_and_says_so():
+    with installed() as site:
+        site.execute(FILL)
+        succeeds(site, "psql", start_psql(site, "psql", "--file", site.write("upgrade.sql", site.run(*INSTALL, "--print-sql").stdout)))
+        assert re.search("outbox_purged_due is not built yet.*trilha outbox install", site.read("psql.err"))
+        site.upgrade()
+        assert_current(site)
+
+
+@once
+def test_two_replicas_upgrade_behind_pgbouncer():
+    with installed() as site, Traffic(site, released()):
+        url = start_pooler(site)
+        site.execute(FILL)
+        start_two_replicas(site, "--store", url)
+        assert_current(site)
+        assert psql(url, "SHOW lock_timeout; SHOW client_connection_check_interval").split() == ["0", "0"]
+
+
+tap.run(globals())
