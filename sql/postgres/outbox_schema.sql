@@ -1423,7 +1423,7 @@ CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, val
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
             l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR d.hold IS NOT NULL) AS held,
-            CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM "billing".outbox_state s) -- the lane may span a jump of the sequence
+            CASE WHEN l.head_sequence < (SELECT "billing".outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
             (SELECT m.created_at FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
@@ -1575,8 +1575,9 @@ BEGIN
     recorded AS (
         INSERT INTO "billing".outbox_identity_change (generation, after_step, previous, identity, next_sequence, newest_at)
         SELECT s.generation + 1, (SELECT max(r.id) FROM "billing".outbox_restore_step r), s.known, present,
-            -- A copy of an empty template is a new outbox, and starts at 1.
-            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM "billing".outbox_aggregate)
+            CASE WHEN ("billing".outbox_jump_rule_get()).announced_until IS NOT NULL THEN NULL
+                -- A copy of an empty template is a new outbox, and starts at 1.
+                WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM "billing".outbox_aggregate)
                     OR EXISTS (SELECT FROM "billing".outbox_state o WHERE o.first_sequence > 1) OR EXISTS (SELECT FROM "billing".outbox_delayed)))
                 THEN "billing".outbox_jump_target(s.minimum) END,
             CASE WHEN s.difference IS NOT NULL THEN coalesce("billing".outbox_newest_write(), (SELECT max(r.at) FROM "billing".outbox_restore_step r)) END
@@ -1877,12 +1878,36 @@ CREATE FUNCTION billing.outbox_is_conflict(p_code text, p_text text) RETURNS boo
     AS $$
     SELECT p_code IN ('AGGREGATE_SEQUENCE_REUSED', 'INBOX_CONFLICT', 'COMMAND_REFUSED') OR (p_code = 'WEBHOOK_REFUSED' AND p_text ~ 'answered (409|422)')
 $$;
+CREATE FUNCTION billing.outbox_jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT r.distance, CASE WHEN r.announced_until > clock_timestamp() THEN r.announced_until END
+    FROM "billing".outbox_jump_rule r ORDER BY r.id DESC LIMIT 1
+$$;
+CREATE FUNCTION billing.outbox_jump_rule_set(p_distance bigint, p_announce_ms bigint, p_user text, p_reason text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    latest "billing".outbox_jump_rule;
+BEGIN
+    LOCK TABLE "billing".outbox_jump_rule IN SHARE ROW EXCLUSIVE MODE;
+    SELECT r.* INTO latest FROM "billing".outbox_jump_rule r ORDER BY r.id DESC LIMIT 1;
+    IF p_distance IS NOT NULL THEN latest.distance := nullif(p_distance, 0); END IF;
+    IF p_announce_ms IS NOT NULL THEN latest.announced_until := clock_timestamp() + nullif(p_announce_ms, 0) * interval '1 millisecond'; END IF;
+    INSERT INTO "billing".outbox_jump_rule (id, distance, announced_until, user_name, reason)
+    VALUES (coalesce(latest.id, 0) + 1, latest.distance, latest.announced_until, p_user, p_reason);
+END
+$$;
 CREATE FUNCTION billing.outbox_jump_target(p_highest bigint) RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT CASE WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
-    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us)
+    SELECT CASE WHEN r.distance IS NOT NULL THEN r.distance + greatest(p_highest, (SELECT max(a.last_sequence) FROM "billing".outbox_aggregate a),
+            (SELECT s.first_sequence FROM "billing".outbox_state s))
+        WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
+    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us), "billing".outbox_jump_rule_get() r
 $$;
 CREATE FUNCTION billing.outbox_lane_park(p_destination smallint, p_tenant text, p_type text, p_key text, p_head bigint) RETURNS void
     LANGUAGE plpgsql
@@ -1947,6 +1972,13 @@ CREATE FUNCTION billing.outbox_last_answered() RETURNS TABLE(destination text, m
         ORDER BY w.at DESC LIMIT 1) x
     JOIN "billing".outbox_message m ON (m.aggregate_id, m.aggregate_sequence) = (x.aggregate_id, x.aggregate_sequence)
     WHERE b.opened_at IS NOT NULL ORDER BY d.name COLLATE "C"
+$$;
+CREATE FUNCTION billing.outbox_last_jump() RETURNS bigint
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+    SELECT greatest(s.minimum_sequence, (SELECT max(c.next_sequence) FROM "billing".outbox_identity_change c)) FROM "billing".outbox_state s
 $$;
 CREATE FUNCTION billing.outbox_last_purged(p_destination smallint, p_aggregate bigint) RETURNS bigint
     LANGUAGE plpgsql STABLE
@@ -3002,6 +3034,7 @@ BEGIN
     LOCK TABLE "billing".outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
     PERFORM "billing".outbox_restore_sequences(true);
     IF p_action = 'started' THEN
+        IF p_next IS NULL THEN p_next := "billing".outbox_jump_target("billing".outbox_last_jump()); END IF;
         SELECT greatest(p_next, max(a.last_sequence) + 1), max(a.last_created_at) INTO p_next, newest FROM "billing".outbox_aggregate a;
         newest := coalesce((SELECT s.newest_at FROM "billing".outbox_restore_state() s), newest);
         SELECT max(c.id) INTO last_grant FROM "billing".outbox_service_change c;
@@ -3407,6 +3440,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_renumber_attempted()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_refused()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_undo()', '', 'EXECUTE', ''),
+    ('table', 'outbox_jump_rule', 'operator', 'SELECT', ''),
+    ('function', 'outbox_jump_rule_get()', 'relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_jump_rule_set(bigint, bigint, text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_last_jump()', '', 'EXECUTE', ''),
     ('sequence', 'outbox_highest_purged', '', 'USAGE', ''),
     ('table', 'outbox_purge_queue', '', 'SELECT', ''),
     ('table', 'outbox_purge_schedule', '', 'SELECT', ''),
@@ -4088,7 +4125,7 @@ CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TA
     SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog
     FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
             count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
-            sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM "billing".outbox_state s) -- the lane may span a jump of the sequence
+            sum(CASE WHEN l.head_sequence < (SELECT "billing".outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
         FROM "billing".outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
@@ -4550,6 +4587,15 @@ CREATE TABLE billing.outbox_import_aggregate (
     name text NOT NULL,
     imported bigint NOT NULL
 );
+CREATE TABLE billing.outbox_jump_rule (
+    id bigint NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    distance bigint,
+    announced_until timestamp with time zone,
+    user_name text NOT NULL,
+    reason text NOT NULL,
+    CONSTRAINT outbox_jump_rule_distance CHECK ((distance > 0))
+);
 CREATE TABLE billing.outbox_lane_key (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL
@@ -4892,6 +4938,8 @@ ALTER TABLE ONLY billing.outbox_import_aggregate
     ADD CONSTRAINT outbox_import_aggregate_pkey PRIMARY KEY (tenant_id, aggregate_type, aggregate_key);
 ALTER TABLE ONLY billing.outbox_import
     ADD CONSTRAINT outbox_import_pkey PRIMARY KEY (name);
+ALTER TABLE ONLY billing.outbox_jump_rule
+    ADD CONSTRAINT outbox_jump_rule_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_lane_key
     ADD CONSTRAINT outbox_lane_key_pkey PRIMARY KEY (aggregate_id, destination);
 ALTER TABLE ONLY billing.outbox_lost

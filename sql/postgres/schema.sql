@@ -1644,7 +1644,8 @@ BEGIN
     change.next_sequence := NULL;
     change.newest_at := CASE WHEN difference IS NOT NULL THEN coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s)) END;
     -- A copy of an empty template is a new log, and starts at 1.
-    IF change.provisional OR difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL) THEN
+    IF change.provisional OR ((core.jump_rule_get()).announced_until IS NULL
+        AND (difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL))) THEN
         PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
         number := core.partition_last_number();
         IF p_in_insert THEN
@@ -1713,12 +1714,38 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT CASE WHEN core.partition_layout() = 'plain' THEN r.distance END, CASE WHEN r.announced_until > clock_timestamp() THEN r.announced_until END
+    FROM core.jump_rule r ORDER BY r.id DESC LIMIT 1
+$$;
+CREATE FUNCTION core.jump_rule_set(p_distance bigint, p_announce_ms bigint, p_user text, p_reason text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    latest core.jump_rule;
+BEGIN
+    LOCK TABLE core.jump_rule IN SHARE ROW EXCLUSIVE MODE;
+    SELECT r.* INTO latest FROM core.jump_rule r ORDER BY r.id DESC LIMIT 1;
+    IF p_distance IS NOT NULL THEN latest.distance := nullif(p_distance, 0); END IF;
+    IF p_announce_ms IS NOT NULL THEN latest.announced_until := clock_timestamp() + nullif(p_announce_ms, 0) * interval '1 millisecond'; END IF;
+    INSERT INTO core.jump_rule (id, distance, announced_until, user_name, reason)
+    VALUES (coalesce(latest.id, 0) + 1, latest.distance, latest.announced_until, p_user, p_reason);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.jump-rule.changed', p_user,
+        jsonb_build_object('reason', p_reason, 'distance', latest.distance, 'announced_until', latest.announced_until));
+END
+$$;
 CREATE FUNCTION core.jump_target(p_highest bigint) RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT CASE WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
-    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us)
+    SELECT CASE WHEN r.distance IS NOT NULL THEN p_highest + r.distance
+        WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
+    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us), core.jump_rule_get() r
 $$;
 CREATE FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3787,6 +3814,7 @@ BEGIN
     IF core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     PERFORM core.restore_sequences(true);
+    IF p_action = 'started' AND p_next IS NULL THEN p_next := core.jump_target(core.partition_last_number()); END IF;
     IF p_action IN ('started', 'finished') THEN
         minimum := greatest(p_next, coalesce(pg_sequence_last_value('core.event_log_sequence_number_seq'), 0) + 1);
         IF minimum > 1 THEN PERFORM core.event_log_jump(minimum); END IF;
@@ -4192,6 +4220,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_progress', '', 'SELECT', ''),
     ('function', 'outbox_sequence_reused(bigint, uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'outbox_progress_expire(bigint, bigint)', '', 'EXECUTE', ''),
+    ('table', 'jump_rule', '', 'SELECT', ''),
+    ('function', 'jump_rule_get()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'jump_rule_set(bigint, bigint, text, text)', '', 'EXECUTE', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'sealed'),
     ('function', 'event_append_sealed(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_append_one_sealed(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
@@ -4616,6 +4647,15 @@ CREATE TABLE core.identity_change (
     newest_at timestamp with time zone,
     provisional boolean DEFAULT false NOT NULL
 );
+CREATE TABLE core.jump_rule (
+    id bigint NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    distance bigint,
+    announced_until timestamp with time zone,
+    user_name text NOT NULL,
+    reason text NOT NULL,
+    CONSTRAINT jump_rule_distance CHECK ((distance > 0))
+);
 CREATE TABLE core.kafka_colony (
     colonia character varying(100) NOT NULL,
     inbox_grupo character varying(100)
@@ -4867,6 +4907,8 @@ ALTER TABLE ONLY core.handler_guarantee
     ADD CONSTRAINT handler_guarantee_pkey PRIMARY KEY (colonia, grupo);
 ALTER TABLE ONLY core.identity_change
     ADD CONSTRAINT identity_change_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.jump_rule
+    ADD CONSTRAINT jump_rule_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.kafka_colony
     ADD CONSTRAINT kafka_colony_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.kafka_earlier_type
@@ -5199,6 +5241,11 @@ GRANT ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) TO t
 REVOKE ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) TO trilha_operator;
+GRANT ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) TO trilha_reader;
+GRANT ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.jump_rule_set(p_distance bigint, p_announce_ms bigint, p_user text, p_reason text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.jump_target(p_highest bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) TO trilha_writer;

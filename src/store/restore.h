@@ -17,11 +17,18 @@ typedef struct trilha_restore_step {
   const char *action; /* "started", "reconciled", "finished" or "acknowledged" */
   trilha_text user, reason;
   int64_t next_sequence; /* started, finished; the store never goes below what it has given out */
+  bool by_distance;      /* started: the store jumps by its rule's distance, and not to next_sequence */
   trilha_text grants;    /* finished: "confirm", "revoke" or absent */
   bool accept_ledger_loss;
   bool dry_run;
   const trilha_restore_reconciliation *reconciliation; /* reconciled; otherwise NULL */
 } trilha_restore_step;
+
+/* A negative number keeps the stored value, and 0 removes it. */
+typedef struct trilha_jump_change {
+  int64_t distance, announce_ms;
+  trilha_text user, reason;
+} trilha_jump_change;
 
 typedef struct trilha_unsettled_message {
   int64_t aggregate_id, aggregate_sequence;
@@ -48,6 +55,9 @@ typedef struct trilha_restore_operations {
    * outbox_id, only if that outbox has got as far before; the store learns that here or when it appends the event. */
   trilha_status (*aggregate_sequence_taken)(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
                                             trilha_error *err);
+  /* Both are NULL in a store that never fails over. get_jump fills a zeroed struct. */
+  trilha_status (*get_jump)(trilha_restore_target target, trilha_restore_jump *jump, trilha_error *err);
+  trilha_status (*set_jump)(trilha_restore_target target, const trilha_jump_change *change, trilha_error *err);
 } trilha_restore_operations;
 
 /* Whether a database is in a restore, or has a change of identity that nobody has answered. */

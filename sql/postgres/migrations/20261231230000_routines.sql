@@ -74,6 +74,87 @@ BEGIN
 END
 $$;
 
+-- source: core/identity_notice.sql 5b540221d674edc985ba7191672acdc2e1956ea2636dab5e29a189f4535aeede
+
+-- Jumps and records it, if the identity is not the last recorded one. Takes the append lock only then. An announced move is recorded without a jump.
+--
+-- PostgreSQL attaches no partition to a table that a statement is inserting into. With p_in_insert, a partitioned log therefore jumps half-way into its last
+-- partition, and to the clock at the next call without it.
+CREATE OR REPLACE FUNCTION core.identity_notice(p_in_insert boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    present CONSTANT text := core.restore_identity();
+    known text;
+    difference text;
+    number bigint;
+    change core.identity_change;
+BEGIN
+    FOR locked IN 0..1 LOOP
+        known := core.identity_known();
+        difference := core.identity_difference(known, present);
+        SELECT c.* INTO change FROM core.identity_change c ORDER BY c.generation DESC LIMIT 1;
+        change.provisional := change.provisional AND NOT p_in_insert
+            AND NOT EXISTS (SELECT FROM core.restore_step s WHERE s.id > change.after_step AND s.action IN ('started', 'acknowledged'));
+        IF (difference IS NOT NULL OR change.provisional OR NOT string_to_array(known, ', ') @> string_to_array(present, ', ')) IS NOT TRUE THEN RETURN; END IF;
+        EXIT WHEN locked = 1;
+        IF NOT p_in_insert AND core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
+        LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    END LOOP;
+    change.next_sequence := NULL;
+    change.newest_at := CASE WHEN difference IS NOT NULL THEN coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s)) END;
+    -- A copy of an empty template is a new log, and starts at 1.
+    IF change.provisional OR ((core.jump_rule_get()).announced_until IS NULL
+        AND (difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL))) THEN
+        PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
+        number := core.partition_last_number();
+        IF p_in_insert THEN
+            SELECT greatest(number, p.first_sequence) / 2 + p.end_sequence / 2 INTO change.next_sequence FROM core.event_log_partition p
+            ORDER BY p.first_sequence DESC LIMIT 1;
+        END IF;
+        change.provisional := change.next_sequence IS NOT NULL;
+        change.next_sequence := coalesce(change.next_sequence, core.jump_target(number));
+        IF p_in_insert THEN
+            PERFORM setval('core.event_log_sequence_number_seq', greatest(change.next_sequence - 1, number));
+        ELSE
+            PERFORM core.event_log_jump(change.next_sequence);
+        END IF;
+    END IF;
+    INSERT INTO core.identity_change (generation, after_step, previous, identity, next_sequence, newest_at, provisional)
+    SELECT coalesce(change.generation, 0) + 1, max(s.id), known, present, change.next_sequence, change.newest_at, coalesce(change.provisional, false)
+    FROM core.restore_step s;
+END
+$$;
+
+-- source: core/jump_rule_get.sql 96d471aefbde2ca65861a067a03aded2674fef0628b9916391afbdfac50d281f
+
+-- The rule for jumps that is in force. distance NULL: to the clock. announced_until NULL: no move is announced now. No locks.
+-- A partitioned log ignores the distance: the lost writes may have opened a partition, which moves the numbers much further.
+CREATE OR REPLACE FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamptz)
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN core.partition_layout() = 'plain' THEN r.distance END, CASE WHEN r.announced_until > clock_timestamp() THEN r.announced_until END
+    FROM core.jump_rule r ORDER BY r.id DESC LIMIT 1
+$$;
+
+-- source: core/jump_rule_set.sql ed9ee01a702b154ecdd55ccb82c9730900e889af22d2e8c9e49f2d71faa2d96f
+
+-- Sets the distance of jumps, or announces a move for the next p_announce_ms. NULL keeps a value, and 0 removes it. Only for the owner. Blocks no writer.
+CREATE OR REPLACE FUNCTION core.jump_rule_set(p_distance bigint, p_announce_ms bigint, p_user text, p_reason text) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    latest core.jump_rule;
+BEGIN
+    LOCK TABLE core.jump_rule IN SHARE ROW EXCLUSIVE MODE;
+    SELECT r.* INTO latest FROM core.jump_rule r ORDER BY r.id DESC LIMIT 1;
+    IF p_distance IS NOT NULL THEN latest.distance := nullif(p_distance, 0); END IF;
+    IF p_announce_ms IS NOT NULL THEN latest.announced_until := clock_timestamp() + nullif(p_announce_ms, 0) * interval '1 millisecond'; END IF;
+    INSERT INTO core.jump_rule (id, distance, announced_until, user_name, reason)
+    VALUES (coalesce(latest.id, 0) + 1, latest.distance, latest.announced_until, p_user, p_reason);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.jump-rule.changed', p_user,
+        jsonb_build_object('reason', p_reason, 'distance', latest.distance, 'announced_until', latest.announced_until));
+END
+$$;
+
 -- source: core/lease_is_continuous.sql 40a8adcf60de9116b9ee16c5b7afe4a4e36ac609346eb6e9e046b5e878b21f2e
 
 -- Checks that the database still has what a lease's holder wrote.
@@ -126,6 +207,54 @@ CREATE OR REPLACE FUNCTION core.partition_order_locks() RETURNS boolean LANGUAGE
 BEGIN
     RETURN core.partition_install_variants('converting');
 END
+$$;
+
+-- source: core/restore_apply.sql 3611448126ab19ff59dadf1cbeb0f5e5c920cae4509912699df2fdc2cc65b8dd
+
+-- Applies and records one step; the library has checked that it is allowed now. Only for the log's owner. Takes the append lock, under which every number
+-- of the log is given out. Consumers are held by taking their leases; they wait for them as for another process.
+-- 'started' with p_next NULL jumps as far as a failover would.
+CREATE OR REPLACE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
+DECLARE
+    minimum bigint;
+    newest timestamptz;
+BEGIN
+    IF p_action = 'started' THEN
+        LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
+        -- A consumer that was working when the backup was taken did not crash, so it uses no attempt.
+        UPDATE core.consumer_lease l SET holder = 'trilha restore', token = core.fencing_token_next(), working_token = NULL, running_sequence = NULL,
+            running_since = NULL, expires_at = CASE WHEN l.grupo LIKE 'live %' THEN '-infinity' ELSE '9999-12-31 00:00:00+00' END::timestamptz;
+        UPDATE core.dead_letter_lease SET token = core.fencing_token_next(), expires_at = '-infinity', last_attempt = false;
+        newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), core.newest_write());
+    ELSIF p_action = 'finished' THEN
+        UPDATE core.consumer_lease SET expires_at = '-infinity' WHERE holder = 'trilha restore';
+        PERFORM core.identity_notice(false); -- a failover during the restore
+    END IF;
+    IF core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM core.restore_sequences(true);
+    IF p_action = 'started' AND p_next IS NULL THEN p_next := core.jump_target(core.partition_last_number()); END IF;
+    IF p_action IN ('started', 'finished') THEN
+        minimum := greatest(p_next, coalesce(pg_sequence_last_value('core.event_log_sequence_number_seq'), 0) + 1);
+        IF minimum > 1 THEN PERFORM core.event_log_jump(minimum); END IF;
+    END IF;
+    INSERT INTO core.restore_step (id, action, identity, next_sequence, newest_at, user_name)
+    VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM core.restore_step s), p_action, core.restore_identity(), minimum, newest, p_user);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.' || p_action, p_user,
+        jsonb_strip_nulls(jsonb_build_object('reason', p_reason, 'next_sequence', minimum::text)));
+END
+$$;
+
+-- source: core/jump_target.sql 5c0d5f2be4e77ba7771e02f4f61322a41bf28dbf87d0d3d288e0cf481af1e8ec
+
+-- Where numbers continue after a jump: at the time in microseconds, which no counter overtakes. If p_highest is ahead of the clock, or the clock is beyond
+-- what a JSON number holds, only a fixed distance is left. A distance that the installation chose comes first.
+CREATE OR REPLACE FUNCTION core.jump_target(p_highest bigint) RETURNS bigint LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN r.distance IS NOT NULL THEN p_highest + r.distance
+        WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
+    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us), core.jump_rule_get() r
 $$;
 
 -- source: core/partition_variants.sql 376a36cd7386817557626dc64d0a75678c076631539c2beef48e6fec7f361302

@@ -33,6 +33,23 @@ SELECT core.restore_apply('', '', '', 0::int8) LIMIT 0;
 /* acknowledges nothing */
 SELECT {{p}}outbox_restore_apply('', '', '', 0::int8, '', '', 0::int8, 0::int8, 0::int8) LIMIT 0;
 
+-- name: log_jump
+-- No locks.
+SELECT * FROM core.jump_rule_get();
+
+-- name: outbox_jump
+-- No locks.
+/* acknowledges nothing */
+SELECT * FROM {{p}}outbox_jump_rule_get();
+
+-- name: log_set_jump
+-- Locks core.jump_rule. $1 distance, $2 the announcement's length in milliseconds, $3 user, $4 reason.
+SELECT core.jump_rule_set($1::int8, $2::int8, $3::text, $4::text);
+
+-- name: outbox_set_jump
+-- Locks outbox_jump_rule. As log_set_jump.
+SELECT {{p}}outbox_jump_rule_set($1::int8, $2::int8, $3::text, $4::text);
+
 -- name: destinations
 -- No locks.
 /* acknowledges nothing */

@@ -12,8 +12,10 @@ SELECT name = 'core_restore_step', substr(name, 1, length(name) - 19) FROM sqlit
 WHERE type = 'table' AND (name IN ('core_restore_step', 'outbox_restore_step') OR name GLOB '*_outbox_restore_step');
 
 -- name: log_state
--- Reads core_restore_step, which is small. The last column: when the backup was taken that this file is, until somebody answers that.
-SELECT o.at_us, o.user_name, coalesce(o.newest_us, c.newest_us), (SELECT max(next_sequence) FROM core_restore_step), 0, NULL, c.at_us
+-- Reads core_restore_step, which is small. The last two columns: when the backup was taken that this file is, until somebody answers that;
+-- and whether it has been used since.
+SELECT o.at_us, o.user_name, coalesce(o.newest_us, c.newest_us), (SELECT max(next_sequence) FROM core_restore_step), 0, NULL, c.at_us,
+    EXISTS (SELECT 1 FROM core_restore_step WHERE id > c.id AND action <> 'copied')
 FROM (SELECT 1) LEFT JOIN core_restore_step o ON o.action = 'started'
     AND o.id = (SELECT max(id) FROM core_restore_step WHERE action IN ('started', 'finished'))
 LEFT JOIN core_restore_step c ON c.id = (SELECT min(id) FROM core_restore_step WHERE action = 'copied'
@@ -72,9 +74,12 @@ SELECT 'restore', 'event-log', 'Updated', 'trilha.restore.' || action, user_name
 FROM core_restore_step ORDER BY id DESC LIMIT 1;
 
 -- name: outbox_state
--- Reads outbox_restore_step, which is small, and during a restore the grants.
+-- Reads outbox_restore_step, which is small, and during a restore the grants. In a backup, one entry of inbox_message_accepted_idx.
+-- A backup's time is read just before its snapshot, so a message that was accepted in the next minute may be the original's.
 SELECT o.at_us, o.user_name, coalesce(o.newest_us, c.newest_us), (SELECT max(next_sequence) FROM {{p}}outbox_restore_step),
-    (SELECT count(*) FROM {{p}}outbox_restore_grant), (SELECT max(highest_sequence) FROM {{p}}outbox_restore_step WHERE id > o.id), c.at_us
+    (SELECT count(*) FROM {{p}}outbox_restore_grant), (SELECT max(highest_sequence) FROM {{p}}outbox_restore_step WHERE id > o.id), c.at_us,
+    CASE WHEN c.id IS NOT NULL THEN EXISTS (SELECT 1 FROM {{p}}outbox_restore_step WHERE id > c.id AND action <> 'copied')
+        OR EXISTS (SELECT 1 FROM {{p}}inbox_message WHERE accepted_us > c.at_us + 60000000) END
 FROM (SELECT 1) LEFT JOIN {{p}}outbox_restore_open o ON 1
 LEFT JOIN {{p}}outbox_restore_step c ON c.id = (SELECT min(id) FROM {{p}}outbox_restore_step WHERE action = 'copied'
     AND id > (SELECT coalesce(max(id), 0) FROM {{p}}outbox_restore_step WHERE action IN ('finished', 'acknowledged')));

@@ -1,6 +1,7 @@
 /* doctor/keys: whether the keyring can be read, and has the keys that the types and the newest events need. */
 #include "doctor/check.h"
 #include "redaction/redaction.h"
+#include "trilha/browse.h"
 
 enum { NEWEST_EVENTS = 100, KID_MAX = 16 };
 
@@ -42,31 +43,33 @@ static trilha_text unknown_kid(const trilha_keyring *keyring, const char *payloa
   return (trilha_text){0};
 }
 
+typedef struct token_check {
+  trilha_doctor *d;
+  const trilha_keyring *keyring;
+} token_check;
+
+static trilha_status check_event(void *user, const trilha_event *event, trilha_error *error) {
+  const token_check *check = user;
+  trilha_doctor *d = check->d;
+  const trilha_text kid = unknown_kid(check->keyring, event->payload);
+  if (kid.data == NULL || d->reported > 0) return TRILHA_OK;
+  trilha_buffer_add_string(&d->fix, "trilha keyring list");
+  bool is_file = d->options->may_name_places && strncmp(d->options->keyring, "file:", strlen("file:")) == 0;
+  trilha_doctor_add_word(&d->fix, trilha_text_of(is_file ? d->options->keyring : "FILE"));
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "recent events were hashed with key %.*s, which this keyring lacks. Copy the publishers' "
+                       "keyring here, or equal values get different tokens",
+                       "eventos recentes usam a chave %.*s, que falta neste chaveiro. Copie para cá o chaveiro dos "
+                       "publicadores, ou valores iguais terão tokens diferentes",
+                       (int)kid.size, kid.data);
+  return TRILHA_OK;
+}
+
 /* Reads no archived event: the archive has its own check, which also gives the handle its credentials. */
 static trilha_status check_tokens(trilha_doctor *d, const trilha_keyring *keyring, trilha_error *error) {
-  trilha_events_filter filter = {.limite = NEWEST_EVENTS, .without_total = true};
-  trilha_events_page *page = NULL;
-  trilha_log_status log = {.size = sizeof log};
-  trilha_status status = trilha_log_get_status(d->log, &log, error);
-  if (status != TRILHA_OK || log.first_sequence == 0) return status;
-  const int64_t newest = log.last_sequence - NEWEST_EVENTS + 1;
-  filter.sequence_inicio = newest > log.first_sequence ? newest : log.first_sequence;
-  status = trilha_events_query(d->log, &filter, &page, error);
-  for (size_t i = 0; status == TRILHA_OK && i < page->count && d->reported == 0; i++) {
-    const trilha_text kid = unknown_kid(keyring, page->linhas[i].payload);
-    if (kid.data == NULL) continue;
-    trilha_buffer_add_string(&d->fix, "trilha keyring list");
-    bool is_file = d->options->may_name_places && strncmp(d->options->keyring, "file:", strlen("file:")) == 0;
-    trilha_doctor_add_word(&d->fix, trilha_text_of(is_file ? d->options->keyring : "FILE"));
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "recent events were hashed with key %.*s, which this keyring lacks. Copy the publishers' "
-                         "keyring here, or equal values get different tokens",
-                         "eventos recentes usam a chave %.*s, que falta neste chaveiro. Copie para cá o chaveiro dos "
-                         "publicadores, ou valores iguais terão tokens diferentes",
-                         (int)kid.size, kid.data);
-  }
-  trilha_events_page_free(page);
-  return status;
+  const trilha_events_browse_filter filter = {.size = sizeof filter, .limit = NEWEST_EVENTS};
+  int64_t next = 0;
+  return trilha_events_browse(d->log, &filter, check_event, &(token_check){d, keyring}, &next, NULL, error);
 }
 
 void trilha_doctor_keys(trilha_doctor *d) {

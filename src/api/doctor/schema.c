@@ -237,6 +237,14 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
 void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {.size = sizeof state};
   if (!read_restore_state(d, &state)) return;
+  if (state.unused_backup) {
+    trilha_doctor_report(
+        d, TRILHA_FINDING_OK,
+        "this file is a backup with data up to %s. Before an application uses it, run `trilha restore begin`",
+        "este arquivo é um backup com dados até %s. Antes que uma aplicação o use, execute `trilha restore begin`",
+        state.newest_at);
+    return;
+  }
   if (state.in_progress || state.identity_changed) trilha_doctor_receiver(d);
   if (state.in_progress) {
     if (d->outbox != NULL && !d->options->quick) report_destinations(d);
@@ -252,12 +260,12 @@ void trilha_doctor_restore(trilha_doctor *d) {
     fix_by_restore_step(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "the database was restored, promoted or moved, and what was written after %s may be lost. "
-                         "Delivery goes on, under higher sequence numbers. "
+                         "Delivery goes on. "
                          "To list what was lost, begin a restore, reconcile each destination and finish it. If nothing "
                          "was lost, run `trilha restore acknowledge` instead",
                          "o banco foi restaurado, promovido ou movido, e o que foi gravado após %s pode ter sido "
-                         "perdido. A entrega continua, com números de sequência "
-                         "maiores. Para listar o que foi perdido, inicie uma restauração, concilie cada destino e "
+                         "perdido. A entrega continua. "
+                         "Para listar o que foi perdido, inicie uma restauração, concilie cada destino e "
                          "conclua-a. Se nada foi perdido, execute `trilha restore "
                          "acknowledge` em vez disto",
                          state.newest_at);

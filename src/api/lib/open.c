@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
+#include "lifecycle/lifecycle.h"
 #include "redaction/keyring_text.h"
 #include "store/postgres/archive.h"
 #include "store/postgres/postgres.h"
@@ -199,6 +200,14 @@ trilha_status trilha_migrate(const trilha_options *options, bool dry_run, trilha
   status = store->op->migrate(store, dry_run, report, user, error);
   store->op->close(store);
   return status;
+}
+
+trilha_status trilha_restore_of_outdated_log(const trilha_options *options, trilha_restore **ret_restore,
+                                             trilha_error *error) {
+  static const trilha_options defaults = {0};
+  trilha_store *store = NULL;
+  const trilha_status status = open_store(options == NULL ? &defaults : options, true, &store, error);
+  return status == TRILHA_OK ? trilha_restore_new_outdated(store, ret_restore, error) : status;
 }
 
 trilha_status trilha_migrations_sql(const char *kind, char **ret_sql, trilha_error *error) {

@@ -13,6 +13,7 @@ struct trilha_restore {
   const trilha_restore_operations *op;
   trilha_restore_erasures erasures;
   _Atomic int64_t erasures_applied;
+  bool outdated; /* the log is not upgraded, and its store belongs to this object */
 };
 
 static trilha_status missing(trilha_error *err, const char *what) {
@@ -24,13 +25,29 @@ trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore_er
   if (ret_restore == NULL) return missing(err, "ret_restore");
   trilha_restore *restore = malloc(sizeof *restore);
   if (restore == NULL) return trilha_error_no_memory(err);
-  *restore =
-      (trilha_restore){target, target.log != NULL ? target.log->op->restore : target.outbox->op->restore, erasures, 0};
+  *restore = (trilha_restore){target, target.outbox != NULL ? target.outbox->op->restore : target.log->op->restore,
+                              erasures, 0, false};
   *ret_restore = restore;
   return TRILHA_OK;
 }
 
+trilha_status trilha_restore_new_outdated(trilha_store *take_log, trilha_restore **ret_restore, trilha_error *err) {
+  const trilha_status status =
+      trilha_restore_new((trilha_restore_target){.log = take_log}, (trilha_restore_erasures){0}, ret_restore, err);
+  if (status == TRILHA_OK && ret_restore != NULL)
+    (*ret_restore)->outdated = true;
+  else
+    take_log->op->close(take_log);
+  return status;
+}
+
+static trilha_status refuse_outdated(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_OUTDATED",
+                          "this step needs an upgraded log: run `trilha init`");
+}
+
 void trilha_restore_free(trilha_restore *restore) {
+  if (restore != NULL && restore->outdated) restore->target.log->op->close(restore->target.log);
   free(restore);
 }
 
@@ -126,13 +143,21 @@ static trilha_status apply_erasures(trilha_restore *restore, const trilha_restor
   return status;
 }
 
+static trilha_status choose_jump(trilha_restore *restore, trilha_restore_step *step, trilha_error *err) {
+  trilha_restore_jump jump = {.size = sizeof jump};
+  const trilha_status status = trilha_restore_get_jump(restore, &jump, err);
+  step->by_distance = jump.distance > 0;
+  return status != TRILHA_OK || step->by_distance ? status : read_clock(restore, &step->next_sequence, err);
+}
+
 /* The erasures come last, so that their tombstones get the new sequence numbers, and delivery is held if they fail. */
 trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                    trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
+  if (restore->outdated) return refuse_outdated(error);
   trilha_restore_step step = {.action = "started"};
   trilha_status status = read_options(options, &step, error);
-  if (status == TRILHA_OK && step.next_sequence == 0) status = read_clock(restore, &step.next_sequence, error);
+  if (status == TRILHA_OK && step.next_sequence == 0) status = choose_jump(restore, &step, error);
   if (status == TRILHA_OK) status = apply(restore, &step, error);
   return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
 }
@@ -140,6 +165,7 @@ trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore
 trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,
                                     trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
+  if (restore->outdated) return refuse_outdated(error);
   trilha_restore_step step = {.action = "finished"};
   trilha_restore_state state;
   trilha_status status = read_options(options, &step, error);
@@ -169,6 +195,45 @@ trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_r
   step.next_sequence = 0;
   status = apply(restore, &step, error);
   return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
+}
+
+/* --- the rule for jumps --------------------------------------------------------------------------------------- */
+
+trilha_status trilha_restore_get_jump(trilha_restore *restore, trilha_restore_jump *ret_jump, trilha_error *error) {
+  if (restore == NULL || ret_jump == NULL) return missing(error, "restore and ret_jump");
+  if (restore->outdated) return refuse_outdated(error);
+  trilha_restore_jump jump = {0};
+  const trilha_status status =
+      restore->op->get_jump == NULL ? TRILHA_OK : restore->op->get_jump(restore->target, &jump, error);
+  return status == TRILHA_OK ? trilha_sized_write(ret_jump, &jump, sizeof jump, "trilha_restore_jump", error) : status;
+}
+
+static trilha_status change_jump(trilha_restore *restore, trilha_jump_change change, trilha_error *err) {
+  if (restore == NULL) return missing(err, "restore");
+  if (restore->outdated) return refuse_outdated(err);
+  if (restore->op->set_jump == NULL)
+    return trilha_error_set(err, TRILHA_UNSUPPORTED, "JUMP_RULE_UNSUPPORTED",
+                            "on SQLite, numbers jump only in a backup. Before its first write, run `trilha restore "
+                            "acknowledge` or `trilha restore begin --next-sequence N`");
+  const trilha_status status = check_step(&(trilha_restore_step){.user = change.user, .reason = change.reason}, 0, err);
+  return status == TRILHA_OK ? restore->op->set_jump(restore->target, &change, err) : status;
+}
+
+trilha_status trilha_restore_limit_jump(trilha_restore *restore, int64_t distance, trilha_text user, trilha_text reason,
+                                        trilha_error *error) {
+  if (distance != 0 && (distance < TRILHA_JUMP_DISTANCE_MIN || distance > TRILHA_JUMP_DISTANCE_MAX))
+    return trilha_error_set(error, TRILHA_USAGE, "RESTORE_OPTIONS", "the distance of a jump must be from %d to %d",
+                            TRILHA_JUMP_DISTANCE_MIN, TRILHA_JUMP_DISTANCE_MAX);
+  return change_jump(restore, (trilha_jump_change){distance, -1, user, reason}, error);
+}
+
+trilha_status trilha_restore_announce(trilha_restore *restore, int64_t duration_ms, trilha_text user,
+                                      trilha_text reason, trilha_error *error) {
+  if (duration_ms < 0 || duration_ms > TRILHA_ANNOUNCE_MS_MAX)
+    return trilha_error_set(
+        error, TRILHA_USAGE, "RESTORE_OPTIONS",
+        "a move can be announced for at most 7 days; for a lasting choice, limit the jump with `trilha restore jump`");
+  return change_jump(restore, (trilha_jump_change){-1, duration_ms, user, reason}, error);
 }
 
 /* --- reconciling ---------------------------------------------------------------------------------------------- */

@@ -44,4 +44,7 @@ void trilha_serve_restore_write_metrics(const trilha_restore_state *state, trilh
   trilha_metrics_head(out, "trilha_database_changed", "gauge",
                       "Whether the log's database has another identity than recorded, or a sequence behind its table.");
   trilha_buffer_add_format(out, "trilha_database_changed %d\n", has_moved(state));
+  trilha_metrics_head(out, "trilha_event_log_jump_sequence", "gauge",
+                      "Where the log's sequence numbers last jumped to; 0: never.");
+  trilha_buffer_add_format(out, "trilha_event_log_jump_sequence %lld\n", (long long)state->next_sequence);
 }

@@ -54,7 +54,11 @@ static void keep(trilha_sample *sample, look *l) {
 static void add_to_history(trilha_sample *sample) {
   trilha_history *history = &sample->history;
   if (!trilha_history_begin(history) || !sample->up) return;
-  trilha_history_set(history, "last_sequence", NULL, sample->last_sequence);
+  /* A jump leaves a gap in this series, so that nobody computes a rate across it. */
+  const int64_t jump = sample->restore.next_sequence, before = sample->history_sequence;
+  if (before == 0 || before >= jump || sample->last_sequence < jump)
+    trilha_history_set(history, "last_sequence", NULL, sample->last_sequence);
+  sample->history_sequence = sample->last_sequence;
   trilha_history_set(history, "dead_letters", NULL, sample->pending_total);
   for (size_t i = 0; i < sample->colony_count; i++)
     trilha_history_set(history, "dead_letters", sample->colonies[i].name, sample->colonies[i].pending);

@@ -113,6 +113,7 @@ typedef struct trilha_sample {
   char trail_code[TRILHA_ERROR_CODE_MAX];
   int64_t probe_ns; /* from when on the trail may be probed again */
   int64_t last_sequence, pending_total;
+  int64_t history_sequence; /* last_sequence at the previous point of the history */
   trilha_restore_state restore;
   trilha_serve_storage log;       /* zero: not read yet */
   trilha_deadline log_due;        /* only the sampling thread uses it */

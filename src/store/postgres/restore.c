@@ -96,7 +96,7 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
   trilha_pg_add_text(&p, trilha_text_of(step->action));
   trilha_pg_add_text(&p, step->user);
   trilha_pg_add_text(&p, step->reason);
-  trilha_pg_add_i64(&p, step->next_sequence);
+  add_count(&p, step->by_distance ? -1 : step->next_sequence);
   if (target.log != NULL) {
     trilha_pg_store *s = trilha_pg_of(target.log);
     const trilha_pg_step query = {.sql = trilha_sql_postgres_restore_log_apply, .parameters = &p, .once = true};
@@ -108,6 +108,32 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
   add_count(&p, found->missing);
   add_count(&p, found->highest_sequence);
   return call(target.outbox, trilha_sql_postgres_restore_outbox_apply, &p, &r, err);
+}
+
+static trilha_status get_jump(trilha_restore_target target, trilha_restore_jump *jump, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_log_jump, .once = true};
+  trilha_status status = target.log != NULL
+                             ? run_on_log(target.log, &step, 1, &r, err)
+                             : call(target.outbox, trilha_sql_postgres_restore_outbox_jump, NULL, &r, err);
+  if (status != TRILHA_OK) return status;
+  jump->distance = trilha_pg_get_i64(r, 0, 0);
+  get_time(r, 0, 1, jump->announced_until);
+  return TRILHA_OK;
+}
+
+static trilha_status set_jump(trilha_restore_target target, const trilha_jump_change *change, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  add_count(&p, change->distance);
+  add_count(&p, change->announce_ms);
+  trilha_pg_add_text(&p, change->user);
+  trilha_pg_add_text(&p, change->reason);
+  if (target.log == NULL) return call(target.outbox, trilha_sql_postgres_restore_outbox_set_jump, &p, &r, err);
+  trilha_pg_store *s = trilha_pg_of(target.log);
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_restore_log_set_jump, .parameters = &p, .once = true};
+  return trilha_pg_write_step(s, &query, trilha_deadline_in_ms(s->lock_timeout_ms), &r, err);
 }
 
 static trilha_status destinations(trilha_outbox_store *outbox, trilha_restore_destination_visit visit, void *user,
@@ -187,4 +213,6 @@ const trilha_restore_operations trilha_postgres_restore = {.parts = parts,
                                                            .apply = apply,
                                                            .destinations = destinations,
                                                            .unsettled = unsettled,
+                                                           .get_jump = get_jump,
+                                                           .set_jump = set_jump,
                                                            .aggregate_sequence_taken = aggregate_sequence_taken};

@@ -7,7 +7,7 @@ foreach store : stores_of_tests
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('lifecycle-late-' + store, python, args : [files('test_late.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  foreach name : ['resend', 'copy', 'delayed', 'retention']
+  foreach name : ['resend', 'copy', 'delayed', 'retention', 'planned']
     test('lifecycle-' + name + '-' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
       depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   endforeach

@@ -105,8 +105,13 @@ def failed_over():
         assert database.number(RAW_EVENT) == 1 and enqueued(database, "1") == 1 and not any(changed(database))
     assert not any(changed(s.hosted))
     s.newest = s.quiet.sql("SELECT to_json(max(created_at) AT TIME ZONE 'UTC') FROM {p}outbox_message")[0][0].strip('"')
+    s.announced, s.limited = s.create("announced"), s.create("limited")
+    s.announced.restore("announce", "--for", "1h")
+    s.limited.restore("jump", "--by", "1000000")
+    assert enqueued(s.announced, "1") == enqueued(s.limited, "1") == 1
     s.copy()
 
+    assert enqueued(s.limited, "1") == 2
     keep_running(s.app, *s.receiver.worker)
     keep_running(s.app, "consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--lease", "2", "--each", "--shell", "cat >>seen")
     s.app.enqueue("a2", "a3")
@@ -154,6 +159,12 @@ def test_concurrent_producers_jump_without_waiting_for_each_other_whichever_roll
     number = pooled.number(RAW_EVENT)
     assert number > CLOCK and first.number(RAW_EVENT) == number + 1 and changed(s.quiet) == [True, True]
     assert s.quiet.restore("status")["outbox"]["newest_at"].startswith(s.newest[:21].rstrip("0."))
+
+
+def test_an_announcement_or_a_limit_keeps_the_numbers_within_an_integer_column():
+    s = failed_over()
+    assert [enqueued(s.announced, key) for key in ("1", "new")] == [2, 1] and s.announced.number(RAW_EVENT) == 1
+    assert [enqueued(s.limited, key) for key in ("1", "new")] == [1000001] * 2 and s.limited.number(RAW_EVENT) == 1000001
 
 
 def test_a_partitioned_log_jumps_within_its_partitions_for_plain_sql_and_then_to_the_clock():

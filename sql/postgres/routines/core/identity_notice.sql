@@ -1,4 +1,4 @@
--- Jumps and records it, if the identity is not the last recorded one. Takes the append lock only then.
+-- Jumps and records it, if the identity is not the last recorded one. Takes the append lock only then. An announced move is recorded without a jump.
 --
 -- PostgreSQL attaches no partition to a table that a statement is inserting into. With p_in_insert, a partitioned log therefore jumps half-way into its last
 -- partition, and to the clock at the next call without it.
@@ -25,7 +25,8 @@ BEGIN
     change.next_sequence := NULL;
     change.newest_at := CASE WHEN difference IS NOT NULL THEN coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s)) END;
     -- A copy of an empty template is a new log, and starts at 1.
-    IF change.provisional OR difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL) THEN
+    IF change.provisional OR ((core.jump_rule_get()).announced_until IS NULL
+        AND (difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL))) THEN
         PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
         number := core.partition_last_number();
         IF p_in_insert THEN

@@ -1,5 +1,6 @@
 -- Applies and records one step; the library has checked that it is allowed now. Only for the log's owner. Takes the append lock, under which every number
 -- of the log is given out. Consumers are held by taking their leases; they wait for them as for another process.
+-- 'started' with p_next NULL jumps as far as a failover would.
 CREATE OR REPLACE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
 DECLARE
@@ -20,6 +21,7 @@ BEGIN
     IF core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     PERFORM core.restore_sequences(true);
+    IF p_action = 'started' AND p_next IS NULL THEN p_next := core.jump_target(core.partition_last_number()); END IF;
     IF p_action IN ('started', 'finished') THEN
         minimum := greatest(p_next, coalesce(pg_sequence_last_value('core.event_log_sequence_number_seq'), 0) + 1);
         IF minimum > 1 THEN PERFORM core.event_log_jump(minimum); END IF;

@@ -5,7 +5,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
             l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR d.hold IS NOT NULL) AS held,
-            CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s) -- the lane may span a jump of the sequence
+            CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
             (SELECT m.created_at FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence

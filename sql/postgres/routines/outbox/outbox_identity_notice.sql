@@ -1,4 +1,5 @@
 -- The lowest aggregate sequence that this session may give out. If the identity is not the last recorded one, it jumps and records that.
+-- An announced move is recorded without a jump.
 --
 -- It locks and updates nothing, so producers neither wait for each other nor fail to serialize. Sessions that do not see each other's record each jump to
 -- their own moment, and every such number is safe. The identity changes only with the server, the database or the tables, so a session keeps the answer in a
@@ -17,8 +18,9 @@ BEGIN
     recorded AS (
         INSERT INTO {{p}}outbox_identity_change (generation, after_step, previous, identity, next_sequence, newest_at)
         SELECT s.generation + 1, (SELECT max(r.id) FROM {{p}}outbox_restore_step r), s.known, present,
-            -- A copy of an empty template is a new outbox, and starts at 1.
-            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM {{p}}outbox_aggregate)
+            CASE WHEN ({{p}}outbox_jump_rule_get()).announced_until IS NOT NULL THEN NULL
+                -- A copy of an empty template is a new outbox, and starts at 1.
+                WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM {{p}}outbox_aggregate)
                     OR EXISTS (SELECT FROM {{p}}outbox_state o WHERE o.first_sequence > 1) OR EXISTS (SELECT FROM {{p}}outbox_delayed)))
                 THEN {{p}}outbox_jump_target(s.minimum) END,
             CASE WHEN s.difference IS NOT NULL THEN coalesce({{p}}outbox_newest_write(), (SELECT max(r.at) FROM {{p}}outbox_restore_step r)) END

@@ -1,5 +1,6 @@
 -- Applies and records one step; the library has checked that it is allowed now. Only for the outbox's owner. Steps are serialised by the table's lock.
--- Producers wait for nothing here. 'started' reads outbox_aggregate once.
+-- Producers wait for nothing here. 'started' scans outbox_aggregate.
+-- 'started' with p_next NULL jumps as far as a failover would.
 CREATE OR REPLACE FUNCTION {{p}}outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint, p_grants text, p_destination text, p_unsettled bigint,
     p_missing bigint, p_highest bigint) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
 DECLARE
@@ -10,6 +11,7 @@ BEGIN
     LOCK TABLE {{p}}outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
     PERFORM {{p}}outbox_restore_sequences(true);
     IF p_action = 'started' THEN
+        IF p_next IS NULL THEN p_next := {{p}}outbox_jump_target({{p}}outbox_last_jump()); END IF;
         SELECT greatest(p_next, max(a.last_sequence) + 1), max(a.last_created_at) INTO p_next, newest FROM {{p}}outbox_aggregate a;
         newest := coalesce((SELECT s.newest_at FROM {{p}}outbox_restore_state() s), newest);
         SELECT max(c.id) INTO last_grant FROM {{p}}outbox_service_change c;

@@ -9,7 +9,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenants(p_tenant text, p_limit bigint)
     SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog
     FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
             count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
-            sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s) -- the lane may span a jump of the sequence
+            sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
         FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id

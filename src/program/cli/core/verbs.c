@@ -171,6 +171,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(restore_reconcile) \
   X(restore_finish) \
   X(restore_acknowledge) \
+  X(restore_announce) \
+  X(restore_jump) \
   X(restore_detach) \
   X(kafka_topics) \
   X(kafka_forward) \

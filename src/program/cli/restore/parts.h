@@ -5,10 +5,17 @@
 #include "cli/core/cli_internal.h"
 #include "trilha/restore.h"
 
+/* The options that choose the parts. */
+/* clang-format off */
+#define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
+    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE, \
+    {"log-only", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only the log", "só o log"}}
+/* clang-format on */
+
 typedef struct trilha_cli_part {
   const char *name;   /* "log", "outbox" or "outbox SCHEMA" */
   const char *schema; /* may be NULL */
-  trilha *log;        /* exactly one of these two is set */
+  trilha *log;        /* one of these two is set; neither for a log that is not upgraded yet */
   trilha_outbox *outbox;
   trilha_restore *restore;
   bool others_left_out; /* the database has parts that the command does not cover */

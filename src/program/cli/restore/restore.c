@@ -65,6 +65,7 @@ static trilha_status add_destination(void *user, const trilha_restore_destinatio
 
 /* Prints the consumers whose cursors do not fit the log, or adds them to `json` if that is not NULL. */
 static trilha_status list_cursors(trilha_cli *cli, trilha *log, trilha_buffer *json, trilha_error *error) {
+  if (log == NULL) return TRILHA_OK;
   trilha_consumer_states *states = NULL;
   trilha_status status = trilha_consumers_list(log, (trilha_text){0}, &states, error);
   for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
@@ -92,12 +93,13 @@ static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, co
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_view_open(&json);
-  trilha_view_string(&json, "part", part->log != NULL ? "log" : "outbox");
+  trilha_view_string(&json, "part", part->outbox == NULL ? "log" : "outbox");
   trilha_view_string(&json, "schema", part->schema);
   trilha_view_restore_state(&json, state);
-  trilha_view_open_array(&json, part->log != NULL ? "invalid_cursors" : "destinations");
-  trilha_status status = part->log != NULL ? list_cursors(cli, part->log, &json, error)
-                                           : trilha_restore_destinations(part->restore, add_destination, &json, error);
+  trilha_view_open_array(&json, part->outbox == NULL ? "invalid_cursors" : "destinations");
+  trilha_status status = part->outbox == NULL
+                             ? list_cursors(cli, part->log, &json, error)
+                             : trilha_restore_destinations(part->restore, add_destination, &json, error);
   trilha_view_close_array(&json);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, false, &json);
   trilha_view_close(&json);
@@ -124,7 +126,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
   if (!s.in_progress && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, s.in_progress, NULL);
   if (s.in_progress || s.identity_changed) trilha_cli_hint_receiver(cli, part->log, part->outbox);
-  if (part->log != NULL) return list_cursors(cli, part->log, NULL, error);
+  if (part->outbox == NULL) return list_cursors(cli, part->log, NULL, error);
   return s.in_progress ? trilha_restore_destinations(part->restore, print_destination, cli, error) : TRILHA_OK;
 }
 
@@ -284,9 +286,6 @@ static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 /* clang-format off */
-#define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
-    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE, \
-    {"log-only", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only the log", "só o log"}}
 #define LEDGER_LOSS {"accept-ledger-loss", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
     {"go on without the erasure ledger: people erased after the backup are readable again", \
      "seguir sem o livro de apagamentos: pessoas apagadas após o backup voltam a ser legíveis"}}
