@@ -24,6 +24,7 @@ PROGRAM, RELEASE = sys.argv[1:3]
 INIT, INSTALL = COMMANDS = ("init",), ("outbox", "install", *OUTBOX)
 released = functools.cache(lambda: previous.build(RELEASE) / "trilha")
 once = tap.only_if(RELEASE == "0.2.0")  # a case about the mechanism, for which any upgrade that locks tables will do
+UNIQUE_IDS = "outbox_sequence_behind_run_trilha_restore_acknowledge"
 LARGE = 100_000  # rows that make a table large
 FILL = f"""INSERT INTO billing.outbox_purged (aggregate_id, destination, last_sequence) SELECT -n, 0, 1 FROM generate_series(1, {LARGE}) n;
     ANALYZE billing.outbox_purged"""
@@ -148,7 +149,7 @@ GROWING = {"event_log", "event_key", "archived_event", "audit_log", "dead_letter
            "outbox_aggregate", "outbox_lane_key", "outbox_lane", "outbox_message", "outbox_delivery", "outbox_purged", "outbox_receipt", "outbox_attempt",
            "outbox_delayed", "inbox_message", "inbox_order", "inbox_purged"}
 KNOWN_SCANS = {"erased_letters": {"dead_letter_queue"}, "key_format": {"subject_key"}, "inbox_purge_marks": {"inbox_order"},
-               "outbox_sequence_guards": {"outbox_aggregate"}, "outbox_answers": {"outbox_lane"}}
+               "outbox_answers": {"outbox_lane"}}
 LOCKS = """SELECT c.relname, max(CASE l.mode WHEN 'AccessExclusiveLock' THEN 3 WHEN 'ShareUpdateExclusiveLock' THEN 1 ELSE 2 END)
     FROM pg_locks l JOIN pg_class c ON c.oid = l.relation WHERE l.pid = pg_backend_pid() AND l.mode !~ '^(AccessShare|Row)' GROUP BY 1"""
 SCANS = """SELECT relname, pg_stat_get_xact_numscans(oid) FROM pg_class
@@ -158,6 +159,8 @@ SCANS = """SELECT relname, pg_stat_get_xact_numscans(oid) FROM pg_class
 def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_growing_table():
     with installed(partitioned=True) as site:
         sql = functools.partial(postgres.query, site.url() + "?options=-cclient_min_messages%3Derror%20-cenable_seqscan%3Doff%20-cjit%3Doff")
+        if RELEASE == "0.1.0":  # as the command does for a large table
+            sql(f"CREATE UNIQUE INDEX {UNIQUE_IDS} ON billing.outbox_aggregate (aggregate_id)")
         for file in export(site, INIT) + export(site, INSTALL):
             text = (site.path / file).read_text(encoding="utf-8")
             name = text.split()[2]
@@ -173,6 +176,23 @@ def test_each_migration_takes_only_the_locks_that_were_derived_and_scans_no_grow
             assert scanned <= KNOWN_SCANS.get(name.partition("_")[2], set()), f"{name} scans {scanned} while the application waits"
             assert all(derived[table][1] == "true" for table in scanned), f"the dry run misses that {name} scans {scanned}"
             sql("COMMIT")
+
+
+@tap.only_if(RELEASE == "0.1.0")
+def test_the_ids_of_many_aggregates_are_indexed_beside_the_writers_unless_two_share_one():
+    for shared in (0, 1):
+        with installed() as site, Session(site.url("reader")) as report:
+            site.execute(f"""INSERT INTO billing.outbox_aggregate
+                OVERRIDING SYSTEM VALUE SELECT -greatest(n, 1 + {shared}), 'acme', 'old', n, 1, now(), 0, 0 FROM generate_series(1, {LARGE}) n""")
+            assert f"{UNIQUE_IDS} will be built beside the writers" in site.run(*INSTALL, "--dry-run").stderr
+            report.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+            upgrade = site.start("upgrade", *INSTALL)
+            if not shared:
+                until(lambda: upgrades(site, "query ~ 'CREATE UNIQUE INDEX CONC' AND wait_event = 'virtualxid'"), "the build waits")
+                site.execute(enqueue("during the build"), role="producer")
+            report.run("COMMIT")
+            succeeds(site, "upgrade", upgrade)
+            assert site.query(f"SELECT contype FROM pg_constraint WHERE conname = '{UNIQUE_IDS}'") == [{"contype": "u"}]
 
 
 @once

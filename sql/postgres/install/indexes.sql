@@ -44,6 +44,10 @@ DO $$ BEGIN SET client_connection_check_interval = '100ms'; EXCEPTION WHEN inval
 -- {{body}} is a unique tag by which index_watch finds the statement, also behind a pooler.
 /* trilha index {{body}} */ CREATE INDEX CONCURRENTLY {{index}} ON {{p}}{{table}} {{definition}};
 
+-- name: unique_index_build
+-- As index_build.
+/* trilha index {{body}} */ CREATE UNIQUE INDEX CONCURRENTLY {{index}} ON {{p}}{{table}} {{definition}};
+
 -- name: index_drop
 -- An interrupted build leaves an invalid index.
 /* trilha index {{body}} */ DROP INDEX CONCURRENTLY IF EXISTS {{p}}{{index}};
@@ -60,3 +64,23 @@ FROM pg_stat_activity b, LATERAL (
         WHERE o.pid = p AND starts_with(o.query, '/* trilha index ')) FROM unnest(pg_blocking_pids(b.pid)) p
     ORDER BY 3 DESC NULLS LAST LIMIT 1) l(pid, reason, yields)
 WHERE b.state = 'active' AND b.backend_type = 'client backend' AND starts_with(b.query, '/* trilha index {{body}} ');
+
+-- name: aggregate_ids_indexed
+-- This and the next two serve the one released migration that makes a large table's column unique. Its index may have been built beforehand.
+EXISTS (SELECT FROM pg_index i WHERE i.indexrelid = to_regclass('{{p}}outbox_sequence_behind_run_trilha_restore_acknowledge') AND i.indisvalid);
+
+-- name: aggregate_ids_check
+IF {{aggregate_ids_indexed}} THEN RETURN; END IF;
+
+-- name: aggregate_ids_constraint
+DO $index$
+BEGIN
+    IF {{aggregate_ids_indexed}} THEN
+        ALTER TABLE {{p}}outbox_aggregate ADD UNIQUE USING INDEX outbox_sequence_behind_run_trilha_restore_acknowledge;
+        RETURN;
+    ELSIF to_regclass('{{p}}outbox_sequence_behind_run_trilha_restore_acknowledge') IS NOT NULL THEN
+        DROP INDEX {{p}}outbox_sequence_behind_run_trilha_restore_acknowledge;
+    END IF;
+    ALTER TABLE {{p}}outbox_aggregate ADD CONSTRAINT outbox_sequence_behind_run_trilha_restore_acknowledge UNIQUE (aggregate_id);
+END
+$index$;

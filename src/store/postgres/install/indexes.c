@@ -12,9 +12,15 @@ enum { WATCH_INTERVAL_MS = 100, WATCH_TIMEOUT_MS = 5000, RETRY_PAUSE_MS = 500 };
 enum { IS_INVALID, IS_OWNER, IS_LARGE, ROWS, OTHER_BUILDS }; /* columns of the query index_state */
 enum { OBSTACLE, CANCELLED };                                /* columns of the query index_watch */
 
+/* The migration needs this index for a constraint, so it is built before the transaction instead of after it. */
+static const trilha_sql_index aggregate_ids = {"20261225030050_outbox_sequence_guards",
+                                               "outbox_sequence_behind_run_trilha_restore_acknowledge",
+                                               "outbox_aggregate", "(aggregate_id)"};
+
 typedef struct index_build {
   trilha_pg_upgrade *u;
   trilha_pg_marks marks;
+  bool unique;
   char tag[TRILHA_UUID_TEXT_SIZE];
   trilha_deadline deadline; /* for repeating a step */
   trilha_pg_connection watcher;
@@ -80,8 +86,8 @@ static trilha_status take_step(index_build *b, const PGresult *state, trilha_err
   if (trilha_pg_get_bool(state, 0, OTHER_BUILDS)) {
     trilha_pg_upgrade_report_wait(b->u, "another upgrade is building an index");
   } else {
-    if (run_watched(b, invalid ? trilha_sql_install_index_drop : trilha_sql_install_index_build, &cause) == TRILHA_OK)
-      return TRILHA_OK;
+    const char *create = b->unique ? trilha_sql_install_unique_index_build : trilha_sql_install_index_build;
+    if (run_watched(b, invalid ? trilha_sql_install_index_drop : create, &cause) == TRILHA_OK) return TRILHA_OK;
     const bool busy = strcmp(cause.code, "STORE_BUSY") == 0 || strcmp(cause.code, "STORE_CONTENTION") == 0 ||
                       strcmp(cause.sqlstate, "42P07") == 0;
     if (b->u->c->pooled && strcmp(cause.code, "STORE_TIMEOUT") == 0)
@@ -121,17 +127,19 @@ static trilha_status build(index_build *b, trilha_error *err) {
 }
 
 static bool is_pending(const trilha_pg_upgrade *u, const char *migration) {
-  for (int i = 0; u->dry_run && i < u->found.count; i++)
+  for (int i = 0; i < u->found.count; i++)
     if (strcmp(u->found.known[i].name, migration) == 0) return !u->found.applied[i];
   return false;
 }
 
 static trilha_status finish_index(trilha_pg_upgrade *u, const trilha_sql_index *index, trilha_error *err) {
-  index_build b = {.u = u, .marks = {.outbox = u->outbox, .index = index}};
+  index_build b = {.u = u, .marks = {.outbox = u->outbox, .index = index}, .unique = index == &aggregate_ids};
   TRILHA_PG_RESULT_SCOPED *state = NULL;
   trilha_status status = read_state(&b, &state, err);
   if (status != TRILHA_OK || PQntuples(state) == 0) return status;
-  const bool pending = is_pending(u, index->migration), builds = !u->dry_run && trilha_pg_get_bool(state, 0, IS_OWNER);
+  if (b.unique && !trilha_pg_get_bool(state, 0, IS_LARGE)) return TRILHA_OK;
+  const bool pending = u->dry_run && is_pending(u, index->migration),
+             builds = !u->dry_run && trilha_pg_get_bool(state, 0, IS_OWNER);
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_buffer_add_format(&text, "the index %s %s beside the writers, from about %lld rows of %s", index->name,
                            builds    ? "is being built"
@@ -144,6 +152,18 @@ static trilha_status finish_index(trilha_pg_upgrade *u, const trilha_sql_index *
   else if (trilha_pg_get_bool(state, 0, IS_LARGE))
     trilha_emit(&u->s->diagnostics, TRILHA_WARNING, "migration.plan", message, NULL);
   return builds ? build(&b, err) : TRILHA_OK;
+}
+
+bool trilha_pg_needs_early_index(const trilha_pg_upgrade *u) {
+  return u->found.applied[0] && is_pending(u, aggregate_ids.migration);
+}
+
+trilha_status trilha_pg_build_early_index(trilha_pg_upgrade *u, trilha_error *err) {
+  trilha_error cause = {0};
+  /* Aggregates that share an id fail the build. The migration separates them, and replaces the invalid index. */
+  if (finish_index(u, &aggregate_ids, &cause) == TRILHA_OK || strcmp(cause.sqlstate, "23505") == 0) return TRILHA_OK;
+  trilha_error_while(&cause, "building an index of %s", aggregate_ids.table);
+  return trilha_error_copy(err, &cause);
 }
 
 trilha_status trilha_pg_finish_indexes(trilha_pg_upgrade *u, trilha_error *err) {

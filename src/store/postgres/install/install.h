@@ -78,6 +78,7 @@ typedef struct trilha_pg_upgrade {
   int adopted; /* how many of the first migrations another tool has applied; they are only recorded */
   trilha_pg_connection *c;
   trilha_deadline next_report;
+  bool tried_early_index;
 } trilha_pg_upgrade;
 
 /* Returns TIMEOUT (STORE_BUSY) if other sessions were in the way for s->migration_wait_ms. */
@@ -85,6 +86,9 @@ trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_repor
                                     trilha_error *err) TRILHA_MUST_USE;
 /* Emits migration.waiting, unless it did so recently. */
 void trilha_pg_upgrade_report_wait(trilha_pg_upgrade *u, const char *obstacle);
+/* An outbox of 0.1.0 needs one unique index before its migrations. Build it outside any transaction. */
+bool trilha_pg_needs_early_index(const trilha_pg_upgrade *u);
+trilha_status trilha_pg_build_early_index(trilha_pg_upgrade *u, trilha_error *err) TRILHA_MUST_USE;
 /* Builds missing and invalid indexes, outside any transaction. A dry run only reports them. */
 trilha_status trilha_pg_finish_indexes(trilha_pg_upgrade *u, trilha_error *err) TRILHA_MUST_USE;
 

@@ -31,6 +31,8 @@ static const struct {
     {"20261130030210_outbox_quotas", 84, 107},
     {"20261225030100_restore", 24, 24, CATCH_ABSENT_TOO},
     {"20261225030100_outbox_restore", 32, 32, CATCH_ABSENT_TOO},
+    {"20261225030050_outbox_sequence_guards", 46, 45, "    {{aggregate_ids_check}};\n"}, /* only inserts */
+    {"20261225030050_outbox_sequence_guards", 74, 74, "{{aggregate_ids_constraint}};\n"},
     {"20261227232100_outbox_retention", 3, 10}, /* indexes.c replaces an invalid index without blocking */
 };
 
@@ -59,13 +61,13 @@ void trilha_pg_add_locks(trilha_buffer *rows, const char *outbox, const trilha_s
   }
 }
 
-static void add_kept_lines(trilha_buffer *kept, const trilha_sql_migration *migration) {
+static void add_kept_lines(trilha_buffer *kept, const char *outbox, const trilha_sql_migration *migration) {
   const char *rest = migration->sql;
   for (size_t i = 0; i < sizeof omitted / sizeof omitted[0]; i++) {
     if (strcmp(omitted[i].migration, migration->name) != 0) continue;
-    trilha_buffer_append(kept, rest, (size_t)(line_start(rest, omitted[i].first) - rest));
-    if (omitted[i].instead != NULL) trilha_buffer_add_string(kept, omitted[i].instead);
-    rest = line_start(rest, omitted[i].last + 1);
+    trilha_buffer_append(kept, rest, (size_t)(line_start(migration->sql, omitted[i].first) - rest));
+    if (omitted[i].instead != NULL) trilha_pg_fill(kept, omitted[i].instead, &(trilha_pg_marks){.outbox = outbox});
+    rest = line_start(migration->sql, omitted[i].last + 1);
   }
   trilha_buffer_add_string(kept, rest);
 }
@@ -73,7 +75,7 @@ static void add_kept_lines(trilha_buffer *kept, const trilha_sql_migration *migr
 void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilha_sql_migration *migration) {
   TRILHA_BUFFER_SCOPED kept = {0};
   TRILHA_BUFFER_SCOPED sql = {0};
-  add_kept_lines(&kept, migration);
+  add_kept_lines(&kept, outbox, migration);
   if (kept.failed != TRILHA_OK) {
     out->failed = kept.failed;
     return;

@@ -29,6 +29,7 @@ static trilha_status run(trilha_pg_upgrade *u, const char *sql, trilha_error *er
   return trilha_pg_install_script(u->c, sql, &(trilha_pg_marks){.outbox = u->outbox}, err);
 }
 
+/* Opens the transaction, takes the migration lock and finds what is pending. */
 static trilha_status begin(trilha_pg_upgrade *u, trilha_error *err) {
   enum { STEPS = 3 };
   TRILHA_PG_PARAMETERS_SCOPED settings;
@@ -44,7 +45,8 @@ static trilha_status begin(trilha_pg_upgrade *u, trilha_error *err) {
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(u->c, steps, STEPS, TRILHA_NO_DEADLINE, results, &reach, err);
   for (int i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
-  return status == TRILHA_OK ? run(u, trilha_sql_install_begin_upgrade, err) : status;
+  if (status == TRILHA_OK) status = run(u, trilha_sql_install_begin_upgrade, err);
+  return status == TRILHA_OK ? u->inspect(u, err) : status;
 }
 
 static trilha_status describe_locks(trilha_pg_upgrade *u, trilha_error *err) {
@@ -110,7 +112,12 @@ static trilha_status apply_pending(trilha_pg_upgrade *u, trilha_error *err) {
 
 static trilha_status attempt(trilha_pg_upgrade *u, trilha_pg_rights *rights, trilha_error *err) {
   trilha_status status = begin(u, err);
-  if (status == TRILHA_OK) status = u->inspect(u, err);
+  if (status == TRILHA_OK && !u->tried_early_index && trilha_pg_needs_early_index(u)) {
+    u->tried_early_index = true;
+    status = run(u, trilha_sql_postgres_transaction_rollback, err);
+    if (status == TRILHA_OK) status = trilha_pg_build_early_index(u, err);
+    if (status == TRILHA_OK) status = begin(u, err);
+  }
   if (status != TRILHA_OK || *u->found.newer != '\0') return status;
   status = trilha_pg_rights_compare(rights, u->c, has_pending(u), err);
   if (status == TRILHA_OK && has_pending(u)) status = u->dry_run ? describe_locks(u, err) : apply_pending(u, err);
@@ -182,7 +189,7 @@ trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_repor
   if (done) trilha_pg_rights_report(&rights, &u->s->diagnostics);
   trilha_pg_rights_done(&rights);
   if (status != TRILHA_OK) {
-    if (!u->dry_run && has_tables(u) && (done || changes)) add_advice(u, done, &cause);
+    if (!u->dry_run && has_tables(u) && (done || changes || u->tried_early_index)) add_advice(u, done, &cause);
     return trilha_error_copy(err, &cause);
   }
   for (int i = 0; report != NULL && i < u->found.count; i++) report(user, u->found.known[i].name, outcome_of(u, i));
