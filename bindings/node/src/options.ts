@@ -148,6 +148,11 @@ export function checkMilliseconds(name: string, value: number): number {
   throw invalidArgument(`${name} must be an integer from 0 to ${2 ** 31 - 1}`);
 }
 
+/** @internal As in `store: process.env.DATABASE_URL` without that variable. */
+export function hasUnsetStore(options: BusOptions): boolean {
+  return Object.hasOwn(options, 'store') && (options.store === undefined || options.store === null);
+}
+
 /** @internal Checks the options and returns those that the addon reads. */
 export function openArguments(options: BusOptions): object {
   refuseUnknownOptions('openBus', options, BUS_OPTIONS);
@@ -157,7 +162,7 @@ export function openArguments(options: BusOptions): object {
   if (typeof (options.logger ?? Function) !== 'function') throw invalidArgument('logger must be a function');
   if (typeof (options.aroundDelivery ?? Function) !== 'function')
     throw invalidArgument('aroundDelivery must be a function');
-  if (Object.hasOwn(options, 'store') && !options.store) {
+  if (options.store === '' || (hasUnsetStore(options) && process.env.NODE_ENV === 'production')) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",
     );

@@ -37,28 +37,19 @@ const mayHaveState = (prototype: object): boolean =>
   Object.values(Object.getOwnPropertyDescriptors(prototype)).some((member) => member.get !== undefined) ||
   /[\s;{.]#[\w$]/.test(String(prototype.constructor));
 
-interface Loss {
-  reason: string;
-  /** JSON keeps nothing of the value. Otherwise the caller may rely on the part that it keeps. */
-  total: boolean;
-}
-
-/** For an object that is neither plain nor an array. An empty DTO loses nothing. */
-function lossOf(value: object): Loss | undefined {
+/** What JSON loses of an object that is neither plain nor an array. An empty DTO loses nothing. */
+function lossOf(value: object): string | undefined {
   if (types.isMap(value) || types.isSet(value))
     throw new Refusal('is a Map or a Set; convert it to an object or an array');
   if (types.isPromise(value)) throw new Refusal('is a promise; await it');
   if (ArrayBuffer.isView(value) && !types.isDataView(value)) return undefined;
-  const empty = Object.keys(value).length === 0;
   if (types.isNativeError(value) || value instanceof Error)
-    return { reason: 'is an Error, whose message JSON drops; copy the members that you need', total: empty };
-  if (!empty) return undefined;
+    return 'is an Error, whose message JSON drops; copy the members that you need';
+  if (Object.keys(value).length > 0) return undefined;
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (tag !== 'Object')
-    return { reason: `is of type ${tag}, which JSON turns into {}; convert it to text`, total: true };
-  const total = hasClass(value, usesPrivateState);
-  if (!total && !hasClass(value, mayHaveState)) return undefined;
-  return { reason: 'has only private state or getters, which JSON turns into {}; give its class a toJSON()', total };
+  if (tag !== 'Object') return `is of type ${tag}, which JSON turns into {}; convert it to text`;
+  if (!hasClass(value, usesPrivateState) && !hasClass(value, mayHaveState)) return undefined;
+  return 'has only private state or getters, which JSON turns into {}; give its class a toJSON()';
 }
 
 /** One copy. After a throw, `path` leads to the value at fault. */
@@ -71,10 +62,8 @@ class Copier {
   readonly #ancestors: unknown[] = [];
   /** Less a lower bound of the JSON's size so far. */
   #bytesLeft: number;
-  readonly #acceptsEmptied: boolean;
 
-  constructor(bytesMax: number, acceptsEmptied: boolean) {
-    this.#acceptsEmptied = acceptsEmptied;
+  constructor(bytesMax: number) {
     this.#bytesLeft = bytesMax;
   }
 
@@ -128,10 +117,9 @@ class Copier {
       }
       if (types.isTypedArray(value)) this.#require(value.length * '"0":0'.length);
       const loss = lossOf(value);
-      if (loss?.total && !this.#acceptsEmptied) throw new Refusal(loss.reason);
       // Without indexes, so that the warning is the same for each item.
       if (loss !== undefined)
-        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss.reason}`;
+        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss}`;
     }
     if (this.#ancestors.includes(given)) throw new Refusal('is circular: it refers to an object that contains it');
     if (this.#ancestors.push(given) > DEPTH_MAX) throw new Refusal('is nested too deeply; flatten it', 'JSON_DEPTH');
@@ -188,17 +176,15 @@ function warnProcess(message: string): void {
 interface SnapshotOptions {
   bytesMax?: number;
   warn?: (message: string) => void;
-  /** Only warn of a value that becomes {}. */
-  acceptsEmptied?: boolean;
 }
 
 /** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
 export function snapshotPayload(
   payload: unknown,
   what: () => string,
-  { bytesMax = BYTES_MAX, warn = warnProcess, acceptsEmptied = false }: SnapshotOptions = {},
+  { bytesMax = BYTES_MAX, warn = warnProcess }: SnapshotOptions = {},
 ): { json: string; value: unknown } {
-  const copier = new Copier(bytesMax, acceptsEmptied);
+  const copier = new Copier(bytesMax);
   try {
     const value = copier.copy(payload) ?? null;
     const json = JSON.stringify(value);

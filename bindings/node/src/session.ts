@@ -27,6 +27,7 @@ import {
   type TestSettings,
   checkMilliseconds,
   formatDiagnostic,
+  hasUnsetStore,
   openArguments,
 } from './options.js';
 import { copyJson, snapshotPayload } from './payload.js';
@@ -180,7 +181,7 @@ export class Session implements Acknowledger {
       throw error;
     }
     session.#open = true;
-    if (options.store === undefined && process.env.NODE_ENV === 'production')
+    if (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
       session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
       session.setHandlerTimeout(undefined, options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS);

@@ -1,8 +1,10 @@
 // What a caller can get wrong, what a delivery hands on, and trilha/testing.
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BadRequestException } from '@nestjs/common';
@@ -14,8 +16,29 @@ import { PATIENCE_MS, TYPES, freshBus, gate, publish, range, settled, until } fr
 
 const named = (logged: Diagnostic[], name: string) => logged.filter((each) => each.name === name);
 
-test('a store that is given but undefined is refused', async () => {
-  for (const store of [undefined, '']) await assert.rejects(openBus({ store }), /store is undefined or empty/);
+test('an undefined store means the default with a warning, and is refused in production', async (t) => {
+  const [folder, previous, environment] = [mkdtempSync(join(tmpdir(), 'trilha-')), process.cwd(), process.env.NODE_ENV];
+  process.chdir(folder);
+  t.after(() => {
+    if (environment === undefined) delete process.env.NODE_ENV;
+    else process.env.NODE_ENV = environment;
+    process.chdir(previous);
+    rmSync(folder, { recursive: true });
+  });
+  const unset = [undefined, null as never];
+  process.env.NODE_ENV = 'production';
+  for (const store of [...unset, ''])
+    await assert.rejects(openBus({ store, migrate: true }), /store is undefined or empty/);
+  delete process.env.NODE_ENV;
+  await assert.rejects(openBus({ store: '', migrate: true }), /store is undefined or empty/);
+  assert.ok(!existsSync('trilha.db'));
+  for (const store of unset) {
+    const logged: Diagnostic[] = [];
+    const bus = await openBus({ store, migrate: true, logger: (each) => logged.push(each) });
+    await bus.close();
+    assert.equal(named(logged, 'bus.store_default').length, 1);
+    assert.ok(existsSync('trilha.db'));
+  }
 });
 
 test('an unknown member, an unregistered type and an undefined url are each logged once', async (t) => {
@@ -38,7 +61,7 @@ test('an unknown member, an unregistered type and an undefined url are each logg
   assert.equal(named(logged, 'outbox.url_undefined').length, 1);
 });
 
-test('a payload that JSON would empty or that cannot fit is refused with its path, and a partial loss is reported', async (t) => {
+test('a payload that cannot fit is refused with its path, and a value that JSON empties is reported', async (t) => {
   const { bus, logged } = await freshBus(t);
   class Money {
     #cents = 5;
@@ -67,18 +90,12 @@ test('a payload that JSON would empty or that cannot fit is refused with its pat
     [range(5000).reduce((inner) => ({ inner }), {}), 'JSON_DEPTH', /'\/secret\/inner\/.*…' is nested too deeply/],
     [{ note: null, attachment: huge }, 'PAYLOAD_TOO_LARGE', /'\/secret\/attachment' exceeds/],
     [new Uint8Array(10_000_000), 'PAYLOAD_TOO_LARGE', /'\/secret' exceeds/],
-    [new Error('lost'), 'PAYLOAD_NOT_JSON', /'\/secret' is an Error/],
-    [new ArrayBuffer(4), 'PAYLOAD_NOT_JSON', /'\/secret' is of type ArrayBuffer/],
-    [new WeakMap(), 'PAYLOAD_NOT_JSON', /is of type WeakMap/],
-    [new URLSearchParams('a=1'), 'PAYLOAD_NOT_JSON', /is of type URLSearchParams/],
-    [[1].values(), 'PAYLOAD_NOT_JSON', /is of type Array Iterator/],
-    [{ 'ana@example.com': /x/ }, 'PAYLOAD_NOT_JSON', /'\/secret\/\*' is of type RegExp/],
-    [[hidden], 'PAYLOAD_NOT_JSON', /'\/secret\/0' has only private state/],
   ];
   const send = (secret: unknown) => bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1, secret } });
   const outbox = new Outbox({ schema: 'shop', origin: 'shop', tenant_id: 'acme' });
+  let statements = 0;
   const enqueue = (secret: unknown) =>
-    outbox.enqueue(() => assert.fail('it reached the database'), {
+    outbox.enqueue(() => assert.fail(`statement ${++statements} reached the database`), {
       message_type: 'a',
       aggregate_type: 'order',
       aggregate_key: '1',
@@ -91,12 +108,24 @@ test('a payload that JSON would empty or that cannot fit is refused with its pat
   }
   // A program can rely on what JSON keeps of these.
   const incomplete: [unknown, RegExp][] = [
-    [Object.assign(new Error('lost'), { code: 'DECLINED' }), /'\/secret' is an Error/],
+    [new Error('lost'), /'\/secret' is an Error/],
+    [new ArrayBuffer(4), /'\/secret' is of type ArrayBuffer/],
+    [new WeakMap(), /is of type WeakMap/],
+    [new URLSearchParams('a=1'), /is of type URLSearchParams/],
+    [[1].values(), /is of type Array Iterator/],
+    [{ 'ana@example.com': /x/ }, /'\/secret\/\*' is of type RegExp/],
+    [hidden, /'\/secret' has only private state/],
+    [{ why: Object.assign(new Error('lost'), { code: 'DECLINED' }) }, /'\/secret\/why' is an Error/],
     [[new Computed()], /'\/secret\/\*' has only private state or getters/],
   ];
   for (const [secret, message] of incomplete) {
     assert.deepEqual((await send(secret)).payload.secret, JSON.parse(JSON.stringify(secret)));
     assert.match(logged.findLast(({ name }) => name === 'payload.value_lost')?.message ?? '', message);
+    const warning = once(process, 'warning');
+    const before = statements;
+    await assert.rejects(enqueue(secret));
+    assert.ok(statements > before);
+    assert.match((await warning)[0].message, message);
   }
   const throwing = {
     get total() {

@@ -66,3 +66,9 @@ size_t trilha_id_patterns(trilha_text text, trilha_id_pattern ret_patterns[2]) {
     count++;
   return read_with_tail(text, &ret_patterns[count]) ? count + 1 : count;
 }
+
+bool trilha_id_is_padded_number(trilha_text text) {
+  for (size_t i = 0; i < text.size; i++)
+    if (text.data[i] < '0' || text.data[i] > '9') return false;
+  return text.size > 1 && text.data[0] == '0';
+}

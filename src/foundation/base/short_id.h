@@ -24,4 +24,7 @@ bool trilha_id_pattern_of_prefix(trilha_text prefix, trilha_id_pattern *ret_patt
  * be either end of an id. */
 size_t trilha_id_patterns(trilha_text text, trilha_id_pattern ret_patterns[2]);
 
+/* Whether the text is a decimal number with leading zeros, which can also be read as part of an id. */
+bool trilha_id_is_padded_number(trilha_text text);
+
 #endif

@@ -91,9 +91,10 @@ void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanat
 /* Appends a JSON array of the fields that `older` protects and `newer` stores readable, or more precisely. */
 size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
                                         const trilha_explanation *newer);
-/* Appends a JSON array of the fields that an erasure of the same person no longer reaches, or that are kept longer. */
+/* Appends a JSON array of the fields that an erasure of the same person no longer reaches, or that are kept longer.
+ * Sets `*renames_subject` if one of them changes the kind or form of its subject. */
 size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
-                                         const trilha_explanation *newer);
+                                         const trilha_explanation *newer, bool *renames_subject);
 /* Appends a JSON object: the payload before and after redaction, and the sealed pointers. Tokens are made with a
  * public example key. INVALID, code SCHEMA_MISMATCH, when the schema refuses the payload. */
 trilha_status trilha_explain_sample(const trilha_schema *schema, trilha_text tipo, trilha_text payload,

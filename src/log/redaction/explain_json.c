@@ -165,6 +165,7 @@ typedef struct comparison {
   size_t (*write)(const struct comparison *c, const path *at);
   /* Whether the field can have a finding in one branch although it has none as a whole. */
   bool (*is_mixed)(const struct comparison *c, const path *at);
+  bool *renames_subject; /* for write_unerased() */
   trilha_arena arena;
   trilha_table removed; /* by path and label: the branches that the older version removed there */
   trilha_table entered; /* the pairs of containers whose children are compared */
@@ -410,6 +411,7 @@ static size_t write_unerased(const comparison *c, const path *at) {
     }
     if (!passes) changes |= first;
   }
+  *c->renames_subject |= (changes & (OTHER_KIND | OTHER_FORM)) != 0;
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
     if ((changes >> i & 1) == 0) continue;
     begin_finding(c, at);
@@ -430,9 +432,13 @@ static bool has_several_protections(const comparison *c, const path *at) {
 }
 
 size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
-                                         const trilha_explanation *newer) {
-  return write_comparison((comparison){
-      .out = out, .older = older, .newer = newer, .write = write_unerased, .is_mixed = has_several_protections});
+                                         const trilha_explanation *newer, bool *renames_subject) {
+  return write_comparison((comparison){.out = out,
+                                       .older = older,
+                                       .newer = newer,
+                                       .write = write_unerased,
+                                       .is_mixed = has_several_protections,
+                                       .renames_subject = renames_subject});
 }
 
 /* --- a sample ------------------------------------------------------------------------------------------------------

@@ -169,7 +169,7 @@ static void release(review *r) {
 
 typedef struct comparison {
   bool passes;
-  bool refuses; /* if the type requires compatibility */
+  bool refuses, warns; /* if the type requires compatibility */
 } comparison;
 
 static void begin_comparison(trilha_buffer *out, trilha_text versao, trilha_compatibility result) {
@@ -209,11 +209,15 @@ static trilha_status compare(const review *older, const trilha_loaded_version *n
   trilha_buffer_add_string(out, "],\"readable\":");
   const size_t exposed = trilha_explanation_write_exposed(out, &older->loaded->explanation, &newer->explanation);
   trilha_buffer_add_string(out, ",\"erasure\":");
-  const size_t unerased = trilha_explanation_write_unerased(out, &older->loaded->explanation, &newer->explanation);
+  bool renames_subject = false;
+  const size_t unerased =
+      trilha_explanation_write_unerased(out, &older->loaded->explanation, &newer->explanation, &renames_subject);
   trilha_buffer_add_char(out, '}');
   const bool fails = inclusion.result != TRILHA_COMPATIBLE || exposed != 0;
   /* An application that registers its whole history in a new database changes nothing about stored events. */
-  *ret_result = (comparison){!fails && unerased == 0, fails || (unerased != 0 && older->known->stored != NULL)};
+  const bool weakens = unerased != 0 && older->known->stored != NULL;
+  *ret_result = (comparison){
+      .passes = !fails && unerased == 0, .refuses = fails || (weakens && renames_subject), .warns = weakens};
   return trilha_buffer_check(out, err);
 }
 
@@ -255,6 +259,7 @@ static trilha_status link_chain(trilha_registry_plan *plan, review *last, trilha
 typedef struct outcome {
   bool required;       /* this version or an earlier one asks for compatibility */
   trilha_text against; /* the first version that it is not compatible with, or absent */
+  bool weakens_erasure;
 } outcome;
 
 /* Appends the comparisons, in the order of registration. `loaded` need not be the stored schema of `v`. */
@@ -280,6 +285,7 @@ static trilha_status compare_all(trilha_registry_plan *plan, review *v, const tr
     status = compare(older, loaded, out, &result, err);
     if (only_failures && result.passes) out->size = size;
     ret_outcome->required |= older->loaded->options.require_compatible;
+    ret_outcome->weakens_erasure |= result.warns;
     if (result.refuses && ret_outcome->against.data == NULL) ret_outcome->against = k->versao;
     release(older);
   }
@@ -308,10 +314,11 @@ trilha_status trilha_type_history_enforce(trilha_registry_plan *plan, const tril
   if (status == TRILHA_OK && !r->usable) return trilha_error_no_memory(err); /* the caller has just compiled it */
   if (status == TRILHA_OK) status = compare_all(plan, r, r->loaded, true, &unused, &found, err);
   release(r);
+  r->known->weakens_erasure = found.required && found.weakens_erasure;
   if (status != TRILHA_OK || !found.required || found.against.data == NULL) return status;
   return trilha_error_set(
       err, TRILHA_INVALID, "EVENT_TYPE_INCOMPATIBLE",
       "the type requires compatibility, and against %.*s this version is breaking, undecided, makes a "
-      "field readable or weakens its erasure or expiry; see `trilha registry check`, or register a new major version",
+      "field readable or changes a categoria or forma; see `trilha registry check`, or register a new major version",
       (int)found.against.size, found.against.data);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/short_id.h"
 #include "trilha/ids.h"
@@ -53,6 +54,14 @@ static bool resolve(trilha_call *call, trilha_id_kind kind, id_use use, trilha_t
   trilha_status status = kind >= TRILHA_ID_MESSAGE ? resolve_in_outbox(call, &query, &matches, &error)
                                                    : trilha_id_resolve(&query, &matches, &error);
   if (status == TRILHA_CONFLICT && is_prefix && use == NARROWS) return true;
+  /* Clients may pad a number. A mistyped id must not dismiss another dead letter, however. */
+  if (status == TRILHA_NOT_FOUND && kind == TRILHA_ID_DEAD_LETTER && trilha_id_is_padded_number(*value) &&
+      strcmp(call->pattern, "/api/v1/dead-letters/*/dismiss") != 0) {
+    trilha_emit(&call->serve->diagnostics, TRILHA_WARNING, "serve.number_padded",
+                "a request gave a dead letter's number with leading zeros; drop them, or it may match an event's id",
+                &(trilha_fields){0});
+    return true;
+  }
   if (status != TRILHA_OK && (status != TRILHA_NOT_FOUND || matches.id.data == NULL || use == NAMES_ONE)) {
     trilha_answer_error(call, &error);
     return false;

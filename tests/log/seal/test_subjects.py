@@ -94,7 +94,7 @@ def test_a_version_that_weakens_erasure_or_expiry_is_flagged():
         def changes(new_fields=(), **new_options):
             wanted = {name: value for name, value in {**options, **new_options}.items() if value}
             path = type_file(log, "t", {**fields, **dict(new_fields)}, "1.1.0", wanted)
-            done = log.folder.run("registry", "check", path, "--json", TRILHA_STORE=log.db.url)
+            done = log.folder.run("registry", "check", path, "--json", "--strict", TRILHA_STORE=log.db.url)
             found = {(each["pointer"], each["change"]) for each in json.loads(done.out)["comparisons"][0]["erasure"]}
             assert done.status == (3 if found else 0), done
             return found
@@ -109,6 +109,14 @@ def test_a_version_that_weakens_erasure_or_expiry_is_flagged():
         assert changes({"who": rule("/who"), "text": rule("/who")}) >= {("/text", "kind"), ("/text", "form"), ("/phone", "kind")}
         assert "/text has another categoria" in log.run("registry", "check", "t-1.1.0.json", status=3).out
         assert "EVENT_TYPE_INCOMPATIBLE" in log.run("registry", "apply", "--json", "t-1.1.0.json", status=3).out
+
+        # Without --strict, the other changes are warnings.
+        changes({"text": rule("/other", **named)}, validade_selados="180d", hash_por_titular=None)
+        assert "weakens erasure" in log.run("registry", "check", "t-1.1.0.json").err
+        log.run("registry", "apply", "--strict", "t-1.1.0.json", status=3)
+        warnings = log.run("registry", "apply", "t-1.1.0.json").err
+        assert "registry.erasure_weakened" in warnings and "/text expires later" in warnings, warnings
+        assert "expires after 180d" in log.run("registry", "explain", "t", "1.1.0").out
 
 
 # --- what is stored ---

@@ -70,6 +70,19 @@ def test_events_and_dead_letters_are_found_by_every_form_also_in_the_archive():
         assert json.loads(ok(server, "events", "show", FORMS[0], "--json"))["event_id"] == IDS[0]
 
 
+def test_a_number_with_leading_zeros_names_its_dead_letter_unless_an_event_matches():
+    with Server() as server:
+        assert server.store.ndjson([order(0, event_id=IDS[0]), order(1, event_id=IDS[1]), order(2, event_id="0002" + IDS[2][4:])]).status == 0
+        ok(server, "consume", "-c", "a", "-t", "pedido.criado", "--from", "start", "--once", "--each", "--exec", "false")
+        for text, number in (("0001", "1"), ("00000001", "1"), ("0002", "3")):
+            shown = server.store.run("dlq", "show", text, "--json")
+            assert shown.status == 0 and ("leading zeros" in shown.err) == (number == "1"), shown
+            assert json.loads(shown.out)["id"] == server.get("/api/v1/dead-letters/" + text).json()["id"] == number
+        assert json.loads(ok(server, "dlq", "reprocess", "-c", "a", "-n", "-j", "--id", "0001"))["would_try"] == ["1"]
+        assert "DEAD_LETTER_NOT_FOUND" in server.store.run("dlq", "dismiss", "0001", "--reason", "test").err
+        assert server.call("POST", "/api/v1/dead-letters/0001/dismiss", body={"reason": "test"}).status == 404
+
+
 def test_digits_name_a_dead_letter_by_its_number_and_never_by_its_event():
     with Server() as server:
         assert server.store.ndjson([order(1, event_id="12345678-0000-4000-8000-000087654321")]).status == 0

@@ -114,7 +114,7 @@ export class Inbox<D extends object> {
     if (result !== undefined) {
       await statement('the inbox', tx, this.#finish, [
         ...values.slice(0, 3),
-        snapshotPayload(result, () => "the effect's result", { bytesMax: Infinity, acceptsEmptied: true }).json,
+        snapshotPayload(result, () => "the effect's result", { bytesMax: Infinity }).json,
       ]);
     }
     return { outcome, result };

@@ -10,6 +10,10 @@
 
 #define SAY_ID_AMBIGUOUS \
   "several ids match %s; use the one that you mean:", "vários ids correspondem a %s; use aquele que você quer:"
+#define SAY_PADDED_NUMBER                                                                                               \
+  "warning: %s is taken as a dead letter's number; drop the leading zeros, or it may match an event's id",              \
+      "aviso: %s foi lido como o número de uma dead letter; tire os zeros à esquerda, ou ele pode casar com o id de " \
+      "um evento"
 
 enum { WORKER = -1, CANDIDATES = TRILHA_ID_MATCHES_MAX - 1 };
 
@@ -132,6 +136,12 @@ static int resolve(trilha_cli *cli, trilha_cli_args *args, int kind, const char 
   trilha_status status = trilha_id_resolve(&query, &matches, NULL);
   if (status != TRILHA_OK) status = open_and_resolve(cli, args, &query, &matches, &error);
   if (status == TRILHA_OK) return replace(cli, args, value, matches.id);
+  /* Scripts may pad a number. A mistyped id must not dismiss another dead letter, however. */
+  if (status == TRILHA_NOT_FOUND && kind == TRILHA_ID_DEAD_LETTER && trilha_id_is_padded_number(query.text) &&
+      strcmp(cli->verb->name, "dismiss") != 0) {
+    trilha_cli_say(cli, SAY_PADDED_NUMBER, *value);
+    return TRILHA_EXIT_OK;
+  }
   return status == TRILHA_CONFLICT ? report_several(cli, &query, &matches, &error) : trilha_cli_fail(cli, &error);
 }
 

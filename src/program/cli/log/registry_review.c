@@ -124,9 +124,17 @@ static size_t put_warnings(trilha_cli *cli, const trilha_json_value *version) {
   return warnings == NULL ? 0 : warnings->size;
 }
 
-static bool passes(const trilha_json_value *comparison) {
+static bool is_warning(const trilha_json_value *erasure_finding) {
+  const trilha_json_value *change = trilha_json_member(erasure_finding, "change");
+  return !trilha_json_is(change, "kind") && !trilha_json_is(change, "form");
+}
+
+static bool passes(const trilha_json_value *comparison, bool strict) {
+  TRILHA_EACH_ITEM(field, trilha_json_member(comparison, "erasure")) {
+    if (strict || !is_warning(field)) return false;
+  }
   return trilha_json_is(trilha_json_member(comparison, "result"), "compatible") &&
-         trilha_json_member(comparison, "readable")->size == 0 && trilha_json_member(comparison, "erasure")->size == 0;
+         trilha_json_member(comparison, "readable")->size == 0;
 }
 
 static void put_comparison(trilha_cli *cli, trilha_cli_output *to, const trilha_json_value *version,
@@ -300,12 +308,13 @@ int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_type_
 }
 
 /* Prints one version's review. Returns whether it passes. */
-static bool put_review(trilha_cli *cli, const trilha_json_value *version) {
+static bool put_review(trilha_cli *cli, const trilha_json_value *version, bool strict) {
   const trilha_json_value *error = trilha_json_member(version, "error"),
                           *comparisons = trilha_json_member(version, "comparisons");
-  bool passed = error == NULL;
+  bool passed = error == NULL, has_findings = false;
   TRILHA_EACH_ITEM(comparison, comparisons) {
-    passed = passed && passes(comparison);
+    passed = passed && passes(comparison, strict);
+    has_findings |= !passes(comparison, true);
     if (!cli->json) put_comparison(cli, &cli->out, version, comparison);
   }
   if (cli->json) {
@@ -321,6 +330,15 @@ static bool put_review(trilha_cli *cli, const trilha_json_value *version) {
   } else if (comparisons->size == 0) {
     put_version(cli, &cli->out, version);
     trilha_cli_tell(cli, ": the first of its major version\n", ": a primeira de sua versão principal\n");
+  }
+  if (passed && has_findings) {
+    put_version(cli, &cli->err, version);
+    trilha_cli_puts(
+        &cli->err,
+        trilha_cli_choose(
+            cli, (trilha_cli_words){": weakens erasure or expiry; --strict makes this an error\n",
+                                    ": enfraquece o apagamento ou a expiração; com --strict, isso é um erro\n"}));
+    (void)trilha_cli_flush(&cli->err);
   }
   return passed;
 }
@@ -376,7 +394,7 @@ static int run_review(trilha_cli *cli, const trilha_cli_args *args, bool compare
     const trilha_json_value *versions = document == NULL ? NULL : document->values;
     if (document == NULL) code = trilha_cli_fail(cli, &error);
     TRILHA_EACH_ITEM(version, versions) {
-      if (!put_review(cli, version)) code = TRILHA_EXIT_REFUSED;
+      if (!put_review(cli, version, compare && trilha_cli_has(args, "strict"))) code = TRILHA_EXIT_REFUSED;
     }
     trilha_json_document_free(document);
   }
@@ -417,6 +435,12 @@ const trilha_cli_verb trilha_cli_verb_registry_explain =
    .examples = {{"trilha registry explain demanda.recebida 1.1.0", {"a registered version", "uma versão registrada"}}},
    .run = run_explain};
 
+static const trilha_cli_option check_options[] = {
+  {.name = "strict",
+   .help = {"also fail if a version weakens erasure or expiry",
+            "falhar também se uma versão enfraquecer o apagamento ou a expiração"}},
+  TRILHA_CLI_OPTIONS_END};
+
 const trilha_cli_verb trilha_cli_verb_registry_check =
   {.noun = "registry",
    .name = "check",
@@ -424,16 +448,19 @@ const trilha_cli_verb trilha_cli_verb_registry_check =
    .explains = {"Compares the versions in type files, or of a registered type (TYPE [VERSION]), with all earlier ones "
                 "of their major version. A version is compatible if it accepts every payload that they accept. The "
                 "exit status is 3 if one is breaking or undecided, makes a field readable, "
-                "takes it out of an erasure's reach, or keeps it longer.",
+                "or changes a categoria or forma. A field that leaves an erasure's reach, or is kept longer, "
+                "gets a warning.",
                 "Compara as versões em arquivos de tipos, ou de um tipo registrado (TYPE [VERSION]), com todas as "
                 "anteriores da mesma versão principal. Uma versão é compatível se aceita todo payload que elas "
                 "aceitam. O status de saída é 3 se alguma for incompatível ou indeterminada, tornar um campo legível, "
-                "tirá-lo do alcance de um apagamento ou guardá-lo por mais tempo."},
+                "ou mudar uma categoria ou forma. Um campo que sai do alcance de um apagamento, ou é guardado por "
+                "mais tempo, gera um aviso."},
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
    .operands_max = TRILHA_CLI_OPERANDS_ANY,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = check_options,
    .examples = {{"trilha registry check types/", {"before registering them", "antes de registrá-los"}}},
    .run = run_check};
 /* clang-format on */
