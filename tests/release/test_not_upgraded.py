@@ -44,6 +44,25 @@ def test_a_worker_leases_nothing_from_an_outbox_of_release_0_2_0():
         assert site.query("SELECT * FROM {p}outbox_lane") == lanes
 
 
+@tap.only_if(STORE == "postgresql")
+def test_a_reloaded_dump_of_release_0_2_0_is_named_by_the_upgrade_and_can_be_acknowledged_before_it():
+    upgrades = (("init",), ("outbox", "install", *OUTBOX))
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.2.0")
+        assert site.run("restore", "status").stdout.count("identity changed") == 2
+        for words in upgrades:
+            assert "trilha restore acknowledge" in site.run(*words, "--dry-run").stderr
+        refused(site, ("restore", "begin", *REASON), "trilha init", "STORE_OUTDATED")
+        done = site.run("restore", "acknowledge", *REASON, "--json")
+        assert done.stdout.count('"identity_changed":false') == 2 and '"part":"log"' in done.stdout and "STORE_OUTDATED" not in done.stderr, done
+        for words in upgrades:
+            warnings = site.run(*words).stderr
+            assert "trilha restore jump" in warnings and "trilha restore acknowledge" not in warnings, warnings
+            assert "jump" not in site.run(*words).stderr
+        site.query("SELECT core.identity_notice(false)::text, {p}outbox_identity_notice()")
+        assert site.query("SELECT id FROM core.identity_change UNION ALL SELECT id FROM {p}outbox_identity_change") == []
+
+
 def test_applications_and_released_operations_keep_working():
     with Deployment(STORE, PROGRAM) as site:
         site.load_fixture()

@@ -64,3 +64,11 @@ SELECT * FROM {{p}}outbox_restore_unsettled($1::text, $2::int8, $3::int8, $4::in
 -- No locks.
 /* acknowledges nothing */
 SELECT pg_catalog.clock_timestamp();
+
+-- name: log_moved
+-- No locks. One row if a change of identity is not acknowledged. It also runs on the schema of release 0.2.0.
+SELECT 1 FROM core.restore_state() s WHERE s.recorded_identity <> s.current_identity AND s.started_at IS NULL;
+
+-- name: outbox_moved
+-- No locks. As log_moved.
+SELECT 1 FROM {{p}}outbox_restore_state() s WHERE s.recorded_identity <> s.current_identity AND s.started_at IS NULL;

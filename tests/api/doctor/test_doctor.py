@@ -205,7 +205,8 @@ def test_the_configuration_its_files_and_the_keyring_are_checked():
         assert i.findings("keys", "--keyring", "file:used.keys", level="ok")
         for step in ("begin", "finish"):
             i.ok("restore", step, "--reason", "a jump", "--keyring", "file:used.keys")
-        i.write("plain.json", '{"tipo": "pedido.visto", "versao": "1.0.0", "descricao": "x", "status": "ativo", "schema": {"type": "object", "x-redacao": "manter"}}')
+        i.write("plain.json", '{"tipo": "pedido.visto", "versao": "1.0.0", "descricao": "x", "status": "ativo", '
+                              '"schema": {"type": "object", "x-redacao": "manter"}}')
         i.ok("registry", "apply", "plain.json")
         i.ok("publish", "--type", "pedido.visto", "--origin", "loja", "--keyring", "file:used.keys", stdin="{}")
         assert "key used" in i.findings("keys", "--keyring", "file:other.keys", level="warning")[0]["text"]

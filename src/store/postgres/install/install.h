@@ -78,12 +78,16 @@ typedef struct trilha_pg_upgrade {
   int adopted; /* how many of the first migrations another tool has applied; they are only recorded */
   trilha_pg_connection *c;
   trilha_deadline next_report;
-  bool tried_early_index;
+  bool prepared; /* the work that precedes the transaction was done */
 } trilha_pg_upgrade;
 
 /* Returns TIMEOUT (STORE_BUSY) if other sessions were in the way for s->migration_wait_ms. */
 trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_report report, void *user,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* Whether the pending migrations start the automatic jump of sequence numbers in an existing log or outbox. */
+bool trilha_pg_starts_jumping(const trilha_migrations *found);
+/* Warns of that. Call it outside a transaction, because one of its queries may fail. */
+void trilha_pg_warn_of_jump(trilha_pg_upgrade *u);
 /* Emits migration.waiting, unless it did so recently. */
 void trilha_pg_upgrade_report_wait(trilha_pg_upgrade *u, const char *obstacle);
 /* An outbox of 0.1.0 needs one unique index before its migrations. Build it outside any transaction. */

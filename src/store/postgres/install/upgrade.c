@@ -112,10 +112,11 @@ static trilha_status apply_pending(trilha_pg_upgrade *u, trilha_error *err) {
 
 static trilha_status attempt(trilha_pg_upgrade *u, trilha_pg_rights *rights, trilha_error *err) {
   trilha_status status = begin(u, err);
-  if (status == TRILHA_OK && !u->tried_early_index && trilha_pg_needs_early_index(u)) {
-    u->tried_early_index = true;
+  if (status == TRILHA_OK && !u->prepared && (trilha_pg_starts_jumping(&u->found) || trilha_pg_needs_early_index(u))) {
+    u->prepared = true;
     status = run(u, trilha_sql_postgres_transaction_rollback, err);
-    if (status == TRILHA_OK) status = trilha_pg_build_early_index(u, err);
+    if (status == TRILHA_OK && trilha_pg_starts_jumping(&u->found)) trilha_pg_warn_of_jump(u);
+    if (status == TRILHA_OK && trilha_pg_needs_early_index(u)) status = trilha_pg_build_early_index(u, err);
     if (status == TRILHA_OK) status = begin(u, err);
   }
   if (status != TRILHA_OK || *u->found.newer != '\0') return status;
@@ -189,7 +190,7 @@ trilha_status trilha_pg_upgrade_run(trilha_pg_upgrade *u, trilha_migration_repor
   if (done) trilha_pg_rights_report(&rights, &u->s->diagnostics);
   trilha_pg_rights_done(&rights);
   if (status != TRILHA_OK) {
-    if (!u->dry_run && has_tables(u) && (done || changes || u->tried_early_index)) add_advice(u, done, &cause);
+    if (!u->dry_run && has_tables(u) && (done || changes || u->prepared)) add_advice(u, done, &cause);
     return trilha_error_copy(err, &cause);
   }
   for (int i = 0; report != NULL && i < u->found.count; i++) report(user, u->found.known[i].name, outcome_of(u, i));
