@@ -6,7 +6,7 @@ from .catalogue import ADDRESS, GCC, THREAD
 from .runner import LOGS, Runner
 
 # Beside the programs of `make test`.
-ALWAYS = ("release-api", "release-surface-*", "release-upgrade-*", "outbox-schema-*", "docs-readme", "docs-reference", "fuzz_*")
+ALWAYS = ("release-api", "release-surface-*", "release-upgrade-*", "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
 BUDGET_S = {GCC: 360, ADDRESS: 70, THREAD: 40}
 STEPS = ("install",)  # the long steps that may use the budget of gcc
 
