@@ -1833,6 +1833,9 @@ components:
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
               lag_seconds: {type: [integer, 'null'], minimum: 0}
+              feed: {enum: [log, kafka], description: where the consumer reads}
+              topic: {type: [string, 'null'], description: null for the log}
+              partition: {type: [integer, 'null'], minimum: 0, description: null for the log}
               problem: {type: [string, 'null'], description: 'why a Kafka partition is not read. Only partitions have this member and the next six'}
               lost_records: {type: integer, minimum: 0, description: deleted before they were read}
               expiring_records: {type: integer, minimum: 0, description: not handled and soon deleted by retention}

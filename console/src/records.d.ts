@@ -436,6 +436,9 @@ export interface Consumer {
   last_sequence: string;
   lag_events: number | null;
   lag_seconds: number | null;
+  feed?: 'log' | 'kafka';
+  topic?: string | null;
+  partition?: number | null;
   problem?: string | null;
   lost_records?: number;
   expiring_records?: number;

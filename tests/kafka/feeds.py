@@ -56,6 +56,8 @@ def a_running_call_is_shown(feed):
                 return [row for row in s.rows("consumers", "list", "--colony", "stock") if row.get("running_seconds")]
             until(running, s.log)
             assert [(row["running_sequence"], row["state"] == "subscription") for row in running()] == [("2", False)]
+            where = ("kafka", s.settings["topics"][0]["name"], 0) if feed == "kafka" else ("log", None, None)
+            assert [(row["feed"], row["topic"], row["partition"]) for row in running()] == [where]
 
 
 def a_time_limit_makes_a_dead_letter(feed):

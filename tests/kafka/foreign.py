@@ -82,3 +82,15 @@ def test_two_sources_with_one_id_are_two_events_also_as_dead_letters_and_a_repea
             s.write("fixed", "")
             s.ok("dlq", "reprocess", "--colony", "stock", "--exec", *ONCE[ONCE.index("--exec") + 1:])
             assert sorted(s.orders()[6:]) == ["FAIL/a", "FAIL/b"]
+
+
+def test_records_without_a_subject_keep_the_order_of_their_key_and_other_keys_pass():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), schema=ANY) as s:
+        orders = ["first", *"1234567"]
+        for order in orders:
+            binary(topic, json.dumps({"pedido": order}), correlationid=order)
+        structured(topic, [{"data": {"pedido": "keyless"}}])
+        s.ok("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--once", "--concurrency", "4", "--each", "--shell",
+             'read -r e; case $e in *first*) until grep -qs keyless handled; do sleep 0.05; done;; esac; echo "$e" >>handled')
+        assert s.orders() == ["keyless", *orders], s.orders()

@@ -43,10 +43,10 @@ def read_frame(stream):
 
 class ProduceProxy:
     """`rule(request)` returns an error code, SILENCE, or None to let the broker store the batch. The broker's address
-    is replaced in every answer, so the proxy needs no port of the broker's."""
+    is replaced in every answer, so the proxy needs no port of the broker's. `before(api_key)` may delay any request."""
 
-    def __init__(self, rule=lambda request: None):
-        self.rule, self.requests, self.refused = rule, [], []
+    def __init__(self, rule=lambda request: None, before=lambda key: None):
+        self.rule, self.before, self.requests, self.refused = rule, before, [], []
         host, port = cluster()["brokers"].split(",")[0].split(":")
         self.broker, self.listener = (host, int(port)), socket.create_server((host, 0))
         self.port = self.listener.getsockname()[1]
@@ -73,7 +73,9 @@ class ProduceProxy:
                 link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while True:
                 frame, code = read_frame(requests), None
-                if struct.unpack_from(">h", frame)[0] == PRODUCE:
+                key, = struct.unpack_from(">h", frame)
+                self.before(key)
+                if key == PRODUCE:
                     request = parse(frame)
                     code = self.rule(request)
                     (self.requests if code is None else self.refused).append(request)

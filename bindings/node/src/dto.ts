@@ -162,6 +162,10 @@ export interface ConsumerState {
   colonia: string;
   grupo: string;
   tipo: string;
+  /** Where the consumer reads. `topic` and `partition` are null for the log. */
+  feed?: 'log' | 'kafka';
+  topic?: string | null;
+  partition?: number | null;
   state: string;
   /** The process that has the lease. */
   holder: string | null;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/position_name.h"
 #include "doctor/check.h"
 #include "trilha/kafka.h"
 #include "trilha/registry.h"
@@ -10,7 +11,7 @@
 enum { LATE_S = 300, STUCK_S = 60 };
 
 static bool is_kafka(const trilha_consumer_state *c) {
-  return strncmp(c->tipo, "kafka:", strlen("kafka:")) == 0;
+  return trilha_position_name_of(c->tipo).feed == TRILHA_FEED_KAFKA;
 }
 
 static bool is_forwarder(const trilha_consumer_state *c) {

@@ -1,4 +1,5 @@
 /* doctor/kafka_consumers: checks the consumed partitions against the brokers, and looks for undelivered records. */
+#include "base/position_name.h"
 #include "doctor/check.h"
 #include "trilha/kafka.h"
 
@@ -67,7 +68,7 @@ static void check_waiting(trilha_doctor *d, const trilha_consumer_state *c, cons
 }
 
 static void check_expiring(trilha_doctor *d, const trilha_consumer_state *c, const trilha_kafka_health *h) {
-  const trilha_text topic = {c->tipo + strlen("kafka:"), strcspn(c->tipo + strlen("kafka:"), "/")};
+  const trilha_text topic = trilha_position_name_of(c->tipo).topic;
   if (c->holder == NULL && c->lag_events > 0)
     trilha_doctor_fix_by_starting(d, c);
   else

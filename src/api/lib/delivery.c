@@ -5,6 +5,7 @@
 
 #include "audit/audit.h"
 #include "base/error.h"
+#include "base/position_name.h"
 #include "base/sized.h"
 #include "lib/handle.h"
 
@@ -301,7 +302,7 @@ trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, tr
   if (status == TRILHA_OK && reason.size == 0)
     status =
         trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
-  if (status == TRILHA_OK && tipo.size > strlen("kafka:") && memcmp(tipo.data, "kafka:", strlen("kafka:")) == 0)
+  if (status == TRILHA_OK && trilha_position_name_parse(tipo).feed == TRILHA_FEED_KAFKA)
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
                               "a Kafka partition has no cursor in the log; move it with 'trilha consumers move' or "
                               "trilha_kafka_move_position()");

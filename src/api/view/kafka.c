@@ -1,9 +1,7 @@
 /* view/kafka: JSON members of a topic, a consumed partition and a set-aside record. */
 #include "view/kafka.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
+#include "base/position_name.h"
 #include "view/log.h"
 #include "view/operator.h"
 
@@ -38,8 +36,8 @@ void trilha_view_kafka_settled(trilha_buffer *out, bool retry, int64_t records, 
 void trilha_view_kafka_moved(trilha_buffer *out, trilha_text colonia, const trilha_kafka_moved *moved, bool dry_run) {
   const trilha_cursor_preview preview = {
       .previous_sequence = moved->previous_offset, .skipped = moved->skipped, .repeated = moved->repeated};
-  char tipo[300];
-  (void)snprintf(tipo, sizeof tipo, "kafka:%s/%lld", moved->topic, (long long)moved->partition);
+  char tipo[TRILHA_POSITION_NAME_SIZE];
+  trilha_position_name_format(moved->topic, moved->partition, tipo);
   trilha_view_cursor_move(out, colonia, trilha_text_of(tipo), moved->offset, &preview, dry_run);
   trilha_view_string(out, "grupo", moved->grupo);
 }
@@ -60,25 +58,13 @@ void trilha_view_consumer_at(trilha_buffer *out, const trilha_consumer_states *s
   if (health != NULL) view_health(out, health);
 }
 
-bool trilha_view_kafka_split(const trilha_consumer_state *state, trilha_text *ret_topic, int64_t *ret_partition) {
-  static const char prefix[] = "kafka:";
-  const char *slash = state->tipo == NULL ? NULL : strrchr(state->tipo, '/');
-  if (slash == NULL || strncmp(state->tipo, prefix, sizeof prefix - 1) != 0) return false;
-  const char *topic = state->tipo + sizeof prefix - 1;
-  *ret_topic = (trilha_text){topic, (size_t)(slash - topic)};
-  *ret_partition = strtoll(slash + 1, NULL, 10);
-  return true;
-}
-
 void trilha_view_kafka_partition(trilha_buffer *out, const trilha_consumer_state *state,
                                  const trilha_kafka_health *health) {
-  trilha_text topic = {0};
-  int64_t partition = 0;
-  trilha_view_kafka_split(state, &topic, &partition);
+  const trilha_position_name name = trilha_position_name_of(state->tipo);
   trilha_view_string(out, "colonia", state->colonia);
   trilha_view_string(out, "grupo", state->grupo);
-  trilha_view_text(out, "topic", topic);
-  trilha_view_number(out, "partition", partition);
+  trilha_view_text(out, "topic", name.topic);
+  trilha_view_number(out, "partition", name.partition);
   trilha_view_sequence(out, "offset", state->last_sequence);
   trilha_view_number(out, "lag_records", state->lag_events);
   trilha_view_number(out, "lag_seconds", state->lag_seconds);

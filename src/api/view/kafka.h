@@ -12,9 +12,6 @@ void trilha_view_kafka_moved(trilha_buffer *out, trilha_text colonia, const tril
 /* An item of a list of consumers: a cursor, or a partition with its health. */
 void trilha_view_consumer_at(trilha_buffer *out, const trilha_consumer_states *states, size_t index);
 
-/* Splits a consumer's type "kafka:TOPIC/PARTITION". False: the state is a cursor of the log. */
-bool trilha_view_kafka_split(const trilha_consumer_state *state, trilha_text *ret_topic, int64_t *ret_partition);
-/* For a state that splits. */
 void trilha_view_kafka_partition(trilha_buffer *out, const trilha_consumer_state *state,
                                  const trilha_kafka_health *health);
 

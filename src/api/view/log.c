@@ -1,5 +1,6 @@
 /* view/log: JSON members of the records of the event log and its consumers. */
 #include "view/log.h"
+#include "base/position_name.h"
 
 trilha_status trilha_view_event(void *out, const trilha_event *event, trilha_error *error) {
   trilha_buffer *buffer = out;
@@ -43,6 +44,10 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);
+  const trilha_position_name name = trilha_position_name_of(state->tipo);
+  trilha_view_string(out, "feed", name.feed == TRILHA_FEED_KAFKA ? "kafka" : "log");
+  trilha_view_text(out, "topic", name.topic);
+  trilha_view_optional(out, "partition", name.partition, 0);
   if (details->needs_repair) trilha_view_sequence(out, "resume_after", details->resume_after);
   if (details->paused_at != NULL) {
     trilha_view_string(out, "paused_at", details->paused_at);

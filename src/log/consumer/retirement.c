@@ -1,11 +1,12 @@
 /* consumer/retirement: marks retired consumers in a list of consumers. */
+#include "base/position_name.h"
 #include "consumer/operate.h"
 #include "store/operator.h"
 
 trilha_retirement_key trilha_retirement_key_of(const char *grupo, const char *tipo) {
-  const char *partition = strncmp(tipo, "kafka:", strlen("kafka:")) == 0 ? strrchr(tipo, '/') : NULL;
-  if (partition == NULL) return (trilha_retirement_key){TRILHA_TEXT(""), trilha_text_of(tipo)};
-  return (trilha_retirement_key){trilha_text_of(grupo), {tipo, (size_t)(partition - tipo)}};
+  const trilha_position_name name = trilha_position_name_of(tipo);
+  const bool is_partition = name.partition != TRILHA_ALL_PARTITIONS;
+  return (trilha_retirement_key){trilha_text_of(is_partition ? grupo : ""), name.without_partition};
 }
 
 typedef struct consumer_list {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/position_name.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 #include "store/operator.h"
@@ -39,7 +40,7 @@ static bool is_about(const trilha_cell *row, const trilha_consumer_state *item, 
   if (item->holder == NULL || !trilha_text_is(row[COLONIA].text, item->colonia)) return false;
   if (is_subscription) return trilha_text_is(row[GRUPO].text, item->grupo);
   return trilha_text_is(row[HOLDER].text, item->holder) &&
-         (trilha_text_is(row[TIPO].text, item->tipo) || strncmp(item->tipo, "kafka:", 6) == 0);
+         (trilha_text_is(row[TIPO].text, item->tipo) || trilha_position_name_of(item->tipo).feed == TRILHA_FEED_KAFKA);
 }
 
 /* Any other state, such as that of a stopped partition, is more urgent. */

@@ -1,6 +1,7 @@
 /* serve/log_act: retrying chosen dead letters, pausing consumers and moving cursors. The library writes each audit row
  * in the transaction of its change. */
 #include "base/error.h"
+#include "base/position_name.h"
 #include "serve/console_routes.h"
 #include "view/kafka.h"
 #include "view/operator.h"
@@ -147,7 +148,7 @@ static trilha_status move_partition(trilha_call *call, const trilha_member *m, t
                                              .user = subject_of(call),
                                              .reason = m[MOVE_REASON].text,
                                              .dry_run = move.dry_run};
-  if (trilha_text_find(options.tipo, '/') == NULL)
+  if (trilha_position_name_parse(options.tipo).partition == TRILHA_ALL_PARTITIONS)
     return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
                             "tipo must name one partition: kafka:TOPIC/PARTITION");
   return trilha_kafka_move_position(call->serve->handle, &options, answer_moved, &move, error);
@@ -156,8 +157,7 @@ static trilha_status move_partition(trilha_call *call, const trilha_member *m, t
 static trilha_status move_cursor(trilha_call *call, const trilha_member *m, trilha_error *error) {
   trilha *handle = call->serve->handle;
   const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
-  if (type.size >= strlen("kafka:") && memcmp(type.data, "kafka:", strlen("kafka:")) == 0)
-    return move_partition(call, m, error);
+  if (trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA) return move_partition(call, m, error);
   const bool dry_run = trilha_api_is_dry_run(&m[MOVE_DRY_RUN]);
   trilha_cursor_preview preview = {.size = sizeof preview};
   int64_t after = 0;

@@ -3,27 +3,18 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/hash.h"
 #include "consumer/kafka/kafka_internal.h"
 
 bool trilha_kafka_settings_feed(const trilha_kafka_settings *settings, trilha_text colonia, trilha_text tipo) {
   return trilha_kafka_matches(&settings->colonies, colonia) && trilha_kafka_topic_of(settings, tipo) >= 0;
 }
 
-static unsigned fingerprint(trilha_text text) {
-  unsigned char digest[TRILHA_SHA256_SIZE];
-  trilha_sha256(text, digest);
-  return (unsigned)digest[0] << 24 | (unsigned)digest[1] << 16 | (unsigned)digest[2] << 8 | digest[3];
-}
-
-/* A lease whose name begins with "live " excludes nobody, and receives the colony's reprocess requests. The rest tells
- * the other members its group and its types; standby.c compares them. */
+/* A member's lease excludes nobody, and receives the colony's reprocess requests. standby.c compares the marks. */
 static void name_member(trilha_kafka_feed *f) {
   const trilha_consumer_options *o = &f->consumer->options;
-  unsigned types = 0;
-  for (size_t i = 0; i < o->type_count; i++) types ^= fingerprint(o->types[i]);
-  (void)snprintf(f->lease_name, sizeof f->lease_name, "live kafka:%08x:%08x %.70s", fingerprint(o->grupo), types,
-                 f->consumer->holder);
+  f->member = (trilha_lease_name){TRILHA_LEASE_OF_MEMBER, trilha_lease_mark_of(&o->grupo, 1),
+                                  trilha_lease_mark_of(o->types, o->type_count)};
+  trilha_lease_name_format_member(&f->member, f->consumer->holder, f->lease_name, sizeof f->lease_name);
   (void)snprintf(f->group, sizeof f->group, "%.200s%s%s%s", f->settings->group_prefix, o->colonia.data,
                  o->grupo.size == 0 ? "" : ".", o->grupo.data);
 }

@@ -8,6 +8,7 @@
 
 #include "consumer/consumer_internal.h"
 #include "consumer/kafka.h"
+#include "consumer/lease_name.h"
 #include "consumer/pool.h"
 #include "store/kafka.h"
 #include "transport/kafka/client.h"
@@ -15,9 +16,6 @@
 
 enum { TRILHA_KAFKA_RUN_RECORDS = TRILHA_CONSUMER_BATCH_MAX, TRILHA_KAFKA_GROUP_SIZE = 1024 };
 enum { TRILHA_KAFKA_HELD_RECORDS = 2 * TRILHA_KAFKA_RUN_RECORDS }; /* a run and the next one */
-
-/* A member's lease is named "live kafka:GROUP_MARK:TYPES_MARK HOLDER". The stores' SQL reads both marks. */
-enum { TRILHA_KAFKA_MARK_SIZE = 8, TRILHA_KAFKA_GROUP_MARK_AT = 11, TRILHA_KAFKA_TYPES_MARK_AT = 20 };
 
 static inline void trilha_kafka_destroy_list(rd_kafka_topic_partition_list_t **list) {
   rd_kafka_topic_partition_list_destroy(*list);
@@ -87,6 +85,15 @@ typedef enum trilha_kafka_kind {
   TRILHA_KAFKA_EVENT
 } trilha_kafka_kind;
 
+/* What identifies a pending record, since a recreated topic has another one at its offset. */
+typedef struct trilha_kafka_stamp {
+  enum {
+    TRILHA_KAFKA_WRITTEN_AT,  /* it waited, and `us` is its own timestamp */
+    TRILHA_KAFKA_SET_ASIDE_AT /* an operator asked for it again, and it existed at `us` */
+  } kind;
+  int64_t us;
+} trilha_kafka_stamp;
+
 /* One record of the run that is being delivered. */
 typedef struct trilha_kafka_item {
   trilha_kafka_kind kind;
@@ -96,7 +103,8 @@ typedef struct trilha_kafka_item {
   unsigned char identity[16];        /* equal for repeats only; differs from the event id of some foreign events */
   int64_t log_sequence;              /* of a forwarded event; else 0 */
   bool again;                        /* it is behind the position, which stays; only its id shows that it was handled */
-  int64_t pending_us;                /* with `again`: the record_us of its pending row */
+  bool foreign;                      /* another producer than Trilha wrote it */
+  trilha_kafka_stamp pending_stamp;  /* with `again` */
   int64_t pending_attempt;           /* with `again`: in which a holder died on it; 0: none */
   bool waits;                        /* it is passed because it was stored as pending */
   const rd_kafka_message_t *message; /* NULL: the end of the partition, or a pending record that is gone */
@@ -114,7 +122,9 @@ typedef struct trilha_kafka_run {
 /* A pending record that can be delivered now. */
 typedef struct trilha_kafka_due {
   trilha_kafka_assigned *from;
-  int64_t offset, record_us, attempt;
+  int64_t offset;
+  trilha_kafka_stamp stamp;
+  int64_t attempt;
 } trilha_kafka_due;
 
 typedef struct trilha_kafka_pending {
@@ -132,6 +142,7 @@ typedef struct trilha_kafka_feed {
   uint64_t topics;    /* one bit for each topic of the settings that it reads */
   int64_t created_ms; /* what "from now" means, however long the first start takes */
   char group[TRILHA_KAFKA_GROUP_SIZE];
+  trilha_lease_name member;
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
 
   trilha_kafka_client client;
@@ -207,8 +218,8 @@ trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_
                                        trilha_kafka_held *held, size_t *ret_count, trilha_error *err);
 /* Sets f->cluster. */
 trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err);
-/* The members of the group; 0 also if the cluster does not answer. */
-int64_t trilha_kafka_probe_members(trilha_kafka_feed *f);
+/* Counts the members of the group; 0 also if the cluster refuses the request. After an error, close the probe. */
+trilha_status trilha_kafka_probe_members(trilha_kafka_feed *f, int64_t *ret_members, trilha_error *err);
 /* At least 2. */
 int64_t trilha_kafka_record_hash(const rd_kafka_message_t *message, const trilha_kafka_headers *headers);
 

@@ -1,6 +1,5 @@
 /* consumer/kafka/lag: lists the partitions beside the cursors, each compared with what the brokers last reported. */
-#include <stdio.h>
-
+#include "base/position_name.h"
 #include "consumer/kafka/operate.h"
 #include "store/operator.h"
 
@@ -53,8 +52,7 @@ static const char *state_of(const trilha_kafka_health *h, bool held) {
 
 static trilha_status visit_row(void *user, const trilha_cell *c, trilha_error *err) {
   const listing *l = user;
-  char name[300];
-  (void)snprintf(name, sizeof name, "kafka:%s/%lld", c[TOPIC].text.data, (long long)c[PART].number);
+  char name[TRILHA_POSITION_NAME_SIZE];
   const int64_t end = larger(c[END].number, c[MOVED_SINCE].number == 0 ? c[END_ASKED].number : 0);
   trilha_kafka_listed listed = {
       .row = {.colonia = c[COLONIA].text,
@@ -62,7 +60,7 @@ static trilha_status visit_row(void *user, const trilha_cell *c, trilha_error *e
               .holder = c[HOLDER].text,
               .live = !c[HOLDER].is_null,
               .running = {c[RUNNING_SEQUENCE].number, c[RUNNING_MS].number},
-              .tipo = trilha_text_of(name),
+              .tipo = trilha_position_name_format(c[TOPIC].text.data, c[PART].number, name),
               .last_sequence = c[NEXT].number,
               .updated_at_us = c[UPDATED_US].number,
               .lag_events = larger(end - c[NEXT].number, 0),

@@ -1,6 +1,7 @@
 /* consumer/kafka/move: moves a group's position in one partition, or in all partitions of a topic, or removes it. */
 #include "base/error.h"
 #include "base/moment.h"
+#include "base/position_name.h"
 #include "consumer/kafka/operate.h"
 #include "json/json.h"
 #include "store/operator.h"
@@ -29,16 +30,13 @@ static int64_t whole_number(trilha_text text) {
 }
 
 static trilha_status parse(move *m, trilha_error *err) {
-  static const trilha_text prefix = {"kafka:", 6};
-  const trilha_text tipo = m->options->tipo, to = m->options->to;
-  const bool prefixed = tipo.size > prefix.size && memcmp(tipo.data, prefix.data, prefix.size) == 0;
-  const char *slash = prefixed ? trilha_text_find(tipo, '/') : NULL, *end = tipo.data + tipo.size;
-  m->partition = slash == NULL ? -1 : whole_number((trilha_text){slash + 1, (size_t)(end - slash - 1)});
-  if (!prefixed || (slash != NULL && m->partition < 0))
+  const trilha_position_name name = trilha_position_name_parse(m->options->tipo);
+  const trilha_text to = m->options->to;
+  if (name.topic.size == 0 || name.partition == TRILHA_INVALID_PARTITION)
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
                             "the type must be kafka:TOPIC/PARTITION, or kafka:TOPIC for all partitions");
-  m->topic_name =
-      (trilha_text){tipo.data + prefix.size, (size_t)((slash != NULL ? slash : end) - tipo.data) - prefix.size};
+  m->topic_name = name.topic;
+  m->partition = name.partition;
   m->offset = whole_number(to);
   m->which = trilha_text_is(to, "start") ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
   if (m->offset >= 0 && m->partition < 0)

@@ -31,6 +31,15 @@ static trilha_status on_partition(const trilha_kafka_feed *f, trilha_statement s
   return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, &call, err) : status;
 }
 
+/* The column record_us has the time of setting aside as a negative number. */
+static trilha_kafka_stamp decode_stamp(int64_t record_us) {
+  return (trilha_kafka_stamp){record_us < 0 ? TRILHA_KAFKA_SET_ASIDE_AT : TRILHA_KAFKA_WRITTEN_AT, llabs(record_us)};
+}
+
+static long long encode_stamp(trilha_kafka_stamp stamp) {
+  return stamp.kind == TRILHA_KAFKA_SET_ASIDE_AT ? -stamp.us : stamp.us;
+}
+
 static void begin_element(trilha_buffer *array) {
   trilha_buffer_add_char(array, array->size == 0 ? '[' : ',');
 }
@@ -62,7 +71,8 @@ typedef struct holding {
 static void hold_from(holding *h, int64_t key, int64_t offset, bool also_pending) {
   for (size_t i = 0; i < h->run->count; i++) {
     const trilha_kafka_item *item = &h->run->items[i];
-    if (h->keys[i] == key && item->offset >= offset && (also_pending || !item->again || item->pending_us < 0))
+    if (h->keys[i] == key && item->offset >= offset &&
+        (also_pending || !item->again || item->pending_stamp.kind == TRILHA_KAFKA_SET_ASIDE_AT))
       h->behind[i] = true;
   }
 }
@@ -81,7 +91,7 @@ static void add_row(trilha_buffer *rows, const trilha_kafka_item *item, int64_t 
                            "{\"record_offset\":%lld,\"record_us\":%lld,\"key_hash\":%lld,\"settled\":true,\"tipo\":",
                            (long long)item->offset, (long long)item->record_us, (long long)key);
   trilha_json_write_string(rows, item->row.tipo);
-  if (item->again) trilha_buffer_add_format(rows, ",\"was\":%lld", (long long)item->pending_us);
+  if (item->again) trilha_buffer_add_format(rows, ",\"was\":%lld", encode_stamp(item->pending_stamp));
   if (lacks_version(item)) {
     trilha_buffer_add_string(rows, ",\"versao\":");
     trilha_json_write_string(rows, item->row.versao_schema);
@@ -158,7 +168,7 @@ static trilha_status take_due(void *user, const trilha_cell *row, trilha_error *
     if (a->state != TRILHA_KAFKA_READING || a->at.partition.number != row[1].number ||
         !trilha_text_equal(a->at.partition.topic, row[0].text))
       continue;
-    const trilha_kafka_due due = {a, row[2].number, row[3].number, row[4].number};
+    const trilha_kafka_due due = {a, row[2].number, decode_stamp(row[3].number), row[4].number};
     trilha_buffer_append(&f->pending.due, &due, sizeof due);
   }
   return trilha_buffer_check(&f->pending.due, err);
@@ -204,9 +214,9 @@ void trilha_kafka_forget_due(trilha_kafka_feed *f) {
 }
 
 /* A recreated topic has another record at the offset. */
-static bool is_same(const rd_kafka_message_t *message, int64_t pending_us) {
+static bool is_same(const rd_kafka_message_t *message, trilha_kafka_stamp stamp) {
   const int64_t written_us = trilha_kafka_written_us(message);
-  return pending_us >= 0 ? written_us == pending_us : written_us - CLOCK_SKEW_US <= -pending_us;
+  return stamp.kind == TRILHA_KAFKA_WRITTEN_AT ? written_us == stamp.us : written_us - CLOCK_SKEW_US <= stamp.us;
 }
 
 static trilha_status read_due(trilha_kafka_feed *f, const trilha_kafka_due *due, trilha_kafka_held *held, size_t count,
@@ -219,7 +229,7 @@ static trilha_status read_due(trilha_kafka_feed *f, const trilha_kafka_due *due,
   run->from = due->from;
   run->count = f->ahead->count = 0;
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
-    if (held[i].message != NULL && is_same(held[i].message, due[i].record_us))
+    if (held[i].message != NULL && is_same(held[i].message, due[i].stamp))
       status = trilha_kafka_read_item(f, &held[i], true, run, &scratch, err);
     else
       run->items[run->count++] = (trilha_kafka_item){
@@ -228,7 +238,7 @@ static trilha_status read_due(trilha_kafka_feed *f, const trilha_kafka_due *due,
           .again = true,
           .code = "KAFKA_RECORD_GONE",
           .reason = "Kafka no longer has the record: retention removed it, or the topic was recreated"};
-    run->items[i].pending_us = due[i].record_us;
+    run->items[i].pending_stamp = due[i].stamp;
     run->items[i].pending_attempt = due[i].attempt;
     is_event[i] = run->items[i].kind == TRILHA_KAFKA_EVENT;
   }
@@ -244,7 +254,7 @@ static trilha_status remove_rows(trilha_kafka_feed *f, const bool *is_event, siz
     if (item->waits) continue;
     begin_element(&rows);
     trilha_buffer_add_format(&rows, "{\"record_offset\":%lld,\"was\":%lld,\"settled\":%s}", (long long)item->offset,
-                             (long long)item->pending_us, is_event[i] ? "true" : "false");
+                             encode_stamp(item->pending_stamp), is_event[i] ? "true" : "false");
   }
   f->pending.progressed |= rows.size > 0;
   if (rows.size == 0) return TRILHA_OK;

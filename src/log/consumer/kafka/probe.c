@@ -156,19 +156,23 @@ trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err
   return TRILHA_OK;
 }
 
-int64_t trilha_kafka_probe_members(trilha_kafka_feed *f) {
+/* librdkafka aborts the process if an admin request to a group's coordinator times out before the coordinator is found.
+ * So the request gets the longest timeout that the library allows, and is abandoned with its client long before. */
+trilha_status trilha_kafka_probe_members(trilha_kafka_feed *f, int64_t *ret_members, trilha_error *err) {
+  enum { LONGEST_TIMEOUT_MS = 3600000 };
   rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(f->probe.rk, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
   rd_kafka_queue_t *queue = rd_kafka_queue_new(f->probe.rk);
-  rd_kafka_AdminOptions_set_request_timeout(options, TRILHA_KAFKA_REQUEST_MS, NULL, 0);
+  rd_kafka_AdminOptions_set_request_timeout(options, LONGEST_TIMEOUT_MS, NULL, 0);
   rd_kafka_DescribeConsumerGroups(f->probe.rk, (const char *[]){f->group}, 1, options, queue);
-  rd_kafka_event_t *answer = rd_kafka_queue_poll(queue, 2 * TRILHA_KAFKA_REQUEST_MS);
+  rd_kafka_event_t *answer = rd_kafka_queue_poll(queue, TRILHA_KAFKA_REQUEST_MS);
   size_t count = 0;
   const rd_kafka_ConsumerGroupDescription_t **groups = NULL;
   if (answer != NULL && rd_kafka_event_error(answer) == RD_KAFKA_RESP_ERR_NO_ERROR)
     groups = rd_kafka_DescribeConsumerGroups_result_groups(answer, &count);
-  const size_t members = count == 1 ? rd_kafka_ConsumerGroupDescription_member_count(groups[0]) : 0;
-  if (answer != NULL) rd_kafka_event_destroy(answer);
+  const bool answered = answer != NULL;
+  *ret_members = count == 1 ? (int64_t)rd_kafka_ConsumerGroupDescription_member_count(groups[0]) : 0;
+  if (answered) rd_kafka_event_destroy(answer);
   rd_kafka_queue_destroy(queue);
   rd_kafka_AdminOptions_destroy(options);
-  return (int64_t)members;
+  return answered ? TRILHA_OK : trilha_kafka_fail(RD_KAFKA_RESP_ERR__TIMED_OUT, "describing the consumer group", err);
 }

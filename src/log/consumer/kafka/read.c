@@ -32,6 +32,7 @@ static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, con
     recorded_us = trilha_timestamp_clamp(item->record_us);
   status = trilha_bus_import(f->consumer->bus, &publication, redacted, recorded_us, arena, row, err);
   if (status != TRILHA_OK) return status;
+  item->foreign = event->foreign;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
   row->sequence_number = trilha_kafka_number(field[TRILHA_CE_LOG_SEQUENCE]);
   if (redacted && !event->foreign) item->log_sequence = row->sequence_number;

@@ -78,7 +78,7 @@ static trilha_status seed_topic(trilha_kafka_feed *f, size_t index, const trilha
   trilha_status status =
       topic->partitions == 0 ? TRILHA_OK : read_offsets(f, index, topic, offsets, offsets + count, &continues, err);
   const trilha_kafka_seeds seeds = {.topic = trilha_kafka_partition_of(f, index, 0),
-                                    .group_mark = {f->lease_name + TRILHA_KAFKA_GROUP_MARK_AT, TRILHA_KAFKA_MARK_SIZE},
+                                    .group_mark = trilha_text_of(f->member.group.hex),
                                     .types = {types, NULL, trilha_kafka_types_in(f, index, types)},
                                     .group_offsets = offsets,
                                     .type_offsets = offsets + count,

@@ -38,16 +38,15 @@ typedef struct census {
 } census;
 
 static trilha_status count_lease(void *user, const trilha_handler_row *row, trilha_error *err) {
-  enum { TYPES = TRILHA_KAFKA_TYPES_MARK_AT, SIZE = TRILHA_KAFKA_MARK_SIZE };
   census *s = user;
-  const char *own = s->feed->lease_name;
+  const trilha_lease_name own = s->feed->member, other = trilha_lease_name_parse(row->grupo);
   if (!row->live || !trilha_text_equal(row->colonia, s->feed->consumer->options.colonia) ||
-      row->grupo.size <= TYPES + SIZE || memcmp(row->grupo.data, own, TYPES) != 0 || trilha_text_is(row->grupo, own) ||
+      !trilha_lease_mark_equal(other.group, own.group) || trilha_text_is(row->grupo, s->feed->lease_name) ||
       trilha_text_is(row->grupo, s->last))
     return TRILHA_OK;
   s->others++;
   trilha_restore_copy_text(s->last, sizeof s->last, row->grupo);
-  if (memcmp(row->grupo.data + TYPES, own + TYPES, SIZE) != 0)
+  if (!trilha_lease_mark_equal(other.types, own.types))
     trilha_restore_copy_text(s->rival, sizeof s->rival, row->holder);
   return TRILHA_OK;
 }
@@ -68,7 +67,9 @@ static trilha_status group_shared(const trilha_kafka_feed *f, trilha_status stat
 static trilha_status has_strangers(trilha_kafka_feed *f, bool joined, bool *ret_any, trilha_error *err) {
   census before, after = {0};
   trilha_status status = take_census(f, &before, err);
-  const int64_t others = status == TRILHA_OK ? trilha_kafka_probe_members(f) - joined : 0;
+  int64_t members = 0;
+  if (status == TRILHA_OK) status = trilha_kafka_probe_members(f, &members, err);
+  const int64_t others = members - joined;
   if (others > before.others) status = take_census(f, &after, err);
   *ret_any = others > before.others && others > after.others;
   return status;

@@ -5,6 +5,8 @@
 #include "store/operator.h"
 #include "transport/kafka/client.h"
 
+enum { FAILURE_ROW = -1 }; /* in place of a partition: the row has the error of the whole topic */
+
 typedef struct survey {
   const trilha_kafka_settings *settings;
   int64_t max_age_s;
@@ -32,7 +34,7 @@ static void begin_row(survey *s, const char *topic, int64_t part, int64_t first,
 static void add_failure(survey *s, const char *topic, const trilha_error *error) {
   const trilha_text text = trilha_text_of(error->text);
   trilha_error_copy(&s->failure, error);
-  begin_row(s, topic, -1, 0, 0, 0);
+  begin_row(s, topic, FAILURE_ROW, 0, 0, 0);
   trilha_buffer_add_format(&s->json, ",\"code\":\"%s\",\"reason\":", error->code);
   trilha_json_write_string(&s->json, trilha_utf8_valid(text.data, text.size) ? text : trilha_text_of(error->code));
   trilha_buffer_add_char(&s->json, '}');

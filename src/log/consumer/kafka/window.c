@@ -108,6 +108,18 @@ static void take_over_attempts(trilha_kafka_job *job, const trilha_kafka_item *i
   job->job.alone = job->entry.attempt > 1;
 }
 
+/* By default, the record's key stands in for the aggregate of a foreign event that names none. */
+static trilha_status ordering_key(trilha_consumer *c, const trilha_kafka_item *item, trilha_kafka_job *job,
+                                  trilha_error *err) {
+  const rd_kafka_message_t *record = item->message;
+  if (c->concurrency.order != TRILHA_ORDER_AGGREGATE || !item->foreign || job->event.aggregate_key != NULL ||
+      record->key_len == 0)
+    return trilha_consumer_key(c, &job->event, &job->job.task.key, err);
+  const uint64_t hash = trilha_hash_bytes(record->key, record->key_len, c->concurrency.seed);
+  job->job.task.key = hash == 0 ? 1 : hash;
+  return TRILHA_OK;
+}
+
 static trilha_status add_job(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_item *item,
                              trilha_error *err) {
   trilha_kafka_window *w = f->window;
@@ -115,7 +127,7 @@ static trilha_status add_job(trilha_kafka_feed *f, trilha_kafka_assigned *a, con
   trilha_kafka_job *job = calloc(1, sizeof *job);
   if (job == NULL) return trilha_error_no_memory(err);
   trilha_status status = copy_event(job, &item->row, err);
-  if (status == TRILHA_OK) status = trilha_consumer_key(c, &job->event, &job->job.task.key, err);
+  if (status == TRILHA_OK) status = ordering_key(c, item, job, err);
   if (status != TRILHA_OK) {
     free_job(w, job);
     return status;

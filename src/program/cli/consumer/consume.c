@@ -368,8 +368,9 @@ const trilha_cli_verb trilha_cli_verb_consumers_list =
              "of the log) or cursor-diverged (the log went back and has grown past it). A Kafka partition can be "
              "records-lost (deleted before they were read), blocked (the position does not fit the topic or cluster), "
              "unread (added, with records and no position) or unknown (the brokers did not answer).\n"
-             "With --json, each line has colonia, grupo, tipo, last_sequence, lag_events, lag_seconds, state, holder "
-             "and updated_at. Where they apply, it also has resume_after, running_sequence, running_seconds, "
+             "With --json, each line has colonia, grupo, tipo, last_sequence, lag_events, lag_seconds, state, holder, "
+             "updated_at, feed (log or kafka), and topic and partition, which are null for the log. "
+             "Where they apply, it also has resume_after, running_sequence, running_seconds, "
              "retry_sequence, retry_failures, retry_seconds, paused_at, paused_by and pause_reason. The lags are null "
              "where they cannot be known.",
    .operands = "",

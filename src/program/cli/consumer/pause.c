@@ -1,4 +1,5 @@
 /* cli/consumer/pause: `trilha consumers pause`, `resume` and `move`. */
+#include "base/position_name.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
@@ -73,7 +74,7 @@ static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const required[] = {"colony", "type", "after", "reason"};
   for (size_t i = 0; i < sizeof required / sizeof required[0] - cli->dry_run; i++)
     if (trilha_cli_text(args, required[i]).size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, required[i]);
-  if (strncmp(trilha_cli_value(args, "type"), "kafka:", strlen("kafka:")) == 0)
+  if (trilha_position_name_of(trilha_cli_value(args, "type")).feed == TRILHA_FEED_KAFKA)
     return trilha_cli_move_partitions(cli, args);
   if (trilha_cli_has(args, "group"))
     return trilha_cli_usage(cli, "--group applies only to a type of the form kafka:TOPIC/PARTITION",

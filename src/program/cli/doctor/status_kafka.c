@@ -1,6 +1,7 @@
 /* cli/doctor/status_kafka: the section of `trilha status` on the partitions that colonies consume. */
 #include <stdlib.h>
 
+#include "base/position_name.h"
 #include "cli/doctor/status.h"
 #include "view/kafka.h"
 
@@ -29,13 +30,11 @@ static void show(const trilha_cli_overview *o, const partition *partitions, size
   trilha_cli_overview_table(&table, headings, sizeof headings / sizeof headings[0], 3);
   for (size_t i = 0; i < count && i < TRILHA_STATUS_ROWS_MAX; i++) {
     const trilha_consumer_state *p = partitions[i].state;
-    trilha_text topic = {0};
-    int64_t number = 0;
-    trilha_view_kafka_split(p, &topic, &number);
+    const trilha_position_name name = trilha_position_name_of(p->tipo);
     trilha_cli_table_add(&table, trilha_text_of(p->colonia));
-    trilha_cli_table_add(&table, topic);
+    trilha_cli_table_add(&table, name.topic);
     trilha_cli_table_add(&table, trilha_text_of(p->state));
-    trilha_cli_table_add_number(&table, number);
+    trilha_cli_table_add_number(&table, name.partition);
     trilha_cli_table_add_number(&table, p->lag_events);
     trilha_cli_overview_age(&table, p->lag_events > 0 ? p->lag_seconds : -1);
     trilha_cli_table_add_number(&table, partitions[i].health->lost_records);

@@ -1,6 +1,7 @@
 /* cli/kafka/kafka: `trilha kafka topics|forward|lag`. */
 #include "view/kafka.h"
 
+#include "base/position_name.h"
 #include "cli/core/record.h"
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
@@ -64,18 +65,16 @@ static int run_forward(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static void put_partition(trilha_cli_rows *r, const trilha_consumer_state *state, const trilha_kafka_health *health) {
-  trilha_text topic;
-  int64_t partition = 0;
-  if (!trilha_view_kafka_split(state, &topic, &partition)) return;
+  const trilha_position_name name = trilha_position_name_of(state->tipo);
   r->count++;
   if (r->cli->json) {
     TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_partition, state, health);
     return;
   }
-  const int64_t numbers[] = {partition, state->last_sequence, state->lag_events, state->lag_seconds};
+  const int64_t numbers[] = {name.partition, state->last_sequence, state->lag_events, state->lag_seconds};
   trilha_cli_table_add(&r->table, trilha_text_of(state->colonia));
   trilha_cli_table_add(&r->table, trilha_text_of(state->grupo[0] == '\0' ? NULL : state->grupo));
-  trilha_cli_table_add(&r->table, topic);
+  trilha_cli_table_add(&r->table, name.topic);
   for (size_t i = 0; i < COUNT(numbers); i++) trilha_cli_table_add_number(&r->table, numbers[i]);
   trilha_cli_table_add(&r->table, trilha_text_of(state->holder));
   trilha_cli_table_add(&r->table, trilha_text_of(state->state));

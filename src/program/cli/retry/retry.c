@@ -1,6 +1,7 @@
 /* cli/retry/retry: `trilha retry`: runs a dead message, a dead letter or a set-aside Kafka record again. */
 #include <stdlib.h>
 
+#include "base/position_name.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
@@ -8,8 +9,6 @@
 #include "cli/outbox/outbox_options.h"
 #include "cli/retry/targets.h"
 #include "view/operator.h"
-
-#define KAFKA "kafka:"
 
 typedef struct option_value {
   const char *name, *value; /* a NULL value leaves the option out */
@@ -130,7 +129,7 @@ static int retry_colony(trilha_cli_targets *t, const char *colony) {
 /* --- Kafka records ------------------------------------------------------------------------------------------------ */
 
 static int retry_records(trilha_cli *cli, const trilha_cli_args *args, const char *address) {
-  char *copy = strdup(address + strlen(KAFKA)), *rest = copy;
+  char *copy = strdup(trilha_position_name_of(address).topic.data), *rest = copy;
   if (copy == NULL) {
     trilha_cli_say(cli, SAY_NO_MEMORY);
     return TRILHA_EXIT_FAILED;
@@ -245,7 +244,7 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
 
 static int run_retry(trilha_cli *cli, const trilha_cli_args *args) {
   const char *id = args->operand_count > 0 ? args->operands[0] : NULL, *colony = trilha_cli_value(args, "colony");
-  const bool of_kafka = id != NULL && strncmp(id, KAFKA, strlen(KAFKA)) == 0;
+  const bool of_kafka = id != NULL && trilha_position_name_of(id).feed == TRILHA_FEED_KAFKA;
   int code = check_options(cli, args, id, of_kafka);
   if (code != TRILHA_EXIT_OK) return code;
   if (of_kafka) return retry_records(cli, args, id);
