@@ -122,6 +122,14 @@ TRILHA_API trilha_status trilha_kafka_partitions(trilha *handle, trilha_text col
                                                  trilha_consumer_states **ret_states,
                                                  trilha_error *error) TRILHA_MUST_USE;
 
+typedef trilha_status (*trilha_kafka_name_visit)(void *user, const char *topic);
+/** Visits the configured topics that are compacted, and therefore lose events. The name is valid during the visit.
+ *
+ * Asks the brokers unless the store has an answer that is younger than `max_age_s`. The stored answer is also used if
+ * `max_age_s` is negative, the handle has no settings, or the brokers fail. Thread-safe. */
+TRILHA_API trilha_status trilha_kafka_compacted_topics(trilha *handle, int64_t max_age_s, trilha_kafka_name_visit visit,
+                                                       void *user, trilha_error *error) TRILHA_MUST_USE;
+
 typedef struct trilha_kafka_move_options {
   size_t size; /**< sizeof this struct, set by the caller */
   trilha_text colonia;

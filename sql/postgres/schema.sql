@@ -1778,6 +1778,28 @@ BEGIN
     RETURN CASE WHEN fresh = cardinality(p_ids) OR NOT p_strict THEN p_next END;
 END
 $$;
+CREATE FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO core.kafka_colony VALUES (p_colonia, p_grupo) ON CONFLICT DO NOTHING;
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    IF NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
+        INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
+        SELECT p_colonia, p_grupo, p_topic, o.part, min(o.next_offset), max(o.next_offset)
+        FROM jsonb_to_recordset(p_offsets) o (part bigint, next_offset bigint) GROUP BY o.part ON CONFLICT DO NOTHING;
+    ELSIF NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        RETURN;
+    END IF;
+    PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) ORDER BY p.part FOR KEY SHARE;
+    INSERT INTO core.kafka_type AS t SELECT p_colonia, p_grupo, p_topic, o.part, o.tipo, o.next_offset, false
+    FROM jsonb_to_recordset(p_offsets) o (part bigint, tipo text, next_offset bigint)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset WHERE NOT t.active AND t.next_offset < excluded.next_offset;
+    DELETE FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (p_colonia, p_grupo, 'kafka:' || p_topic);
+END
+$$;
 CREATE TABLE core.kafka_position (
     colonia character varying(100) NOT NULL,
     grupo character varying(100) NOT NULL,
@@ -1841,6 +1863,21 @@ BEGIN
     RETURN core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
         r.events, r.sequences, true);
 END
+$$;
+CREATE FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequence bigint, p_deduplicate_s bigint, p_complete boolean) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE core.consumer_lease l SET token = greatest(core.fencing_token_next(), l.token + 1)
+    WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND p_tipo = ANY (l.types) AND l.expires_at <= clock_timestamp();
+    INSERT INTO core.kafka_feed AS f VALUES (p_colonia, p_tipo, p_log_sequence, p_deduplicate_s * p_complete::int)
+    ON CONFLICT ON CONSTRAINT kafka_feed_pkey DO UPDATE SET ids_kept_s = p_deduplicate_s WHERE f.ids_kept_s > p_deduplicate_s;
+$$;
+CREATE FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    DELETE FROM core.kafka_feed f WHERE (f.colonia, f.tipo) = (p_colonia, p_tipo)
 $$;
 CREATE FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1967,6 +2004,15 @@ CREATE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem 
     AS $$
     UPDATE core.kafka_position p SET problem = p_problem WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo) AND p.problem IS NULL
 $$;
+CREATE FUNCTION core.kafka_note_sources(p_colonia text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_source SELECT DISTINCT t.colonia, t.tipo, t.topic FROM core.kafka_type t
+    WHERE t.colonia = p_colonia AND (t.active OR t.tipo NOT IN (SELECT a.tipo FROM core.kafka_type a WHERE a.colonia = p_colonia AND a.active
+        UNION SELECT s.tipo FROM core.kafka_source s WHERE s.colonia = p_colonia))
+    ORDER BY 2, 3 ON CONFLICT DO NOTHING
+$$;
 CREATE FUNCTION core.kafka_note_survey(p_survey jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1983,6 +2029,36 @@ BEGIN
     FROM (SELECT x.colonia, x.grupo, x.topic, x.part, k.end_offset FROM core.kafka_position x JOIN core.kafka_partition k USING (topic, part)
         WHERE k.asked_at = now() AND x.end_offset < k.end_offset FOR UPDATE OF x SKIP LOCKED) due
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (due.colonia, due.grupo, due.topic, due.part);
+END
+$$;
+CREATE FUNCTION core.kafka_note_topics(p_topics jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_topic SELECT j.key, coalesce(j.value::boolean, k.compacted, false), clock_timestamp()
+    FROM jsonb_each_text(p_topics) j LEFT JOIN core.kafka_topic k ON k.topic = j.key ORDER BY j.key
+    ON CONFLICT (topic) DO UPDATE SET compacted = excluded.compacted, asked_at = excluded.asked_at;
+    DELETE FROM core.kafka_topic WHERE topic IN (SELECT k.topic FROM core.kafka_topic k WHERE NOT p_topics ? k.topic FOR UPDATE SKIP LOCKED);
+$$;
+CREATE FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    topics text[];
+BEGIN
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    PERFORM FROM core.kafka_position p JOIN core.kafka_type t USING (colonia, grupo, topic, part)
+    WHERE (t.colonia, t.grupo, t.tipo) = (p_colonia, p_grupo, p_tipo) AND t.active ORDER BY p.topic, p.part FOR UPDATE OF p;
+    WITH parked AS (UPDATE core.kafka_type t SET next_offset = greatest(t.next_offset, p.next_offset), active = false FROM core.kafka_position p
+            WHERE (t.colonia, t.grupo, t.tipo) = (p_colonia, p_grupo, p_tipo) AND t.active
+                AND (p.colonia, p.grupo, p.topic, p.part) = (t.colonia, t.grupo, t.topic, t.part) RETURNING t.topic, t.part),
+        fenced AS (UPDATE core.kafka_position p SET token = p.token + 1 FROM parked k
+            WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, k.topic, k.part) AND p.member IS NOT NULL)
+    SELECT array_agg(DISTINCT k.topic) INTO topics FROM parked k;
+    INSERT INTO core.consumer_retirement SELECT p_colonia, p_grupo, 'kafka:' || n FROM unnest(topics) n
+    WHERE p_retire AND NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, n) AND t.active)
+    ON CONFLICT DO NOTHING;
 END
 $$;
 CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) RETURNS bigint
@@ -2175,6 +2251,23 @@ BEGIN
     GET DIAGNOSTICS fresh = ROW_COUNT;
     RETURN fresh = cardinality(p_ids) OR NOT p_strict;
 END
+$$;
+CREATE FUNCTION core.kafka_take_over(p_colonia text, p_from text, p_tipo text, p_grupo text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_handover VALUES (p_colonia, p_grupo, p_tipo, p_from) ON CONFLICT ON CONSTRAINT kafka_handover_pkey DO UPDATE SET at = excluded.at;
+    WITH moved AS (DELETE FROM core.kafka_pending k USING core.kafka_position p
+        WHERE (k.colonia, k.grupo, k.tipo) = (p_colonia, p_from, p_tipo) AND (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, k.topic, k.part) RETURNING k.*)
+    INSERT INTO core.kafka_pending (colonia, grupo, topic, part, record_offset, record_us, key_hash, tipo, versao, at, attempt)
+    SELECT colonia, p_grupo, topic, part, record_offset, record_us, key_hash, tipo, versao, at, attempt FROM moved ON CONFLICT DO NOTHING;
+    WITH moved AS (DELETE FROM core.kafka_window w USING core.kafka_position p
+        WHERE (w.colonia, w.grupo, w.tipo) = (p_colonia, p_from, p_tipo) AND (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, w.topic, w.part) RETURNING w.*)
+    INSERT INTO core.kafka_window (colonia, grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt)
+    SELECT colonia, p_grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt FROM moved ON CONFLICT DO NOTHING;
+    WITH moved AS (DELETE FROM core.kafka_failure f WHERE (f.colonia, f.grupo) = (p_colonia, p_from)
+        AND EXISTS (SELECT FROM core.event_position_of(f.event_id) e WHERE e.tipo = p_tipo) RETURNING f.*)
+    INSERT INTO core.kafka_failure SELECT colonia, event_id, p_grupo, running FROM moved ON CONFLICT DO NOTHING;
 $$;
 CREATE FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
@@ -4113,6 +4206,17 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_move(text, text, text, bigint, bigint, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_note_pending(text, text, text, bigint, jsonb)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_settle_set_aside(text, text, text, bigint, bigint, boolean, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('table', 'kafka_source', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_handover', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_feed', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_topic', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_note_sources(text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_carry(text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_park(text, text, text, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_take_over(text, text, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_feed_begin(text, text, bigint, bigint, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_feed_end(text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_note_topics(jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('table', 'kafka_window', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_finish(text, text, text, bigint, bigint, bigint, uuid, text, bigint, boolean)', 'writer,colony', 'EXECUTE', ''),
     ('function', 'kafka_window_store(text, text, text, bigint, bigint, jsonb)', 'writer', 'EXECUTE', ''),
@@ -4671,6 +4775,13 @@ CREATE TABLE core.kafka_failure (
     grupo character varying(100) NOT NULL,
     running boolean DEFAULT false NOT NULL
 );
+CREATE TABLE core.kafka_feed (
+    colonia character varying(100) NOT NULL,
+    tipo text NOT NULL,
+    log_sequence bigint NOT NULL,
+    ids_kept_s bigint NOT NULL,
+    since timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE TABLE core.kafka_forward_hold (
     topic text NOT NULL,
     sequence_number bigint NOT NULL,
@@ -4695,6 +4806,13 @@ ALTER TABLE core.kafka_handled ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY 
     NO MINVALUE
     NO MAXVALUE
     CACHE 1
+);
+CREATE TABLE core.kafka_handover (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    tipo text NOT NULL,
+    from_grupo character varying(100) NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
 CREATE TABLE core.kafka_inbox (
     event_id uuid NOT NULL,
@@ -4732,6 +4850,16 @@ CREATE TABLE core.kafka_set_aside (
     code text NOT NULL,
     reason text NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
+CREATE TABLE core.kafka_source (
+    colonia character varying(100) NOT NULL,
+    tipo text NOT NULL,
+    topic text NOT NULL
+);
+CREATE TABLE core.kafka_topic (
+    topic text NOT NULL,
+    compacted boolean NOT NULL,
+    asked_at timestamp with time zone NOT NULL
 );
 CREATE TABLE core.kafka_type (
     colonia character varying(100) NOT NULL,
@@ -4915,10 +5043,14 @@ ALTER TABLE ONLY core.kafka_earlier_type
     ADD CONSTRAINT kafka_earlier_type_pkey PRIMARY KEY (colonia, group_mark, tipo);
 ALTER TABLE ONLY core.kafka_failure
     ADD CONSTRAINT kafka_failure_pkey PRIMARY KEY (colonia, event_id, grupo);
+ALTER TABLE ONLY core.kafka_feed
+    ADD CONSTRAINT kafka_feed_pkey PRIMARY KEY (colonia, tipo);
 ALTER TABLE ONLY core.kafka_forward_hold
     ADD CONSTRAINT kafka_forward_hold_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_handled
     ADD CONSTRAINT kafka_handled_pkey PRIMARY KEY (colonia, grupo, last_sequence, first_sequence, id);
+ALTER TABLE ONLY core.kafka_handover
+    ADD CONSTRAINT kafka_handover_pkey PRIMARY KEY (colonia, grupo, tipo, from_grupo);
 ALTER TABLE ONLY core.kafka_inbox
     ADD CONSTRAINT kafka_inbox_pkey PRIMARY KEY (event_id, colonia);
 ALTER TABLE ONLY core.kafka_partition
@@ -4929,6 +5061,10 @@ ALTER TABLE ONLY core.kafka_position
     ADD CONSTRAINT kafka_position_pkey PRIMARY KEY (colonia, grupo, topic, part);
 ALTER TABLE ONLY core.kafka_set_aside
     ADD CONSTRAINT kafka_set_aside_pkey PRIMARY KEY (colonia, topic, part, record_offset);
+ALTER TABLE ONLY core.kafka_source
+    ADD CONSTRAINT kafka_source_pkey PRIMARY KEY (colonia, tipo, topic);
+ALTER TABLE ONLY core.kafka_topic
+    ADD CONSTRAINT kafka_topic_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_type
     ADD CONSTRAINT kafka_type_pkey PRIMARY KEY (colonia, grupo, topic, part, tipo);
 ALTER TABLE ONLY core.kafka_window
@@ -5249,12 +5385,18 @@ REVOKE ALL ON FUNCTION core.jump_rule_set(p_distance bigint, p_announce_ms bigin
 REVOKE ALL ON FUNCTION core.jump_target(p_highest bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_position TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_position TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequence bigint, p_deduplicate_s bigint, p_complete boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequence bigint, p_deduplicate_s bigint, p_complete boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
@@ -5277,9 +5419,16 @@ REVOKE ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_t
 GRANT ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_sources(p_colonia text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_sources(p_colonia text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_topics(p_topics jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_topics(p_topics jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_note_topics(p_topics jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) FROM PUBLIC;
@@ -5299,6 +5448,8 @@ REVOKE ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic te
 GRANT ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_take_over(p_colonia text, p_from text, p_tipo text, p_grupo text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_take_over(p_colonia text, p_from text, p_tipo text, p_grupo text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_window_store(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_records jsonb) FROM PUBLIC;
@@ -5528,12 +5679,18 @@ GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_failure TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_failure TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_failure TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_feed TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_feed TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_feed TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_handover TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_handover TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_handover TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_writer;
@@ -5546,6 +5703,12 @@ GRANT SELECT ON TABLE core.kafka_pending TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_source TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_source TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_source TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_topic TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_topic TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_topic TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_writer;

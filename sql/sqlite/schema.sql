@@ -499,12 +499,30 @@ CREATE TABLE core_kafka_failure (
 
 CREATE INDEX core_kafka_failure_running_idx ON core_kafka_failure (colonia) WHERE running;
 
+CREATE TABLE core_kafka_feed (
+    colonia      TEXT NOT NULL,
+    tipo         TEXT NOT NULL,
+    log_sequence INTEGER NOT NULL, -- where a new cursor would have started at since_us
+    ids_kept_s   INTEGER NOT NULL, -- for so long after since_us, the handled ids are complete
+    since_us     INTEGER NOT NULL,
+    PRIMARY KEY (colonia, tipo)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE core_kafka_forward_hold (
     topic           TEXT NOT NULL PRIMARY KEY, -- '': the whole cluster
     sequence_number INTEGER NOT NULL,          -- of the event that waits; 0: not known
     code            TEXT NOT NULL,
     reason          TEXT NOT NULL,             -- holds nothing of an event
     since           TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z')
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_handover (
+    colonia    TEXT NOT NULL,
+    grupo      TEXT NOT NULL,
+    tipo       TEXT NOT NULL,
+    from_grupo TEXT NOT NULL,
+    at_us      INTEGER NOT NULL,
+    PRIMARY KEY (colonia, grupo, tipo, from_grupo)
 ) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_kafka_inbox (
@@ -590,6 +608,20 @@ CREATE TABLE core_kafka_set_aside (
 ) STRICT;
 
 CREATE INDEX core_kafka_set_aside_at_idx ON core_kafka_set_aside (at_us);
+
+CREATE TABLE core_kafka_source (
+    colonia TEXT NOT NULL,
+    tipo    TEXT NOT NULL,
+    topic   TEXT NOT NULL,
+    PRIMARY KEY (colonia, tipo, topic)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_topic (
+    topic     TEXT NOT NULL,
+    compacted INTEGER NOT NULL,
+    asked_us  INTEGER NOT NULL,
+    PRIMARY KEY (topic)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_kafka_type (
     colonia     TEXT NOT NULL,

@@ -124,6 +124,19 @@ enum {
   X(kafka_window_remove, true, "") /* partition, token, types as JSON, below this offset */ \
   X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \
   X(kafka_settle_set_aside, true, "nn") /* colony, code, topic, number, offset, discard, audit */ \
+  X(kafka_note_topics, true, "") /* topics as JSON */ \
+  X(kafka_topics, false, "tnn") /* topic, compacted, age in seconds */ \
+  /* In queries/kafka_handover.sql. */ \
+  X(kafka_note_sources, true, "") /* colony */ \
+  X(kafka_type_offsets, false, "tttnnnnnnnnnn") /* colony */ \
+  X(kafka_carry, true, "") /* colony, group, topic, offsets as JSON */ \
+  X(kafka_park, true, "") /* colony, group, type, retire */ \
+  X(kafka_take_over, true, "") /* colony, previous group, type, group */ \
+  X(kafka_predecessors, false, "tt") /* colony, group, age in seconds: group, type */ \
+  X(kafka_feed_begin, true, "") /* colony, type, log sequence, deduplicate_s, complete */ \
+  X(kafka_feed_end, true, "") /* colony, type */ \
+  X(kafka_feeds, false, "tnnnn") /* colony */ \
+  X(kafka_passed_on_log, false, "n") /* colony, events as JSON: the items that the colony has handled */ \
   /* A person's data, in queries/person.sql. The first five run on the log or the key store. */ \
   X(person_facts, false, "nnn") /* whether it has tenants, set-aside records, whether an outbox relayed to it */ \
   X(person_letters, false, "tutttt") /* JSON array of [event id] */ \

@@ -24,6 +24,7 @@ GROUPS = {
     "concurrency": ["concurrency"],
     "operating": ["operating", "watching"],
     "acting": ["moving", "pending"],
+    "deploys": ["deploys"],
     "stalls": ["stalls"],
     "tokens": ["tokens", "foreign", "simulated"],
 }

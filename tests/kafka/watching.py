@@ -2,7 +2,7 @@
 import shlex
 import urllib.parse
 
-from cluster import Service, Topic, consume, parsed, unreachable, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, unreachable, until
 from operating import free_port, get
 from positions import delete_topic, recreate, write
 
@@ -134,3 +134,25 @@ def test_a_partition_that_vanished_unread_is_a_problem_and_a_retired_group_can_b
             s.ok(*forget)
             assert not findings(s) and not s.rows("consumers", "list")
             assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.consumer.repositioned'") == [("2",)]
+
+
+def test_a_compacted_topic_is_a_warning_at_each_start_and_a_problem_in_every_view():
+    topic, port = Topic(1), free_port()
+    with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA, serve={"skip": ["api"], "status": {"port": port}}) as sender, \
+            Service(topic.settings(consume={}), postgres=True) as receiver:
+        def reports(service):
+            return sum("is compacted" in text for text in problems_in_status(service))
+        topic.configure("cleanup.policy", "compact")
+        assert reports(sender) == 1 and sender.run("doctor", "--json").out.count("is compacted") == 1
+        sender.install_outbox()
+        sender.enqueue([("k", {"pedido": "a"})])
+        starts = (sender.ok("kafka", "forward", "--once"), sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once"),
+                  receiver.ok(*ONCE))
+        assert all(each.err.count("kafka.topic_compacted") == 1 for each in starts), starts
+        receiver.write("trilha.yaml", f"store: '{receiver.url}'")  # like a health probe of Node, it now has only the stored answer
+        assert reports(receiver) == 1
+        sender.spawn("serve")
+        until(lambda: "is compacted" in get(f"http://127.0.0.1:{port}/statusz"), sender.log)
+        topic.configure("cleanup.policy", "delete")
+        receiver.configure()
+        assert "is compacted" not in receiver.run("doctor").out and reports(receiver) == 0

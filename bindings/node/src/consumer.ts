@@ -126,15 +126,16 @@ export class RunningConsumer extends RunningWorker {
     this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
   }
 
-  /** Undefined while a type has no cursor, or the consumer group no partition. */
-  async #cursors(): Promise<ConsumerState[] | undefined> {
+  /** Undefined while a type has no cursor, or the consumer group no partition. With `orStandingBy`, it is enough that
+   * the group has positions while the colony runs elsewhere: a rolling deploy stops the old release only after the new one is ready. */
+  async #cursors(orStandingBy = false): Promise<ConsumerState[] | undefined> {
     const { colonia, tipos } = this.#options;
     const all = reviveRows<ConsumerState>(await this.#session.job('listConsumers', { colonia }));
     if (this.#fromKafka) {
-      const partitions = all.filter(
-        (row) => row.tipo.startsWith('kafka:') && row.grupo === (this.#options.grupo ?? ''),
-      );
-      return partitions.some((row) => row.holder !== null || row.state === 'paused') ? partitions : undefined;
+      const partitions = all.filter((row) => row.feed === 'kafka' && row.grupo === (this.#options.grupo ?? ''));
+      const running =
+        orStandingBy && partitions.length > 0 ? all.filter((row) => row.state !== 'subscription') : partitions;
+      return running.some((row) => row.holder !== null || row.state === 'paused') ? partitions : undefined;
     }
     const own = all.filter((row) => row.state !== 'subscription' && tipos.includes(row.tipo));
     return tipos.every((tipo) => own.some((row) => row.tipo === tipo)) ? own : undefined;
@@ -144,7 +145,7 @@ export class RunningConsumer extends RunningWorker {
   async started(): Promise<void> {
     let waited = 0;
     for (let pause = 1; !this.ended && !this.#session.closing; pause = Math.min(pause * 2, POLL_MAX_MS)) {
-      if ((await this.#cursors()) !== undefined) break;
+      if ((await this.#cursors(true)) !== undefined) break;
       if (waited < SLOW_START_MS && (waited += pause) >= SLOW_START_MS) this.#warnOfSlowStart();
       await sleep(pause);
     }

@@ -151,3 +151,20 @@ test('decorated methods of a colony that reads from Kafka get its events, and ar
   await until(() => seen.length === 2);
   assert.deepEqual([seen.sort(), await bus.listDeadLetters()], [['a', 'b'], []]);
 });
+
+test('a renamed group is ready while the previous release runs, and then continues where that stopped', async (t) => {
+  const { bus: publisher } = await freshBus(t, forwarding);
+  const { bus } = await freshBus(t, { kafka: consuming('D-9') });
+  const seen: string[] = [];
+  const start = (grupo: string) =>
+    bus.consume({ colonia: 'D-9', grupo, tipos: ['a'], handler: () => void seen.push(grupo) });
+  const old = await start('old');
+  await start('new');
+  await publisher.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1 } });
+  await until(() => seen.length > 0);
+  await old.stop();
+  await publisher.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 2 } });
+  await until(() => seen.length > 1);
+  await settled(bus);
+  assert.deepEqual(seen, ['old', 'new']);
+});

@@ -8,11 +8,8 @@ import { badge, card, code, e, errorText, heading, link, list, loaded, note, tab
 import { duration, number, t } from '../core/words.js';
 import { scope } from './messages.js';
 
-/** A Kafka partition is listed as "kafka:TOPIC/PARTITION", with its next offset as the cursor. @param {string} tipo */
-const isPartition = (tipo) => tipo.startsWith('kafka:');
-
 /** @param {Consumer} row */
-const consumerButtons = ({ colonia, grupo, tipo, state, holder }) =>
+const consumerButtons = ({ colonia, grupo, tipo, feed, state, holder }) =>
   state !== 'subscription' && [
     state === 'paused' || state === 'pausing'
       ? actionButton(t('Resume', 'Retomar'), 'resumeConsumer', { colonia }, 'primary')
@@ -20,7 +17,7 @@ const consumerButtons = ({ colonia, grupo, tipo, state, holder }) =>
     actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', {
       colonia,
       tipo,
-      ...(isPartition(tipo) && grupo ? { grupo } : {}),
+      ...(feed === 'kafka' && grupo ? { grupo } : {}),
     }),
     !holder &&
       actionButton(t('Retire', 'Aposentar'), 'retireConsumer', { colonia, grupo: grupo ?? '', tipo }, 'danger'),
@@ -76,7 +73,7 @@ export function consumers() {
           {
             title: t('Type', 'Tipo'),
             value: (row) => row.tipo,
-            show: (row) => (isPartition(row.tipo) ? code(row.tipo) : link(href('types', { tipo: row.tipo }), row.tipo)),
+            show: (row) => (row.feed === 'kafka' ? code(row.tipo) : link(href('types', { tipo: row.tipo }), row.tipo)),
           },
           {
             title: t('State', 'Estado'),

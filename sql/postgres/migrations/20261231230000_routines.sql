@@ -155,6 +155,116 @@ BEGIN
 END
 $$;
 
+-- source: core/kafka_carry.sql 791435a47ae7e2c0e3d9e40f334ea285cce523477fb52cce6874f648de3c597d
+
+-- Creates or raises the offsets of types that the group does not read yet. p_offsets is an array of objects with part, tipo and next_offset.
+-- Positions of release 0.2.0 have no types, and get them from core.kafka_seed_types first.
+CREATE OR REPLACE FUNCTION core.kafka_carry(p_colonia text, p_grupo text, p_topic text, p_offsets jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO core.kafka_colony VALUES (p_colonia, p_grupo) ON CONFLICT DO NOTHING;
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    IF NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
+        INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
+        SELECT p_colonia, p_grupo, p_topic, o.part, min(o.next_offset), max(o.next_offset)
+        FROM jsonb_to_recordset(p_offsets) o (part bigint, next_offset bigint) GROUP BY o.part ON CONFLICT DO NOTHING;
+    ELSIF NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        RETURN;
+    END IF;
+    PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic) ORDER BY p.part FOR KEY SHARE;
+    INSERT INTO core.kafka_type AS t SELECT p_colonia, p_grupo, p_topic, o.part, o.tipo, o.next_offset, false
+    FROM jsonb_to_recordset(p_offsets) o (part bigint, tipo text, next_offset bigint)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset WHERE NOT t.active AND t.next_offset < excluded.next_offset;
+    DELETE FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (p_colonia, p_grupo, 'kafka:' || p_topic);
+END
+$$;
+
+-- source: core/kafka_feed_begin.sql 1ff863e6ca4ccd545344c9f11047f9c42fad864f259f8c1f4d6d37aac64d7e3e
+
+-- Records that the colony reads the type from Kafka. p_complete: it has handled none there since its cursor, or since p_log_sequence.
+-- New tokens refuse a consumer of the log whose lease has expired.
+CREATE OR REPLACE FUNCTION core.kafka_feed_begin(p_colonia text, p_tipo text, p_log_sequence bigint, p_deduplicate_s bigint, p_complete boolean) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE core.consumer_lease l SET token = greatest(core.fencing_token_next(), l.token + 1)
+    WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND p_tipo = ANY (l.types) AND l.expires_at <= clock_timestamp();
+    INSERT INTO core.kafka_feed AS f VALUES (p_colonia, p_tipo, p_log_sequence, p_deduplicate_s * p_complete::int)
+    ON CONFLICT ON CONSTRAINT kafka_feed_pkey DO UPDATE SET ids_kept_s = p_deduplicate_s WHERE f.ids_kept_s > p_deduplicate_s;
+$$;
+
+-- source: core/kafka_feed_end.sql 829ee5f6c6d3bacd34580f5890ffeec95d4d15b3a4923e8c52379cdaf347bfed
+
+-- Records that a consumer of the log has taken the type over.
+CREATE OR REPLACE FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    DELETE FROM core.kafka_feed f WHERE (f.colonia, f.tipo) = (p_colonia, p_tipo)
+$$;
+
+-- source: core/kafka_note_sources.sql 4fd7a177e6f174fd6cbf2119513cebe72365033dce6ee80c3ea55d53374fb541
+
+-- Records the topics in which the colony reads each type. For a type that an earlier release dropped, those are all in which it has an offset.
+CREATE OR REPLACE FUNCTION core.kafka_note_sources(p_colonia text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO core.kafka_source SELECT DISTINCT t.colonia, t.tipo, t.topic FROM core.kafka_type t
+    WHERE t.colonia = p_colonia AND (t.active OR t.tipo NOT IN (SELECT a.tipo FROM core.kafka_type a WHERE a.colonia = p_colonia AND a.active
+        UNION SELECT s.tipo FROM core.kafka_source s WHERE s.colonia = p_colonia))
+    ORDER BY 2, 3 ON CONFLICT DO NOTHING
+$$;
+
+-- source: core/kafka_note_topics.sql f84c2c42ba1a251d40038b1adaf26f8d54a123b06fcb866f6ad0f4854d34b0da
+
+-- Replaces the rows of core.kafka_topic. p_topics says for each topic's name whether it is compacted; null keeps the last answer.
+CREATE OR REPLACE FUNCTION core.kafka_note_topics(p_topics jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO core.kafka_topic SELECT j.key, coalesce(j.value::boolean, k.compacted, false), clock_timestamp()
+    FROM jsonb_each_text(p_topics) j LEFT JOIN core.kafka_topic k ON k.topic = j.key ORDER BY j.key
+    ON CONFLICT (topic) DO UPDATE SET compacted = excluded.compacted, asked_at = excluded.asked_at;
+    DELETE FROM core.kafka_topic WHERE topic IN (SELECT k.topic FROM core.kafka_topic k WHERE NOT p_topics ? k.topic FOR UPDATE SKIP LOCKED);
+$$;
+
+-- source: core/kafka_park.sql 9a58c01e07455187f786fcb49b5d10b303638459e937b36d226359b0ec5441d0
+
+-- Stops a group's type where it is. Waits for a handler's open transaction, and a new token refuses a member whose lease has expired.
+-- With p_retire, the group is retired from each topic in which that was its last type.
+CREATE OR REPLACE FUNCTION core.kafka_park(p_colonia text, p_grupo text, p_tipo text, p_retire boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    topics text[];
+BEGIN
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    PERFORM FROM core.kafka_position p JOIN core.kafka_type t USING (colonia, grupo, topic, part)
+    WHERE (t.colonia, t.grupo, t.tipo) = (p_colonia, p_grupo, p_tipo) AND t.active ORDER BY p.topic, p.part FOR UPDATE OF p;
+    WITH parked AS (UPDATE core.kafka_type t SET next_offset = greatest(t.next_offset, p.next_offset), active = false FROM core.kafka_position p
+            WHERE (t.colonia, t.grupo, t.tipo) = (p_colonia, p_grupo, p_tipo) AND t.active
+                AND (p.colonia, p.grupo, p.topic, p.part) = (t.colonia, t.grupo, t.topic, t.part) RETURNING t.topic, t.part),
+        fenced AS (UPDATE core.kafka_position p SET token = p.token + 1 FROM parked k
+            WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, k.topic, k.part) AND p.member IS NOT NULL)
+    SELECT array_agg(DISTINCT k.topic) INTO topics FROM parked k;
+    INSERT INTO core.consumer_retirement SELECT p_colonia, p_grupo, 'kafka:' || n FROM unnest(topics) n
+    WHERE p_retire AND NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, n) AND t.active)
+    ON CONFLICT DO NOTHING;
+END
+$$;
+
+-- source: core/kafka_take_over.sql a63cd7089ae6034dff98018318b309d293afebef95de6852e09cdf6572dc438e
+
+-- Gives p_grupo what p_from has of a parked type besides its offsets: waiting records, records finished ahead, dead letters and handled ids.
+CREATE OR REPLACE FUNCTION core.kafka_take_over(p_colonia text, p_from text, p_tipo text, p_grupo text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO core.kafka_handover VALUES (p_colonia, p_grupo, p_tipo, p_from) ON CONFLICT ON CONSTRAINT kafka_handover_pkey DO UPDATE SET at = excluded.at;
+    WITH moved AS (DELETE FROM core.kafka_pending k USING core.kafka_position p
+        WHERE (k.colonia, k.grupo, k.tipo) = (p_colonia, p_from, p_tipo) AND (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, k.topic, k.part) RETURNING k.*)
+    INSERT INTO core.kafka_pending (colonia, grupo, topic, part, record_offset, record_us, key_hash, tipo, versao, at, attempt)
+    SELECT colonia, p_grupo, topic, part, record_offset, record_us, key_hash, tipo, versao, at, attempt FROM moved ON CONFLICT DO NOTHING;
+    WITH moved AS (DELETE FROM core.kafka_window w USING core.kafka_position p
+        WHERE (w.colonia, w.grupo, w.tipo) = (p_colonia, p_from, p_tipo) AND (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, w.topic, w.part) RETURNING w.*)
+    INSERT INTO core.kafka_window (colonia, grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt)
+    SELECT colonia, p_grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt FROM moved ON CONFLICT DO NOTHING;
+    WITH moved AS (DELETE FROM core.kafka_failure f WHERE (f.colonia, f.grupo) = (p_colonia, p_from)
+        AND EXISTS (SELECT FROM core.event_position_of(f.event_id) e WHERE e.tipo = p_tipo) RETURNING f.*)
+    INSERT INTO core.kafka_failure SELECT colonia, event_id, p_grupo, running FROM moved ON CONFLICT DO NOTHING;
+$$;
+
 -- source: core/lease_is_continuous.sql 40a8adcf60de9116b9ee16c5b7afe4a4e36ac609346eb6e9e046b5e878b21f2e
 
 -- Checks that the database still has what a lease's holder wrote.

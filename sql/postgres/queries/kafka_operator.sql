@@ -111,3 +111,12 @@ WHERE (p.colonia, p.grupo, p.topic, p.part) = ($1::text, $2::text, $3::text, $4:
 -- name: kafka_window_remove
 -- Locks the rows that it removes. Index: kafka_window_pkey.
 SELECT core.kafka_window_remove($1::text, $2::text, $3::text, $4::int8, $5::int8, $7::int8, $6::text::jsonb);
+
+-- name: kafka_note_topics
+-- Locks the rows of core.kafka_topic in key order. Reads the table whole.
+/* acknowledges nothing */
+SELECT core.kafka_note_topics($1::text::jsonb);
+
+-- name: kafka_topics
+-- No locks. Reads one row for each topic.
+SELECT k.topic, k.compacted::int::int8, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - k.asked_at))::int8 FROM core.kafka_topic k ORDER BY 1;

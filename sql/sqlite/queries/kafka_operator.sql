@@ -164,3 +164,12 @@ FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?
 -- Needs the write transaction. Index: core_kafka_window's own. A writer never has an old snapshot here, so rows with failed calls need not stay.
 DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND record_offset < ?7 AND tipo IN (SELECT value FROM json_each(?6))
     AND EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5) AND next_offset >= ?7);
+
+-- name: kafka_note_topics
+-- Needs the write transaction. Reads core_kafka_topic whole.
+INSERT OR REPLACE INTO core_kafka_topic SELECT j.key, coalesce(j.value, k.compacted, 0), ?20 FROM json_each(?1) j LEFT JOIN core_kafka_topic k ON k.topic = j.key;
+DELETE FROM core_kafka_topic WHERE topic NOT IN (SELECT key FROM json_each(?1));
+
+-- name: kafka_topics
+-- No locks. Reads one row for each topic.
+SELECT topic, compacted, (?20 - asked_us) / 1000000 FROM core_kafka_topic ORDER BY 1;

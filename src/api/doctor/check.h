@@ -56,6 +56,7 @@ void trilha_doctor_connections(trilha_doctor *d);
 void trilha_doctor_partitions(trilha_doctor *d);
 
 /* kafka.c: of the installation. */
+void trilha_doctor_compacted_topics(trilha_doctor *d);
 void trilha_doctor_kafka(trilha_doctor *d);
 /* kafka_consumers.c: of the log. */
 void trilha_doctor_kafka_consumers(trilha_doctor *d);

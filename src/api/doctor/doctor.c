@@ -24,6 +24,7 @@ static const check log_checks[] = {
     {"restore", trilha_doctor_restore},
     {"counters", trilha_doctor_counters},
     {"kafka consumers", trilha_doctor_kafka_consumers}, /* before the cursors: it refreshes their lag */
+    {"kafka", trilha_doctor_compacted_topics},          /* after that: it gives the handle its settings */
     {"cursors", trilha_doctor_cursors},
     {"consumers", trilha_doctor_declared_consumers},
     {"dead letters", trilha_doctor_dead_letters},

@@ -47,6 +47,12 @@ static void check_partitions(trilha_doctor *d, const trilha_kafka_topic *t) {
                          t->name, (long long)t->partitions, (long long)t->declared_partitions);
 }
 
+static void report_compacted(trilha_doctor *d, const char *topic) {
+  set_command(d, "configs", topic, "--alter --add-config cleanup.policy=delete");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s is compacted, which deletes all but one event of each key",
+                       "%s é compactado, o que apaga todos os eventos de cada chave menos um", topic);
+}
+
 static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
   trilha_doctor *d = user;
   if (t->partitions == 0) {
@@ -63,22 +69,36 @@ static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
                          "%s aceita registros de %lld bytes, pouco para o maior evento", t->name,
                          (long long)t->max_message_bytes);
   }
-  if (t->compacted) {
-    set_command(d, "configs", t->name, "--alter --add-config cleanup.policy=delete");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s is compacted, which deletes all but one event of each key",
-                         "%s é compactado, o que apaga todos os eventos de cada chave menos um", t->name);
-  }
+  if (t->compacted) report_compacted(d, t->name);
   return TRILHA_OK;
+}
+
+static bool checks_topics(const trilha_doctor *d) {
+  return d->options->declared.kafka != NULL && !d->options->quick;
 }
 
 void trilha_doctor_kafka(trilha_doctor *d) {
   const char *settings = d->options->declared.kafka;
   trilha_error error = {0};
-  if (settings == NULL || d->options->quick) {
+  if (!checks_topics(d)) {
     d->reported++;
     return;
   }
   if (trilha_kafka_topics(trilha_text_of(settings), false, check_topic, d, &error) == TRILHA_OK) return;
   trilha_doctor_fix_configured(d, "kafka topics");
   trilha_doctor_report_error(d, &error);
+}
+
+static trilha_status visit_compacted(void *user, const char *topic) {
+  if (!checks_topics(user)) report_compacted(user, topic);
+  return TRILHA_OK;
+}
+
+/* A full check has reported these topics already, and only refreshes the stored answer here. */
+void trilha_doctor_compacted_topics(trilha_doctor *d) {
+  const int64_t age_s = d->options->without_brokers ? -1 : d->options->quick ? TRILHA_KAFKA_CHECK_VALID_S : 0;
+  trilha_error error = {0};
+  if (trilha_kafka_compacted_topics(d->log, age_s, visit_compacted, d, &error) != TRILHA_OK)
+    trilha_doctor_report_error(d, &error);
+  d->reported++; /* most installations have no Kafka */
 }

@@ -39,6 +39,13 @@ trilha_status trilha_kafka_partitions(trilha *handle, trilha_text colonia, int64
   return trilha_kafka_inspect(handle->store, handle->kafka_settings, colonia, max_age_s, ret_states, error);
 }
 
+trilha_status trilha_kafka_compacted_topics(trilha *handle, int64_t max_age_s, trilha_kafka_name_visit visit,
+                                            void *user, trilha_error *error) {
+  const trilha_status status = check(handle, visit != NULL, "visit", error);
+  if (status != TRILHA_OK) return status;
+  return trilha_kafka_list_compacted(handle->store, handle->kafka_settings, max_age_s, visit, user, error);
+}
+
 const trilha_kafka_health *trilha_kafka_health_at(const trilha_consumer_states *states, size_t index) {
   return trilha_consumer_states_health(states, index);
 }

@@ -1,6 +1,7 @@
 /* consumer/cursors: where a consumer begins, and stopping it when a cursor was lost or does not fit the log. */
 #include "base/error.h"
 #include "consumer/consumer_internal.h"
+#include "consumer/kafka/handover.h"
 #include "store/operator.h"
 
 static trilha_deadline soon(void) {
@@ -129,6 +130,7 @@ static trilha_status seed(trilha_consumer *c, const trilha_lease *lease, trilha_
                             "cannot start at event %lld: the log ends at %lld", (long long)sequence + 1,
                             (long long)log_end);
   trilha_status status = skip_inherited(c, absent, count, err);
+  if (status == TRILHA_OK) status = trilha_kafka_place_new_cursors(c, absent, count, err);
   if (status == TRILHA_OK) status = store_seeds(c, lease, absent, count, err);
   if (status != TRILHA_OK) return status;
   warn_of_lost_cursors(c);

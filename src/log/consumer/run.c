@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
-#include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/handover.h"
 #include "consumer/operate.h"
 #include "store/guarantee.h"
 
@@ -154,6 +154,7 @@ static bool wait_to_retry(trilha_consumer *c) {
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_chores chores = trilha_chores_begin(c->options.once ? 0 : REQUESTS_EVERY_MS);
   trilha_status status = trilha_consumer_read_positions(c, err);
+  if (status == TRILHA_OK) status = trilha_kafka_return_to_log(c, err);
   if (status == TRILHA_OK) status = trilha_consumer_follow_window(c, err);
   while (status == TRILHA_OK && c->concurrency.calls == 1 && !trilha_consumer_must_end(c)) {
     status = trilha_consumer_do_chores(c, &chores, err);

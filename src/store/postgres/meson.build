@@ -69,6 +69,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227234500_without_jit.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
     '../../../sql/postgres/migrations/20261231090000_jump_rule.sql',
+    '../../../sql/postgres/migrations/20261231120000_kafka_handover.sql',
     '../../../sql/postgres/migrations/20261231230000_routines.sql',
     '../../../sql/postgres/migrations/20261231235959_needs_0_3_0.sql',
   ),
@@ -172,6 +173,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
+    '../../../sql/postgres/queries/kafka_handover.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/registry_applied.sql',
     '../../../sql/postgres/queries/repair.sql', '../../../sql/postgres/queries/growth.sql',

@@ -62,6 +62,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227233000_history.sql',
     '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/migrations/20261231120000_kafka_handover.sql',
     '../../../sql/sqlite/migrations/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -144,6 +145,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
+    '../../../sql/sqlite/queries/kafka_handover.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/repair.sql', '../../../sql/sqlite/queries/growth.sql',

@@ -103,7 +103,7 @@ class Subscriber:
         stored["waited"] |= set(filter(self.waits, self.owed()))  # still so if the forwarded copy arrives by another partition
         file.write_text("")
         self.run("consume", "--colony", COLONY, *(word for name in self.types for word in ("--type", name)), "--from", self.start, "--once",
-                 "--each", "--shell", "cat >> handled", may_fail=self.may_report, quiet=quiet)
+                 *(("--group", stored["group"]) if stored.get("group") else ()), "--each", "--shell", "cat >> handled", may_fail=self.may_report, quiet=quiet)
         self.observe()  # a running service may have forwarded more
         for line in file.read_text().splitlines():
             self.handle(self.world.model.by_id[json.loads(line)["event_id"]], line)
@@ -250,6 +250,16 @@ def deploy_subscriber(world, types, start):
     if other.stored.get("recreated") and any(start == "start" or name in other.stored["started"] for name in types if name not in other.types):
         other.note_losses(reads_again=True)
     other.types, other.start = types, start
+    consume_from_kafka(world)
+
+
+@operation(when=is_usable, needs=FLOW, group=("", "renamed"), options=(KAFKA,), since="0.4.0")
+def rename_subscriber_group(world, group):
+    """A release or a rollback of the subscriber has another group."""
+    other = subscriber(world)
+    if not other.stored["started"] >= set(other.types) or other.backup:
+        other.consume()  # the group that is renamed has the present types
+    other.stored["group"], other.start = group, "end"
     consume_from_kafka(world)
 
 

@@ -48,7 +48,7 @@ trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_e
   c->feed->consumer = c;
   c->feed->settings = settings;
   c->feed->op = c->store->delivery->kafka;
-  c->feed->topics = topics;
+  c->feed->configured = topics;
   c->feed->created_ms = trilha_clock_wall_us() / 1000;
   c->feed->run = &c->feed->runs[0];
   c->feed->ahead = &c->feed->runs[1];
@@ -66,11 +66,19 @@ trilha_kafka_partition trilha_kafka_partition_of(const trilha_kafka_feed *f, siz
   return (trilha_kafka_partition){o->colonia, o->grupo, trilha_text_of(f->settings->topics[topic].name), number};
 }
 
+uint64_t trilha_kafka_types_of(const trilha_kafka_feed *f, size_t topic) {
+  uint64_t set = f->former_types[topic];
+  for (size_t i = 0; i < f->consumer->options.type_count; i++)
+    if (trilha_kafka_topic_of(f->settings, f->consumer->types[i]) == (int)topic) set |= (uint64_t)1 << i;
+  return set;
+}
+
 size_t trilha_kafka_types_in(const trilha_kafka_feed *f, size_t topic, trilha_text types[TRILHA_CONSUMER_TYPES_MAX]) {
   const trilha_consumer *c = f->consumer;
+  const uint64_t set = trilha_kafka_types_of(f, topic);
   size_t count = 0;
   for (size_t i = 0; i < c->options.type_count; i++)
-    if (trilha_kafka_topic_of(f->settings, c->types[i]) == (int)topic) types[count++] = c->types[i];
+    if ((set >> i & 1) != 0) types[count++] = c->types[i];
   return count;
 }
 

@@ -14,6 +14,7 @@
 #include "consumer/kafka/forward_holds.h"
 #include "consumer/kafka/kafka_internal.h"
 #include "consumer/kafka/log_reader.h"
+#include "consumer/kafka/operate.h"
 #include "transport/kafka/link.h"
 
 enum { PAGES = 4, BATCH_MAX = 1000, ACK_WAIT_MS = 5, DRAIN_MS = 2000, STORE_EVERY_MS = 100, CHECK_EVERY_MS = 1000 };
@@ -268,6 +269,7 @@ static trilha_status reason_of_hold(const forwarder *w, trilha_error *err) {
 static trilha_status run_passes(forwarder *w, trilha_error *err) {
   trilha_consumer *c = w->consumer;
   trilha_status status = trilha_kafka_link_connect(&w->link, err);
+  if (status == TRILHA_OK) trilha_kafka_note_compacted(c->store, w->link.client.settings, &w->link.compacted);
   w->retry_ms = RETRY_FIRST_MS;
   while (status == TRILHA_OK) {
     status = run_pass(w, err);

@@ -135,15 +135,28 @@ typedef struct trilha_kafka_pending {
   trilha_deadline poll_at;
 } trilha_kafka_pending;
 
+/* Where the colony stopped on the log of this store. */
+typedef struct trilha_kafka_log_progress {
+  uint64_t types; /* one bit for each of the consumer's types that has a cursor */
+  trilha_cursor cursors[TRILHA_CONSUMER_TYPES_MAX];
+  int64_t end; /* of the log, when the cursors were read */
+} trilha_kafka_log_progress;
+
 typedef struct trilha_kafka_feed {
   trilha_consumer *consumer;
   trilha_kafka_settings *settings;
   const trilha_kafka_operations *op;
-  uint64_t topics;    /* one bit for each topic of the settings that it reads */
-  int64_t created_ms; /* what "from now" means, however long the first start takes */
+  uint64_t configured; /* one bit for each topic that the settings give to one of its types */
+  uint64_t topics;     /* those, and the former topics that still exist */
+  int64_t created_ms;  /* what "from now" means, however long the first start takes */
   char group[TRILHA_KAFKA_GROUP_SIZE];
   trilha_lease_name member;
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
+
+  trilha_kafka_topic described[TRILHA_KAFKA_TOPICS_MAX];
+  uint64_t former_types[TRILHA_KAFKA_TOPICS_MAX]; /* for each topic, the types that the colony has read there */
+  trilha_kafka_log_progress log;
+  bool has_predecessors; /* the ids of other groups count too */
 
   trilha_kafka_client client;
   trilha_kafka_client probe;
@@ -184,6 +197,8 @@ typedef struct trilha_kafka_feed {
 /* attach.c */
 void trilha_kafka_detach(trilha_consumer *c);
 trilha_kafka_partition trilha_kafka_partition_of(const trilha_kafka_feed *f, size_t topic, int64_t number);
+/* One bit for each of the consumer's types that it reads in the topic. */
+uint64_t trilha_kafka_types_of(const trilha_kafka_feed *f, size_t topic);
 /* Returns how many of the consumer's types the topic has. */
 size_t trilha_kafka_types_in(const trilha_kafka_feed *f, size_t topic, trilha_text types[TRILHA_CONSUMER_TYPES_MAX]);
 
@@ -194,6 +209,7 @@ void trilha_kafka_release_lease(trilha_consumer *c);
 /* For a member that has joined. UNAVAILABLE (KAFKA_GROUP_SHARED): the group has members with another store. */
 trilha_status trilha_kafka_check_members(trilha_kafka_feed *f, trilha_error *err);
 void trilha_kafka_log_missing_topic(const trilha_kafka_feed *f);
+void trilha_kafka_log_standing_by(const trilha_consumer *c, const char *holder);
 int64_t trilha_kafka_session_ms(const trilha_kafka_feed *f);
 
 /* The offset of a type that begins at the end of a topic that was recreated or truncated under the position. It has no
@@ -229,6 +245,9 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
                                   int64_t first, int64_t end, trilha_error *err);
 /* If it is time, compares the partition's anchors with the broker's records, and sets must_retake if they differ. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
+/* Whether the broker has other records than these anchors of another group's position. */
+trilha_status trilha_kafka_anchors_differ(trilha_kafka_feed *f, size_t topic, int64_t partition,
+                                          trilha_kafka_anchors anchors, bool *ret_differ, trilha_error *err);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
 /* repeats.c */

@@ -11,6 +11,7 @@
 typedef struct move {
   const trilha_kafka_move_options *options;
   trilha_arena arena;
+  trilha_kafka_settings settings; /* a shallow copy that lists the topic, which may be a former one */
   trilha_text topic_name;
   int64_t partition; /* -1: all */
   int64_t offset;    /* that was asked for; -1: `which` names it */
@@ -88,13 +89,12 @@ static trilha_status find_group(trilha_store *store, move *m, trilha_error *err)
 }
 
 static trilha_status ask(trilha_kafka_client *admin, move *m, trilha_error *err) {
-  const trilha_kafka_settings *s = admin->settings;
   trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
   size_t at = 0;
-  while (at < s->topic_count && !trilha_text_is(m->topic_name, s->topics[at].name)) at++;
-  if (at == s->topic_count)
-    return trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND", "kafka.topics does not list this topic; add it");
-  trilha_status status = trilha_kafka_admin_open(admin, err);
+  m->settings = *admin->settings;
+  admin->settings = &m->settings;
+  trilha_status status = trilha_kafka_settings_add_topic(&m->settings, &m->arena, m->topic_name, &at, err);
+  if (status == TRILHA_OK) status = trilha_kafka_admin_open(admin, err);
   if (status == TRILHA_OK) status = trilha_kafka_describe(admin, topics, err);
   if (status != TRILHA_OK) return status;
   m->topic = topics[at];

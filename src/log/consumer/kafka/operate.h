@@ -30,6 +30,14 @@ trilha_status trilha_kafka_inspect(trilha_store *store, const trilha_kafka_setti
                                    int64_t max_age_s, trilha_consumer_states **ret_states,
                                    trilha_error *err) TRILHA_MUST_USE;
 
+/* compacted.c */
+/* `compacted` has one bit for each topic of the settings; NULL: the brokers did not answer. A store that cannot be
+ * written keeps its last answer. */
+void trilha_kafka_note_compacted(trilha_store *store, const trilha_kafka_settings *settings, const uint64_t *compacted);
+/* As trilha_kafka_compacted_topics(). `settings` may be NULL. */
+trilha_status trilha_kafka_list_compacted(trilha_store *store, const trilha_kafka_settings *settings, int64_t max_age_s,
+                                          trilha_kafka_name_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+
 /* move.c: as trilha_kafka_move_position(), with valid arguments. */
 trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_settings *settings,
                                       const trilha_kafka_move_options *options, const trilha_audit_row *audit,

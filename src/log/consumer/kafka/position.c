@@ -55,6 +55,16 @@ static trilha_status compare_both(trilha_kafka_feed *f, const trilha_kafka_assig
   return compare(f, a, anchors->last, timeout_ms, ret_last, err);
 }
 
+trilha_status trilha_kafka_anchors_differ(trilha_kafka_feed *f, size_t topic, int64_t partition,
+                                          trilha_kafka_anchors anchors, bool *ret_differ, trilha_error *err) {
+  const trilha_kafka_assigned a = {
+      .at = {.partition = trilha_kafka_partition_of(f, topic, partition), .anchors = anchors}, .topic = topic};
+  evidence checked = UNKNOWN, last = UNKNOWN;
+  const trilha_status status = compare_both(f, &a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
+  *ret_differ = checked == DIFFERENT || last == DIFFERENT;
+  return status;
+}
+
 static void note_checked(trilha_kafka_assigned *a) {
   a->unstored |=
       a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;

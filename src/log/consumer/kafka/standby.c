@@ -7,7 +7,8 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
-#include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/handover.h"
+#include "consumer/kafka/operate.h"
 #include "store/guarantee.h"
 #include "store/restore.h"
 
@@ -90,22 +91,47 @@ void trilha_kafka_log_missing_topic(const trilha_kafka_feed *f) {
               "one of this consumer's topics does not exist; the others are read. See `trilha kafka topics`", &fields);
 }
 
-/* A new type is seeded before the wait, so that it gets what is published while the previous release still runs. */
-static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
-  trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
+void trilha_kafka_log_standing_by(const trilha_consumer *c, const char *holder) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_string(&fields, "holder", holder);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.standing_by",
+              "this consumer waits for a restore, for the previous reader of one of its types, or for a member of its "
+              "group with other types or another store",
+              &fields);
+}
+
+/* A former topic that no longer exists is not read. */
+static trilha_status describe_topics(trilha_kafka_feed *f, trilha_error *err) {
   trilha_error missing = {0};
   uint64_t existing = 0;
-  trilha_status status = trilha_kafka_require_topics(f->settings, f->topics, topics, &missing);
-  f->compacted = 0;
+  const trilha_status status = trilha_kafka_require_topics(f->settings, f->configured, f->described, &missing);
+  f->topics = f->configured;
   for (size_t i = 0; i < f->settings->topic_count; i++) {
-    existing |= (uint64_t)(topics[i].partitions != 0) << i;
-    f->compacted |= (uint64_t)topics[i].compacted << i;
+    if (f->described[i].partitions == 0) f->former_types[i] = 0;
+    existing |= (uint64_t)(f->described[i].partitions != 0) << i;
+    f->topics |= (uint64_t)(f->former_types[i] != 0) << i;
   }
   const bool others_exist = strcmp(missing.code, "KAFKA_TOPIC_MISSING") == 0 && (existing & f->topics) != 0;
   if (status != TRILHA_OK && (!others_exist || f->consumer->options.once)) return trilha_error_copy(err, &missing);
-  status = trilha_kafka_probe_open(f, err);
+  f->compacted =
+      trilha_kafka_find_compacted(f->settings, f->described, f->topics & ~f->compacted, &f->consumer->diagnostics);
+  trilha_kafka_note_compacted(f->consumer->store, f->settings, &f->compacted);
+  return TRILHA_OK;
+}
+
+/* A new type is seeded before the wait, so that it gets what is published while the previous release still runs. */
+static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED history = {0};
+  trilha_status status = trilha_kafka_read_cursors(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_history_load(f->consumer, &history, err);
+  if (status == TRILHA_OK) status = trilha_kafka_find_former_topics(f, &history, err);
+  if (status == TRILHA_OK) status = describe_topics(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_probe_open(f, err);
   if (status == TRILHA_OK) status = trilha_kafka_open_member(f, err);
-  return status == TRILHA_OK ? trilha_kafka_seed(f, topics, err) : status;
+  if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~f->log.types, history.known, err);
+  if (status == TRILHA_OK) status = trilha_kafka_seed_known(f, &history, err);
+  return status == TRILHA_OK ? trilha_kafka_seed(f, f->described, err) : status;
 }
 
 void trilha_kafka_release_lease(trilha_consumer *c) {
@@ -120,7 +146,7 @@ typedef struct obstacle {
 
 /* Leaves the token 0, and names who is in the way, when the member must wait. Members with different types would each
  * hold partitions from which the other's types are not delivered. */
-static trilha_status try_lease(trilha_kafka_feed *f, obstacle *o, trilha_error *err) {
+static trilha_status try_lease(trilha_kafka_feed *f, trilha_kafka_wait *wait, obstacle *o, trilha_error *err) {
   trilha_consumer *c = f->consumer;
   const trilha_delivery_operations *op = c->store->delivery;
   trilha_restore_state restore = {0};
@@ -138,6 +164,10 @@ static trilha_status try_lease(trilha_kafka_feed *f, obstacle *o, trilha_error *
                              soon(), err);
   if (status == TRILHA_OK) status = take_census(f, &found, err);
   memcpy(o->holder, found.rival, sizeof o->holder);
+  if (status == TRILHA_OK && o->holder[0] == '\0') {
+    status = trilha_kafka_take_over(f, wait, err);
+    memcpy(o->holder, wait->holder, sizeof o->holder);
+  }
   if (status == TRILHA_OK)
     status = op->lease_declare(c->store, &c->lease, trilha_text_of(trilha_guarantee_name(c->options.guarantee)),
                                c->options.because, soon(), err);
@@ -165,12 +195,13 @@ static trilha_status report_strangers(const trilha_kafka_feed *f, trilha_error *
 trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err) {
   trilha_consumer *c = f->consumer;
   trilha_deadline expelled_at = TRILHA_NO_DEADLINE;
+  trilha_kafka_wait wait = {0};
   bool had_strangers = false;
   for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
     obstacle o = {0};
     trilha_status status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
-    status = try_lease(f, &o, err);
+    status = try_lease(f, &wait, &o, err);
     if (status != TRILHA_OK || c->lease.token != 0) return status;
     trilha_kafka_client_close(&f->client);
     if (f->probe.rk != NULL) rd_kafka_poll(f->probe.rk, 0);
@@ -180,13 +211,7 @@ trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err) {
       expelled_at = TRILHA_NO_DEADLINE;
       if ((status = report_strangers(f, err)) != TRILHA_OK) return status;
     }
-    trilha_fields fields = {0};
-    trilha_fields_text(&fields, "colonia", c->options.colonia);
-    trilha_fields_string(&fields, "holder", o.holder);
-    if (!logged)
-      trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.standing_by",
-                  "this consumer waits for a restore, or for a member of its group with other types or another store",
-                  &fields);
+    if (!logged) trilha_kafka_log_standing_by(c, o.holder);
     unsigned char jitter = 0; /* two that stepped back for each other must not collide again */
     (void)!trilha_random_bytes(&jitter, 1);
     trilha_consumer_pause(c, c->options.lease_ms / 10 + jitter);

@@ -15,12 +15,22 @@ typedef struct survey {
   trilha_error failure; /* the first */
 } survey;
 
+/* The settings with the former topics, in which the store has positions too. */
+typedef struct choice {
+  survey *survey;
+  trilha_kafka_settings settings;
+  trilha_arena *arena;
+  uint64_t former;
+} choice;
+
 static trilha_status note_topic(void *user, const trilha_kafka_listed *listed, trilha_error *err) {
-  survey *s = user;
-  if (listed->health.checked_seconds >= 0 && listed->health.checked_seconds < s->max_age_s) return TRILHA_OK;
-  for (size_t i = 0; i < s->settings->topic_count; i++)
-    if (trilha_text_is(listed->topic, s->settings->topics[i].name)) s->topics |= (uint64_t)1 << i;
-  return TRILHA_OK;
+  choice *c = user;
+  size_t i = 0;
+  if (listed->health.checked_seconds >= 0 && listed->health.checked_seconds < c->survey->max_age_s) return TRILHA_OK;
+  const trilha_status status = trilha_kafka_settings_add_topic(&c->settings, c->arena, listed->topic, &i, NULL);
+  if (status == TRILHA_OK)
+    *(i < c->survey->settings->topic_count ? &c->survey->topics : &c->former) |= (uint64_t)1 << i;
+  return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
 static void begin_row(survey *s, const char *topic, int64_t part, int64_t first, int64_t end, int64_t expiring) {
@@ -60,19 +70,22 @@ static trilha_status add_topic(survey *s, trilha_kafka_client *admin, const tril
   return status;
 }
 
-/* Leaves s->json empty if there is nothing to ask. A failure of the brokers is a result, and no error. */
+/* Leaves s->json empty if there is nothing to ask. A failure of the brokers is a result, and no error. A former
+ * topic may have been deleted for good, so it is no reason to ask, and no failure if it is missing. */
 static trilha_status ask(trilha_store *store, survey *s, trilha_text colonia, trilha_error *err) {
-  const trilha_status status = trilha_kafka_list_positions(store, colonia, (trilha_text){0}, note_topic, s, err);
+  TRILHA_ARENA_SCOPED arena = {0};
+  choice c = {s, *s->settings, &arena};
+  const trilha_status status = trilha_kafka_list_positions(store, colonia, (trilha_text){0}, note_topic, &c, err);
   if (status != TRILHA_OK || s->topics == 0) return status;
   trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
-  trilha_kafka_client admin = {.settings = s->settings};
+  trilha_kafka_client admin = {.settings = &c.settings};
   trilha_error of_all = {0};
   if (trilha_kafka_admin_open(&admin, &of_all) == TRILHA_OK) (void)!trilha_kafka_describe(&admin, topics, &of_all);
-  for (size_t i = 0; i < s->settings->topic_count; i++) {
+  for (size_t i = 0; i < c.settings.topic_count; i++) {
     trilha_error error = of_all;
-    if ((s->topics >> i & 1) == 0) continue;
+    if ((s->topics >> i & 1) == 0 && ((c.former >> i & 1) == 0 || topics[i].partitions == 0)) continue;
     if (error.status != TRILHA_OK || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
-      add_failure(s, s->settings->topics[i].name, &error);
+      add_failure(s, c.settings.topics[i].name, &error);
   }
   trilha_kafka_client_close(&admin);
   trilha_buffer_add_char(&s->json, ']');

@@ -42,6 +42,9 @@ trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_top
  * `needed` exists. */
 trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings, uint64_t needed,
                                           trilha_kafka_topic *topics, trilha_error *err) TRILHA_MUST_USE;
+/* Returns one bit for each described topic that is compacted, and warns of those that are also in `logged`. */
+uint64_t trilha_kafka_find_compacted(const trilha_kafka_settings *settings, const trilha_kafka_topic *topics,
+                                     uint64_t logged, const trilha_diagnostics *diagnostics);
 /* Replaces each item's offset by its partition's first offset (`which` RD_KAFKA_OFFSET_BEGINNING) or by the one after
  * its last record (RD_KAFKA_OFFSET_END). */
 trilha_status trilha_kafka_watermarks(trilha_kafka_client *client, rd_kafka_topic_partition_list_t *list, int64_t which,

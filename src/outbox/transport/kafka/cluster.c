@@ -1,6 +1,7 @@
 /* transport/kafka/cluster: describes and creates topics, and reads their offsets. */
 #include <stdlib.h>
 
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "transport/kafka/client.h"
 
@@ -110,6 +111,22 @@ trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings,
   for (size_t i = 0; status == TRILHA_OK && i < settings->topic_count; i++)
     if ((needed >> i & 1) != 0) status = require_topic(&topics[i], err);
   return status;
+}
+
+uint64_t trilha_kafka_find_compacted(const trilha_kafka_settings *settings, const trilha_kafka_topic *topics,
+                                     uint64_t logged, const trilha_diagnostics *diagnostics) {
+  uint64_t compacted = 0;
+  for (size_t i = 0; i < settings->topic_count; i++) {
+    compacted |= (uint64_t)topics[i].compacted << i;
+    if (!topics[i].compacted || (logged >> i & 1) == 0) continue;
+    trilha_fields fields = {0};
+    trilha_fields_string(&fields, "topic", topics[i].name);
+    trilha_emit(diagnostics, TRILHA_WARNING, "kafka.topic_compacted",
+                "the topic is compacted, so Kafka deletes all but one event of each key, read or not; set its "
+                "cleanup.policy to delete",
+                &fields);
+  }
+  return compacted;
 }
 
 trilha_status trilha_kafka_watermarks(trilha_kafka_client *client, rd_kafka_topic_partition_list_t *list, int64_t which,

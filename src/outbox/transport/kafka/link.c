@@ -149,6 +149,7 @@ trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *e
   trilha_kafka_topic found[TRILHA_KAFKA_TOPICS_MAX] = {0};
   trilha_status status = trilha_kafka_require_topics(s, 0, found, err);
   if (status != TRILHA_OK) return status;
+  link->compacted = trilha_kafka_find_compacted(s, found, link->needed & ~link->compacted, link->diagnostics);
   trilha_error_clear(&link->client.failure);
   for (size_t i = 0; i < s->topic_count; i++) {
     if (!is_needed(link, i)) continue;

@@ -280,6 +280,26 @@ void trilha_kafka_settings_free(trilha_kafka_settings *take_settings) {
   free(take_settings);
 }
 
+trilha_status trilha_kafka_settings_add_topic(trilha_kafka_settings *settings, trilha_arena *arena, trilha_text name,
+                                              size_t *ret_index, trilha_error *err) {
+  const size_t count = settings->topic_count;
+  for (*ret_index = 0; *ret_index < count; ++*ret_index)
+    if (trilha_text_is(name, settings->topics[*ret_index].name)) return TRILHA_OK;
+  if (count == TRILHA_KAFKA_TOPICS_MAX)
+    return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID",
+                            "with the former topic %.*s there are more than 64; list fewer in kafka.topics, or give it "
+                            "up with `trilha consumers retire`",
+                            (int)name.size, name.data);
+  trilha_kafka_topic_settings *topics = trilha_arena_array(arena, count + 1, sizeof *topics);
+  const char *copy = trilha_arena_copy(arena, name);
+  if (topics == NULL || copy == NULL) return trilha_error_no_memory(err);
+  memcpy(topics, settings->topics, count * sizeof *topics);
+  topics[count] = (trilha_kafka_topic_settings){.name = copy};
+  settings->topics = topics;
+  settings->topic_count++;
+  return TRILHA_OK;
+}
+
 bool trilha_kafka_matches(const trilha_kafka_words *patterns, trilha_text name) {
   for (size_t i = 0; i < patterns->count; i++) {
     const trilha_text pattern = patterns->items[i];

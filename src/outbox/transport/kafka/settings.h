@@ -1,4 +1,4 @@
-/* transport/kafka/settings: the `kafka` section, parsed from JSON. Immutable once parsed. */
+/* transport/kafka/settings: the `kafka` section, parsed from JSON. Immutable once shared. */
 #ifndef TRILHA_TRANSPORT_KAFKA_SETTINGS_H
 #define TRILHA_TRANSPORT_KAFKA_SETTINGS_H
 
@@ -53,6 +53,11 @@ typedef struct trilha_kafka_settings {
 trilha_status trilha_kafka_settings_parse(trilha_text json, trilha_kafka_settings **ret_settings,
                                           trilha_error *err) TRILHA_MUST_USE;
 void trilha_kafka_settings_free(trilha_kafka_settings *take_settings);
+
+/* Finds a topic by name, or adds it without types. The list is copied into `arena`, so `settings` may be a shallow copy
+ * of shared ones. USAGE (KAFKA_SETTINGS_INVALID): there are too many. */
+trilha_status trilha_kafka_settings_add_topic(trilha_kafka_settings *settings, trilha_arena *arena, trilha_text name,
+                                              size_t *ret_index, trilha_error *err) TRILHA_MUST_USE;
 
 bool trilha_kafka_matches(const trilha_kafka_words *patterns, trilha_text name);
 /* The index of the first topic that lists the type; -1: none does. */

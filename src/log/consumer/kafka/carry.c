@@ -1,0 +1,169 @@
+/* consumer/kafka/carry: in which topics, and from which offsets, a group reads the types that its colony knows. */
+#include "base/error.h"
+#include "consumer/kafka/handover.h"
+#include "json/json.h"
+
+enum { NO_OFFSET = -1 };
+
+trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err) {
+  memset(f->former_types, 0, sizeof f->former_types);
+  for (size_t i = 0; i < h->offset_count; i++) {
+    const trilha_kafka_offset *o = &h->offsets[i];
+    /* A holder has offsets in all topics that it took over, so retiring or forgetting its own is enough. */
+    if (!o->is_source || o->retired || (trilha_has_bit(h->held, o->type) && !h->groups[o->group].is_own)) continue;
+    size_t topic = 0;
+    const trilha_status status =
+        trilha_kafka_settings_add_topic(f->settings, &f->settings->arena, o->topic, &topic, err);
+    if (status != TRILHA_OK) return status;
+    f->former_types[topic] |= (uint64_t)1 << o->type;
+  }
+  return TRILHA_OK;
+}
+
+/* The colony's progress on some types in one topic. */
+typedef struct progress {
+  trilha_kafka_feed *feed;
+  size_t topic;
+  uint64_t types;
+  size_t partitions;
+  int64_t *first, *end; /* by partition */
+  int64_t *next;        /* by type and partition, or NO_OFFSET */
+  uint64_t read_here;   /* the types with an offset in some partition */
+  bool lost;
+} progress;
+
+/* A topic that does not exist counts as one empty partition. */
+static trilha_status read_bounds(progress *p, trilha_error *err) {
+  trilha_kafka_feed *f = p->feed;
+  const trilha_kafka_topic *topic = &f->described[p->topic];
+  p->partitions = topic->partitions == 0 ? 1 : (size_t)topic->partitions;
+  const size_t cells = f->consumer->options.type_count * p->partitions;
+  trilha_arena_reset(&f->arena);
+  p->first = trilha_arena_array(&f->arena, 2 * p->partitions + cells, sizeof *p->first);
+  if (p->first == NULL) return trilha_error_no_memory(err);
+  p->end = p->first + p->partitions;
+  p->next = p->end + p->partitions;
+  for (size_t i = 0; i < cells; i++) p->next[i] = NO_OFFSET;
+  if (topic->partitions == 0) return TRILHA_OK;
+  const trilha_status status = trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_BEGINNING, p->first, err);
+  return status == TRILHA_OK ? trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_END, p->end, err) : status;
+}
+
+static bool counts(const progress *p, const trilha_kafka_history *h, const trilha_kafka_offset *o) {
+  const trilha_kafka_group *group = &h->groups[o->group];
+  if (group->is_own || !trilha_has_bit(p->types & ~h->held, o->type) || (size_t)o->partition >= p->partitions)
+    return false;
+  return trilha_text_is(o->topic, p->feed->settings->topics[p->topic].name) &&
+         trilha_has_bit(~h->shared | group->held, o->type);
+}
+
+/* Takes the highest offset of the groups that had a type in turn, and the lowest of those that share it. An offset in
+ * a topic that was replaced since counts as 0. */
+static trilha_status read_progress(progress *p, const trilha_kafka_history *h, trilha_error *err) {
+  const trilha_kafka_offset *checked = NULL;
+  bool replaced = false;
+  trilha_status status = read_bounds(p, err);
+  for (size_t i = 0; status == TRILHA_OK && i < h->offset_count; i++) {
+    const trilha_kafka_offset *o = &h->offsets[i];
+    if (!counts(p, h, o)) continue;
+    if (checked == NULL || checked->group != o->group || checked->partition != o->partition) {
+      checked = o;
+      replaced = o->anchors.last.offset >= p->end[o->partition];
+      if (!replaced) status = trilha_kafka_anchors_differ(p->feed, p->topic, o->partition, o->anchors, &replaced, err);
+    }
+    const int64_t offset = replaced || o->next > p->end[o->partition] ? 0 : o->next;
+    int64_t *next = &p->next[o->type * p->partitions + (size_t)o->partition];
+    if (*next == NO_OFFSET || (trilha_has_bit(h->shared, o->type) ? offset < *next : offset > *next)) *next = offset;
+    p->read_here |= (uint64_t)1 << o->type;
+    p->lost |= replaced && o->active && o->end > o->next;
+  }
+  return status;
+}
+
+/* A new topic is read from its oldest record. An added partition is read from 0, so that a loss there is noticed. */
+static trilha_status store_progress(const progress *p, bool at_most_first, trilha_error *err) {
+  const trilha_consumer *c = p->feed->consumer;
+  TRILHA_BUFFER_SCOPED rows = {0};
+  for (size_t type = 0; type < c->options.type_count; type++) {
+    for (size_t i = 0; trilha_has_bit(p->types, type) && i < p->partitions; i++) {
+      int64_t next = p->next[type * p->partitions + i];
+      if (next == NO_OFFSET) next = trilha_has_bit(p->read_here, type) ? 0 : p->first[i];
+      if (at_most_first && next > p->first[i]) next = p->first[i];
+      trilha_buffer_add_format(&rows, "%c{\"part\":%zu,\"next_offset\":%lld,\"tipo\":", rows.size == 0 ? '[' : ',', i,
+                               (long long)next);
+      trilha_json_write_string(&rows, c->types[type]);
+      trilha_buffer_add_char(&rows, '}');
+    }
+  }
+  trilha_buffer_add_char(&rows, ']');
+  const trilha_kafka_partition at = trilha_kafka_partition_of(p->feed, p->topic, 0);
+  const trilha_value values[] = {trilha_value_text(at.colonia), trilha_value_text(at.grupo),
+                                 trilha_value_text(at.topic), trilha_value_text(trilha_buffer_text(&rows))};
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_carry, values, 4};
+  const trilha_status status = trilha_buffer_check(&rows, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(c->store, &call, err) : status;
+}
+
+trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_history *h, uint64_t types, bool *lost,
+                                 trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++) {
+    progress p = {f, topic, types & trilha_kafka_types_of(f, topic)};
+    if (p.types != 0) status = read_progress(&p, h, err);
+    p.types = p.read_here;
+    if (status == TRILHA_OK && p.types != 0) status = store_progress(&p, false, err);
+    *lost |= p.lost;
+  }
+  return status;
+}
+
+/* A new group that starts at the beginning with exactly another group's types is how Kafka's users read a topic a
+ * second time. Returns that other group, or NULL. */
+static const trilha_kafka_group *copied_group(const trilha_kafka_history *h) {
+  const trilha_consumer_options *o = &h->consumer->options;
+  const trilha_kafka_group *found = NULL;
+  for (size_t i = 0; o->from == TRILHA_FROM_START && i < h->group_count; i++) {
+    const trilha_kafka_group *group = &h->groups[i];
+    if (group->is_own) return NULL;
+    if (!group->holds_other_types && (size_t)__builtin_popcountll(group->held) == o->type_count) found = group;
+  }
+  return found;
+}
+
+static void log_copy(const trilha_consumer *c, const trilha_kafka_group *copied) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_text(&fields, "grupo", copied->name);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.group_copied",
+              "this new group has the types of the named one and starts at the beginning, so it gets their events "
+              "again; to rename a group instead, start without `from`",
+              &fields);
+}
+
+static uint64_t own_types_in(const trilha_kafka_history *h, const char *topic) {
+  uint64_t types = 0;
+  for (size_t i = 0; i < h->offset_count; i++)
+    if (h->groups[h->offsets[i].group].is_own && trilha_text_is(h->offsets[i].topic, topic))
+      types |= (uint64_t)1 << h->offsets[i].type;
+  return types;
+}
+
+/* The group may yet turn out to share a type, so its first offsets are not above its configured start either. */
+trilha_status trilha_kafka_seed_known(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err) {
+  const trilha_kafka_group *copied = copied_group(h);
+  if (copied != NULL) {
+    log_copy(f->consumer, copied);
+    return TRILHA_OK;
+  }
+  trilha_kafka_fed fed;
+  trilha_status status = trilha_kafka_fed_load(f->consumer, &fed, err);
+  const uint64_t known = h->known | (f->log.types & ~fed.types);
+  for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++) {
+    progress p = {f, topic,
+                  known & trilha_kafka_types_of(f, topic) & ~own_types_in(h, f->settings->topics[topic].name)};
+    if (p.types == 0) continue;
+    status = read_progress(&p, h, err);
+    if (status == TRILHA_OK) status = store_progress(&p, f->consumer->options.from != TRILHA_FROM_NOW, err);
+  }
+  return status;
+}

@@ -1,0 +1,135 @@
+/* consumer/kafka/handover: waits for a type's previous reader and takes the type from it. See handover.h. */
+#include "consumer/kafka/handover.h"
+
+#include "base/error.h"
+#include "base/fault.h"
+#include "store/restore.h"
+
+/* A reader that stays for so many leases is not the previous release of a rolling deploy. In the consumer's own
+ * process, one lease is enough to know that. */
+enum { HANDOVER_LEASES = 20 };
+
+typedef struct readers {
+  const trilha_consumer *consumer;
+  const trilha_kafka_history *history;
+  trilha_kafka_wait *wait;
+  uint64_t types;
+  bool in_other_process;
+} readers;
+
+static uint64_t shared_with(const trilha_kafka_history *h, trilha_lease_mark group) {
+  for (size_t i = 0; i < h->group_count; i++)
+    if (trilha_lease_mark_equal(trilha_lease_mark_of(&h->groups[i].name, 1), group))
+      return h->shared | (h->held & h->groups[i].held);
+  return h->shared;
+}
+
+static bool is_in_the_way(const readers *r, trilha_lease_name lease, uint64_t type) {
+  const trilha_kafka_feed *f = r->consumer->feed;
+  const trilha_text subscriptions = TRILHA_TEXT(TRILHA_KAFKA_SUBSCRIPTIONS_GROUP);
+  if (lease.kind != TRILHA_LEASE_OF_MEMBER) return lease.kind == TRILHA_LEASE_OF_CURSORS && f != NULL;
+  if (trilha_lease_mark_equal(lease.group, trilha_lease_mark_of(&subscriptions, 1))) return false;
+  if (f == NULL) return true;
+  return !trilha_lease_mark_equal(lease.group, f->member.group) && (shared_with(r->history, lease.group) & type) == 0;
+}
+
+/* A holder is named HOST:PID:RANDOM. */
+static bool is_same_process(const char *own, trilha_text holder) {
+  const size_t size = (size_t)(strrchr(own, ':') - own) + 1;
+  return holder.size > size && memcmp(holder.data, own, size) == 0;
+}
+
+static trilha_status note_reader(void *user, const trilha_handler_row *row, trilha_error *err) {
+  readers *r = user;
+  if (!row->live || !trilha_text_equal(row->colonia, r->consumer->options.colonia)) return TRILHA_OK;
+  const uint64_t type = trilha_kafka_type_bit(r->consumer, row->tipo);
+  if (type == 0 || !is_in_the_way(r, trilha_lease_name_parse(row->grupo), type)) return TRILHA_OK;
+  r->types |= type;
+  r->in_other_process |= !is_same_process(r->consumer->holder, row->holder);
+  trilha_restore_copy_text(r->wait->holder, sizeof r->wait->holder, row->holder);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_await_readers(const trilha_consumer *c, const trilha_kafka_history *h,
+                                         trilha_kafka_wait *wait, trilha_error *err) {
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  readers r = {c, h, wait};
+  *wait = (trilha_kafka_wait){.since_ns = wait->holder[0] == '\0' ? now_ns : wait->since_ns};
+  const trilha_status status = c->store->delivery->handlers_list(
+      c->store, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), note_reader, &r, err);
+  const int64_t limit_ms = (int64_t)c->options.lease_ms * (r.in_other_process ? HANDOVER_LEASES : 1);
+  if (status != TRILHA_OK || r.types == 0 || (now_ns - wait->since_ns) / 1000000 <= limit_ms) return status;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_text(&fields, "tipo", c->types[__builtin_ctzll(r.types)]);
+  trilha_fields_string(&fields, "holder", wait->holder);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.type_shared",
+              "another consumer of the colony goes on reading this type, so from now on both handle all its events",
+              &fields);
+  *wait = (trilha_kafka_wait){.shared = r.types};
+  return TRILHA_OK;
+}
+
+static trilha_status park(const trilha_consumer *c, const trilha_kafka_group *from, size_t type, bool retire,
+                          trilha_error *err) {
+  trilha_value values[] = {trilha_value_text(c->options.colonia), trilha_value_text(from->name),
+                           trilha_value_text(c->types[type]), trilha_value_number(retire)};
+  trilha_status status =
+      trilha_statement_on_log(c->store, &(trilha_statement_call){TRILHA_STATEMENT_kafka_park, values, 4}, err);
+  values[3] = trilha_value_text(c->options.grupo);
+  if (status == TRILHA_OK && TRILHA_FAULT("kafka.handover.after_park"))
+    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
+  if (status == TRILHA_OK && c->feed != NULL)
+    status =
+        trilha_statement_on_log(c->store, &(trilha_statement_call){TRILHA_STATEMENT_kafka_take_over, values, 4}, err);
+  if (status != TRILHA_OK || !trilha_has_bit(from->held, type)) return status;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_text(&fields, "tipo", c->types[type]);
+  trilha_fields_text(&fields, "grupo", from->name);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.type_taken_over",
+              "this consumer continues where the named group stopped with this type; if both need every event, give "
+              "each its own colony",
+              &fields);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_park_others(const trilha_kafka_history *h, uint64_t types, bool retire, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; i < h->group_count; i++)
+    for (size_t type = 0; status == TRILHA_OK && type < h->consumer->options.type_count; type++)
+      if (!h->groups[i].is_own && trilha_has_bit(h->groups[i].known & types, type))
+        status = park(h->consumer, &h->groups[i], type, retire, err);
+  return status;
+}
+
+/* A group with a known loss is not retired, so that the health checks go on reporting it. The offsets are read again
+ * after parking, because a handler's transaction may have committed meanwhile. */
+static trilha_status take_from_groups(trilha_kafka_feed *f, const trilha_kafka_history *h, uint64_t types,
+                                      trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED parked = {0};
+  uint64_t elsewhere = 0;
+  bool lost = false;
+  for (size_t i = 0; i < h->group_count; i++)
+    if (!h->groups[i].is_own) elsewhere |= h->groups[i].known & types;
+  if (elsewhere == 0) return TRILHA_OK;
+  trilha_status status = trilha_kafka_carry(f, h, elsewhere, &lost, err);
+  if (status == TRILHA_OK) status = trilha_kafka_park_others(h, elsewhere, !lost, err);
+  if (status == TRILHA_OK) status = trilha_kafka_history_load(f->consumer, &parked, err);
+  return status == TRILHA_OK ? trilha_kafka_carry(f, &parked, elsewhere, &lost, err) : status;
+}
+
+trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wait, trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED h = {0};
+  if (trilha_kafka_feeds_subscriptions(f->consumer)) return TRILHA_OK;
+  trilha_status status = trilha_kafka_history_load(f->consumer, &h, err);
+  if (status == TRILHA_OK) status = trilha_kafka_await_readers(f->consumer, &h, wait, err);
+  if (status != TRILHA_OK || wait->holder[0] != '\0') return status;
+  trilha_kafka_fed fed;
+  status = trilha_kafka_fed_load(f->consumer, &fed, err);
+  if (status == TRILHA_OK) status = take_from_groups(f, &h, ~(h.held | h.shared | wait->shared), err);
+  if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~wait->shared, h.held, err);
+  if (status == TRILHA_OK) status = trilha_kafka_read_cursors(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_warn_of_unread(f, ~(fed.types | h.held), err);
+  return status == TRILHA_OK ? trilha_kafka_find_predecessors(f, err) : status;
+}
