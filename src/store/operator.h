@@ -260,11 +260,15 @@ typedef struct trilha_operator_operations {
   trilha_status (*empty_wal)(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err); /* may be NULL */
 } trilha_operator_operations;
 
-/* On SQLite, checkpoints and truncates the WAL of a log or else of an outbox, so that no older version of a page stays
+/* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays
  * in either file. UNAVAILABLE (STORE_BUSY) while another connection's transaction prevents it. */
-static inline trilha_status trilha_empty_wal(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err) {
-  const trilha_operator_operations *op = log != NULL ? log->op->statements : outbox->op->statements;
-  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(log, outbox, err);
+static inline trilha_status trilha_empty_log_wal(trilha_store *log, trilha_error *err) {
+  const trilha_operator_operations *op = log->op->statements;
+  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(log, NULL, err);
+}
+static inline trilha_status trilha_empty_outbox_wal(trilha_outbox_store *outbox, trilha_error *err) {
+  const trilha_operator_operations *op = outbox->op->statements;
+  return op->empty_wal == NULL ? TRILHA_OK : op->empty_wal(NULL, outbox, err);
 }
 
 static inline trilha_status trilha_statement_run(trilha_store *store, const trilha_statement_call *call,

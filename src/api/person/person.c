@@ -255,7 +255,7 @@ static trilha_status empty_wals(trilha_person *p, trilha_error *err) {
     const trilha_person_source *source = &p->parts->sources[i];
     /* An unregistered outbox is in the log's file. */
     if (source->active && !source->unregistered)
-      status = name_file(p, source->name, trilha_empty_wal(NULL, source->outbox->store, NULL), err);
+      status = name_file(p, source->name, trilha_empty_outbox_wal(source->outbox->store, NULL), err);
   }
   return status;
 }

@@ -84,6 +84,6 @@ trilha_status trilha_sealer_remove_clear_texts(trilha_sealer *sealer, trilha_err
 trilha_status trilha_sealer_empty_wal(trilha_sealer *sealer, trilha_error *err) {
   trilha_store *log = sealer->parts.log, *keys = NULL;
   trilha_status status = trilha_sealer_key_store(sealer, &keys, err);
-  if (status == TRILHA_OK && keys != log) status = trilha_empty_wal(keys, NULL, err);
-  return status == TRILHA_OK ? trilha_empty_wal(log, NULL, err) : status;
+  if (status == TRILHA_OK && keys != log) status = trilha_empty_log_wal(keys, err);
+  return status == TRILHA_OK ? trilha_empty_log_wal(log, err) : status;
 }
