@@ -74,7 +74,7 @@ def check_honest(world):
 
 
 def check(world):
-    """Properties 1 to 6, once all that can be delivered is delivered. Returns whether anything is broken or paused."""
+    """Properties 1 to 6 and 8, once all that can be delivered is delivered. Returns whether anything is broken or paused."""
     def check_all():
         world.drain()
         properties.check_quiet(world)

@@ -58,7 +58,7 @@ def parse(script):
     """Raises ValueError or SyntaxError."""
     setup, *steps = [*map(parse_step, ast.parse(script.removeprefix("\ufeff")).body)] or [None]
     if not setup or setup.name != "setup" or setup.arguments.keys() - vars(Setup()) or Setup(**setup.arguments).store not in STORES:
-        raise ValueError(f"a script begins with setup(), which takes store ({' or '.join(STORES)}), release and options")
+        raise ValueError(f"a script begins with setup(), which takes store ({' or '.join(STORES)}), release, options and default_attempts")
     for step in steps:
         if step.name not in OPERATIONS or set(step.arguments) != set(OPERATIONS[step.name].choices):
             raise ValueError(f"{step}: no operation has this name and these arguments; see simulate.py --list")
@@ -160,5 +160,5 @@ def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), incl
     swarm = draw_swarm(seed, {name: each for name, each in usable.items() if store in each.stores and (upgrades or name != "upgrade")}, included, aim)
     releases = [name for name, each in installation.releases.items() if pair[1:] != ("upgrade",) or each.has(usable[pair[0]].since)]
     setup = Setup(store, pick(sorted(releases or installation.releases), seed, "release") if upgrades else None,
-                  tuple(sorted({option for name in swarm for option in usable[name].options})))
+                  tuple(sorted({option for name in swarm for option in usable[name].options})), chance(seed, "attempts") < 0.5)
     return run(installation, setup, lambda world: draw_steps(world, seed, swarm, count, aim))

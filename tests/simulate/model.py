@@ -22,7 +22,9 @@ COLONIES = (GRANTED, "ledger")
 COMMITTED, DELAYED, ABSENT, LOST = "committed", "delayed", "absent", "lost"
 PROPERTIES = {0: "a command works", 1: "nothing is lost in silence", 2: "order holds and effects happen once",
               3: "maintenance changes no read", 4: "erasure reaches one person and nobody else",
-              5: "the application's rows and tenants are untouched", 6: "the health report is honest", 7: "the advice works"}
+              5: "the application's rows and tenants are untouched", 6: "the health report is honest", 7: "the advice works",
+              8: "no damage without a cause"}
+CRASH = "crash"
 KNOWN = set()  # violations that `--known` lets a history go past
 
 
@@ -73,6 +75,9 @@ class Item:
     delay_key: str | None = None
     due_days: int = 0
     excused: set = dataclasses.field(default_factory=set)  # destinations and colonies for which an operator gave it up
+    may_repeat: set = dataclasses.field(default_factory=set)  # destinations and colonies that may get it again after a success
+    failures: list = dataclasses.field(default_factory=list)  # the receiver's HTTP statuses, and CRASH for each lease that may have expired
+    overtaken: bool = False  # the receiver has accepted a message since this one first failed
 
     def __repr__(self):
         return f"item {self.number} ({self.type}, {self.tenant}/{self.key}, {self.outbox or 'published'}, {self.id})"
@@ -107,6 +112,7 @@ class Model:
         self.colonies = {colony: (PLACED, SEALED) for colony in COLONIES}
         self.versions = {name: "1.0.0" for name in TYPES}
         self.calls, self.being_erased = [], []
+        self.repeats = []  # the calls that followed a success
         self.failed = set()  # (colony, event id) of every dead letter that was ever listed
         self.refused = set()  # (colony, event id) of every call that ever failed
         self.done = collections.defaultdict(set)  # sink -> the items whose last delivery succeeded
@@ -154,8 +160,29 @@ class Model:
             self.erase(person, tenant)
         self.being_erased = []
 
+    def allow_repeats(self, *sinks):
+        """Of the items that exist now. Later ones must still arrive once."""
+        for item in self.items:
+            item.may_repeat.update(sinks)
+
+    def lose_workers(self):
+        """What they had leased uses an attempt, and what they had not settled is sent again."""
+        self.allow_repeats(WEBHOOK)
+        for item in self.items:
+            item.failures.append(CRASH)
+
+    def record_answer(self, item, status):
+        self.record(Call(WEBHOOK, item, status == 200))
+        if status != 200:
+            item.failures.append(status)
+            return
+        for each in self.items:
+            each.overtaken = bool(each.failures)
+
     def record(self, call):
         self.calls.append(call)
+        if call.item in self.done[call.sink]:
+            self.repeats.append(call)
         (self.done[call.sink].add if call.succeeded else self.done[call.sink].discard)(call.item)
         if call.types and not call.succeeded:
             self.refused.add((call.sink, call.item.id))

@@ -98,7 +98,7 @@ class Outside:
             answer = self.receiver(item, lambda: self.accept(item, headers, body))
         else:
             answer = self.accept(item, headers, body), ""
-        self.model.record(Call(WEBHOOK, item, answer[0] == 200))
+        self.model.record_answer(item, answer[0])
         return answer
 
     def accept(self, item, headers, body):

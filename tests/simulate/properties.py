@@ -1,9 +1,10 @@
-"""Properties 1 to 5: the model against what public interfaces show. health.py has 6 and 7."""
+"""Properties 1 to 5: the model against what public interfaces show. health.py has 6 and 7, and damage.py has 8."""
 import collections
 import contextlib
 import difflib
 import json
 
+import damage
 from model import ABSENT, COMMITTED, DELAYED, GRANTED, LOG, LOST, OUTBOXES, SEALED, TENANTS, canaries_in, require
 from registry import HOOKS
 from world import Refused
@@ -90,6 +91,8 @@ def check_named(world, dead_letters):
             require(lane, 1, f"a message did not reach {destination} and is in no lane", item)
             require(lane["status"] == "DeadLettered" or (outbox, destination) in model.paused or world.is_blocked(lane), 1,
                     f"a message waits although {destination} would accept it", (item, lane))
+            if lane["status"] == "DeadLettered":
+                damage.check_dead_lane(world, lane)
 
 
 def erased_items(world):
@@ -163,7 +166,7 @@ def check_quiet(world):
         check_named(world, dead_letters)
         check_application(world, logged)
         check_other_reads(world, logged)
-    for each in (check_erasure, *HOOKS["check"]):
+    for each in (damage.check_repeats, check_erasure, *HOOKS["check"]):
         with contextlib.suppress(Refused):
             each(world)
 

@@ -66,8 +66,8 @@ def with_fault(subcommand, replacement, script):
         installation.program = real
 
 
-def violation_with(subcommand, replacement, *steps):
-    script = history.parse("\n".join(["setup()", *steps]))
+def violation_with(subcommand, replacement, *steps, setup="setup()"):
+    script = history.parse("\n".join([setup, *steps]))
     return str(with_fault(subcommand, replacement, lambda: history.repeat(installation, script)).violation)
 
 
@@ -93,6 +93,33 @@ def test_each_property_catches_a_program_that_breaks_it():
     assert violation_with("events list", 'real "${@/beta/acme}"', PUBLISH).startswith("property 5")
     assert violation_with("doctor", 'real "$@" | grep -v problem', FAIL, PUBLISH).startswith("property 6")
     assert violation_with("dlq reprocess", "true", FAIL, PUBLISH, PUBLISH).startswith("property 7")
+
+
+@on_sqlite
+def test_a_worker_that_kills_a_good_message_is_caught():
+    for destination, expected in (("erp", "its receiver never failed it"), ("log", "log had no reason")):
+        worker = f"worker run --source billing --destination {destination}"
+        first_refuses = f'if mkdir refused; then real {worker} --once --exec sh -c "exit 65"; else real "$@"; fi'
+        assert expected in violation_with(worker, first_refuses, ENQUEUE)
+
+
+@on_sqlite
+def test_a_worker_that_lets_an_outage_kill_is_caught():
+    worker, default = "worker run --source billing --destination erp", "setup(default_attempts=True)"
+    outage = "receiver_is_down(status=503)", ENQUEUE
+    assert "an outage made" in violation_with(worker, 'real "$@" --permanent-status 503', *outage)
+    without_breaker = 'sqlite3 app.db "DELETE FROM billing_outbox_breaker"; real "$@"'
+    assert "an outage made" in violation_with(worker, without_breaker, *outage, setup=default)
+    assert "before its last attempt" in violation_with(worker, 'real "$@" --permanent-status 500', "receiver_is_down(status=500)", ENQUEUE)
+
+
+@on_sqlite
+def test_a_needless_repeat_is_caught_also_after_a_crash():
+    twice = """real "${@:1:$#-6}" bash -c 'event=$(cat); "$@" <<<"$event" && "$@" <<<"$event"' - "${@: -6}" """
+    assert "triage got a repeat" in violation_with("consume", twice, PUBLISH, PUBLISH)
+    again = 'real "$@"; real outbox resend --source shipping -d erp --since 1d --reason test --yes; real "$@"'
+    crash = "kill_worker(outbox='billing', moment='after the effect')"
+    assert "erp got a repeat" in violation_with("worker run --source shipping --destination erp", again, crash, ENQUEUE.replace("billing", "shipping"))
 
 
 @on_sqlite

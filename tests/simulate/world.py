@@ -15,7 +15,7 @@ from outside import Outside
 from program import subcommand
 from registry import HOOKS
 
-ATTEMPTS = 3
+FEW_ATTEMPTS, DEFAULT_ATTEMPTS = 3, 10
 TIMEOUT_S = 600  # of a handler and a send: a slow machine must not fail them
 
 
@@ -24,6 +24,7 @@ class Setup:
     store: str = "sqlite"
     release: str | None = None  # the earlier release that is installed at the start
     options: tuple = ()
+    default_attempts: bool = False  # otherwise a message has FEW_ATTEMPTS
 
 
 @dataclasses.dataclass
@@ -40,6 +41,7 @@ class Cause:
     blocks: Callable = lambda item: False
     refusals: tuple = ()
     obstacles: tuple = ()
+    fails_the_log: bool = False  # the log may refuse messages although commands work
 
 
 class Refused(Exception):
@@ -51,6 +53,7 @@ class World(contextlib.ExitStack):
         super().__init__()
         self.installation, self.setup, self.model = installation, setup, Model()
         self.program = installation.releases[setup.release] if setup.release else installation.program
+        self.attempts = DEFAULT_ATTEMPTS if setup.default_attempts else FEW_ATTEMPTS
         self.performed, self.effective, self.commands, self.causes, self.state = [], [], [], {}, {}
         self.variables, self.settings, self.consumer_flags = {}, {}, {colony: {} for colony in COLONIES}
         self.services, self.process = [], None
@@ -91,6 +94,14 @@ class World(contextlib.ExitStack):
     def has(self, release):
         return self.program.has(release)
 
+    def all_have(self, release):
+        """Whether no program before that release is installed or running, except the tested one."""
+        return self.upgraded or all(each.program.has(release) for each in (self, *self.services))
+
+    def began_before(self, release):
+        """Whether the history upgrades from a release before that one."""
+        return bool(self.setup.release) and not self.installation.releases[self.setup.release].has(release)
+
     def commands_may_fail(self):
         return any(not cause.commands_work for cause in self.causes.values())
 
@@ -110,7 +121,7 @@ class World(contextlib.ExitStack):
             try:
                 return check()
             except Violation as violation:
-                if violation.number in (2, 4) or not self.services or self.outside.errors or time.monotonic() > end:
+                if violation.number in (2, 4, 8) or not self.services or self.outside.errors or time.monotonic() > end:
                     raise
             time.sleep(pause_s)
             pause_s = min(pause_s * 1.5, 1)
@@ -125,7 +136,8 @@ class World(contextlib.ExitStack):
         (self.folder / "erp.secret").write_text("".join(f"whsec_{base64.b64encode(each).decode()}\n" for each in secrets))
 
     def configuration(self):
-        sources = [{"name": outbox, "store": self.store.url, "schema": outbox, "attempts": ATTEMPTS, "timeout_ms": TIMEOUT_S * 1000,
+        attempts = {} if self.setup.default_attempts else {"attempts": self.attempts}
+        sources = [{"name": outbox, "store": self.store.url, "schema": outbox, **attempts, "timeout_ms": TIMEOUT_S * 1000,
                     "lease_ms": TIMEOUT_S * 1000 + 10000, "scan_ms": 50} for outbox in OUTBOXES]
         return {**({"store": self.store.url, "keyring": "file:keys"} if self.has("0.2.0") else {}), "sources": sources, **self.settings}
 
@@ -257,7 +269,7 @@ class World(contextlib.ExitStack):
     def drain_outbox(self, outbox):
         """Ends when all lanes are dead or gone, or when as many runs as a message has attempts moved no head."""
         heads, unchanged = None, 0
-        while unchanged < ATTEMPTS:
+        while unchanged < self.attempts:
             lanes = [lane for lane in self.movable_lanes(outbox) if not (self.services and lane["destination"] in DESTINATIONS)]
             if not lanes:
                 return

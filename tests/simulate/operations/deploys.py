@@ -60,6 +60,8 @@ def kill_services(world):
     while world.services:
         world.services.pop().kill()
     world.outside.ignore_running_processes()
+    world.model.lose_workers()
+    world.model.allow_repeats(*COLONIES)
     clock.end_leases(world)
     world.causes.pop(REFUSED_RELOAD, None)
     world.causes[KILLED] = Cause(lambda: None, shows="service", level="warning", commands_work=True)
@@ -166,7 +168,7 @@ def upgrade(world):
         each(world)
     if not had_sealed_fields and world.has("0.2.0"):
         installation.register_sealed(world.run, world.folder)
-    for name in world.causes.keys() & {KILLED, REFUSED_RELOAD}:  # earlier releases do not record their instances
+    for name in world.causes.keys() & {KILLED, REFUSED_RELOAD} if world.began_before("0.3.0") else ():  # those releases do not record their instances
         del world.causes[name]
 
 
@@ -174,7 +176,7 @@ def migrate(world):
     world.run("init")
     for outbox in OUTBOXES:
         world.run("outbox", "install", "--source", outbox)
-    world.state["old subject keys"] = True
+    world.state["old subject keys"] = world.began_before("0.3.0")
 
 
 def migrate_inbox(world):

@@ -35,7 +35,7 @@ def repair(world, cause):
 @operation(during_upgrade=True, colony=COLONIES, which=tuple(WHICH), status=(1, 65))
 def handler_fails(world, colony, which, status):
     """A handler fails until it is repaired, and quotes the payload."""
-    quote = quotation if world.upgraded else lambda _: "failed"
+    quote = quotation if world.all_have("0.3.0") else lambda _: "failed"
     break_handler(world, colony, lambda item, event: (status, quote(event["payload"])) if WHICH[which](item) else None)
 
 
@@ -59,7 +59,7 @@ def repair_handlers(world):
 def fail_an_event(world, colony):
     """Publishes an event on which the colony's handler fails for now."""
     bad, earlier = new(world, SEALED, tenant=TENANTS[0]), dict(world.outside.handlers)
-    usual, quote = earlier.get(colony, lambda *_: None), quotation if world.upgraded else lambda _: "failed"
+    usual, quote = earlier.get(colony, lambda *_: None), quotation if world.all_have("0.3.0") else lambda _: "failed"
     world.outside.handlers[colony] = lambda item, event: (1, quote(event["payload"])) if item is bad else usual(item, event)
     world.publish(bad)
     if not world.services:
@@ -94,6 +94,7 @@ def consume_with(world, colony, behaviour, events=1, **more):
     result = world.consume(colony, may_fail=True, **more)
     world.outside.ignore_running_processes()
     world.outside.handlers = earlier
+    world.model.allow_repeats(colony)
     if result and result.returncode == -9:
         clock.end_leases(world)
     return IDLE if all(call.succeeded for call in world.model.calls[first:]) else None
@@ -133,6 +134,7 @@ def kill_worker(world, outbox, moment):
         if moment == "after the effect":
             accept()
         world.kill_process()
+        world.model.lose_workers()
         return 503, ""
     if not any(item.outbox == outbox for item in world.model.owed(WEBHOOK)):
         world.enqueue(new_message(world, outbox))

@@ -45,6 +45,7 @@ def run(world, name, **task):
     world.raise_outside_errors()
     if task.get("dies") and done.returncode == -9:
         world.outside.ignore_running_processes()
+        world.model.allow_repeats(task["colony"])
         clock.end_leases(world)
         return None
     result = Result(name, done.returncode, done.stdout, done.stderr)

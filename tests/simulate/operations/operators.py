@@ -90,6 +90,7 @@ def resend(world, outbox, destination):
     """Sends everything again that a destination has received."""
     sent = {item: time for item in world.model.having(COMMITTED) if item.outbox == outbox and (time := deliveries(world, item).get(destination))}
     world.run("outbox", "resend", "--source", outbox, "--destination", destination, "--since", "1d", "--yes", *REASON)
+    world.model.allow_repeats(destination)
     left = [item for item, time in sent.items() if deliveries(world, item).get(destination) == time]
     require(not left, 1, "`trilha outbox resend` leaves out a delivered message", left)
     if destination == WEBHOOK and not world.services:  # a running worker may have sent them already
@@ -142,6 +143,7 @@ def change_cursors(world, colony, *words):
 def rewind_consumer(world, colony, type):
     """Moves a cursor to the start of the log. The type's events are then owed again, except those that had a dead letter."""
     world.state.setdefault("rewound", set()).add(colony)
+    world.model.allow_repeats(colony)
     create_cursors(world, colony)
     properties.note_dead_letters(world)
     with world.outside.lock:
@@ -245,7 +247,7 @@ def erase(world, person, tenant):
     """Erases a person."""
     if not world.has("0.3.0") and not world.model.done[LOG].intersection(world.model.sealed_for(tenant, person)):
         return IDLE  # it refuses a person whom the log does not know
-    if not world.upgraded and any(item.outbox for item in world.model.sealed_for(tenant, person)):
+    if not world.all_have("0.3.0") and any(item.outbox for item in world.model.sealed_for(tenant, person)):
         return IDLE  # the earlier release leaves messages as they are
     with world.model.erasure(tenant, person):
         erase_with_ledger(world, lambda: world.run("subject", "erase", person, "--tenant", tenant, "--yes", *REASON, *["--force"] * world.has("0.3.0")))
@@ -266,7 +268,7 @@ def add_root_key(world):
     """Adds a root key, which running services do not have until they restart."""
     world.run("keyring", "add", "keys", "--kid", f"k{len(world.performed) + 2}")
     if world.services:
-        world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True)
+        world.causes[STALE_KEYRING] = Cause(lambda: restart_services(world), may_show=("service",), commands_work=True, fails_the_log=True)
 
 
 @operation(when=has_sealed, since="0.2.0", needs=("add_root_key",), maintenance=True)

@@ -48,6 +48,8 @@ class Moment:
         model.done.clear()
         model.done.update({sink: set(items) for sink, items in self.done.items()})
         model.calls[:] = self.calls
+        model.lose_workers()
+        model.allow_repeats(*COLONIES)
         model.doubts |= self.doubts | {"service"}  # the copy may list instances that are gone
         model.held = False
         world.state["the log was empty"] = not self.done.get(LOG)
@@ -126,7 +128,8 @@ def restore(world, procedure):
     if procedure == "none":
         if isinstance(saved, stores.Postgresql) and world.state["the log was empty"]:  # the manual calls such a copy a new log
             world.state["numbers given out"].clear()
-        go_on_unattended(world, moment, noticed=(method == "tool" and moment.program is world.installation.program) or world.store.kind == "postgresql")
+        is_marked = method == "tool" and (moment.program.has("0.3.0") or moment.program is world.installation.program)
+        go_on_unattended(world, moment, noticed=is_marked or world.store.kind == "postgresql")
         return
     keys.run_with_ledger(world, "restore", "begin", *REASON)
     world.model.held = True
@@ -221,6 +224,7 @@ def finish_restore(world):
 
 def reconcile(world, outbox, destination, *since):
     """Returns the output, which must list each effect whose business transaction is gone. Returns None for an empty inbox, which is skipped."""
+    world.model.allow_repeats(destination)  # a message that is sent again brings the later ones of its aggregate
     sources = {LOG: ("--log", world.store.url), WEBHOOK: ("--inbox", world.outside.inbox.url, "--inbox-schema", "erp", "--consumer", outbox)}
     source = sources.get(destination, ("--received", f"{destination}.received"))
     in_inbox = [item for item in world.outside.effects() if item.outbox == outbox and item not in world.state.get("purged from the inbox", ())]
@@ -251,9 +255,9 @@ def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
     if not archive.location(world) or not world.has("0.3.0"):
         return
-    if world.setup.release and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
+    if world.began_before("0.3.0") and not archive.location(world).read():  # 0.2.0 does not mark an empty archive
         return
-    has_no_owner = world.setup.release and all("-provisional-" in name for name in archive.location(world).read())
+    has_no_owner = world.began_before("0.3.0") and all("-provisional-" in name for name in archive.location(world).read())
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
@@ -328,6 +332,6 @@ def clone(world, detach):
         strangers = [Item(0, PLACED, "acme", "a", "ana", None, ()) for _ in range(2)]
         world.run("publish", "--ndjson", input="".join(json.dumps(world.request(item)) + "\n" for item in strangers))
         if archive.location(world):
-            files = archive.location(world).read() if world.is_earlier else None  # after the upgrade, only a person can tell whose they are
+            files = archive.location(world).read() if not world.all_have("0.3.0") else None  # after the upgrade, only a person can tell whose they are
             world.run("archive", "run", "--before", "2100-01-01", "--yes", may_fail=True)
             require(files is None or files == archive.location(world).read(), 5, "a copy wrote to the archive of its original")

@@ -1,0 +1,44 @@
+"""Property 8: a message dies, and a delivery is repeated, only for a reason that the model has seen."""
+from model import CRASH, LOG, UNREGISTERED, WEBHOOK, require
+from registry import hook
+
+REFUSAL = 422
+OUTAGES = {401, 404, 503, 504}  # the receiver's answers that say nothing about the message
+BREAKER_FAILURES = 5  # with fewer attempts, the manual lets a message die before the circuit breaker opens
+
+
+def check_repeats(world):
+    for call in list(world.model.repeats):
+        require(call.sink in call.item.may_repeat, 8, f"{call.sink} got a repeat without a crash, a restore or an operator's action", call.item)
+
+
+def check_dead_lane(world, lane):
+    item, destination = world.model.by_id[lane["message_id"]], lane["destination"]
+    if destination == WEBHOOK:
+        check_failures(world, item, lane)
+    else:
+        is_explained = item.failures.count(CRASH) >= world.attempts or (destination == LOG and log_may_refuse(world, item))
+        require(is_explained, 8, f"a message is dead, and {destination} had no reason to fail it", (item, lane))
+
+
+def check_failures(world, item, lane):
+    detail = item, item.failures, lane
+    require(item.failures, 8, "a message is dead, and its receiver never failed it", detail)
+    if REFUSAL in item.failures or world.began_before("0.3.0"):  # earlier webhooks have no stored circuit breaker
+        return
+    has_attempts_left = len(item.failures) < world.attempts
+    is_protected = has_attempts_left or (world.attempts >= BREAKER_FAILURES and not item.overtaken)
+    require(not (OUTAGES.issuperset(item.failures) and is_protected), 8, "an outage made a message a dead letter", detail)
+    require(not has_attempts_left, 8, "a message is dead before its last attempt", detail)
+
+
+def log_may_refuse(world, item):
+    """The simulator cannot see the log's answers. After a restore, the log may lack a version or have another event with the message's number."""
+    return (item.version == UNREGISTERED or item.corrected or item.number <= world.state.get("items when the log last failed", 0)
+            or not {"restore", "fail_over"}.isdisjoint(world.performed))
+
+
+@hook("step")
+def note_a_failing_log(world):
+    if world.commands_may_fail() or any(cause.fails_the_log for cause in world.causes.values()):
+        world.state["items when the log last failed"] = len(world.model.items)
