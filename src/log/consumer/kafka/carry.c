@@ -36,11 +36,12 @@ typedef struct progress {
 static trilha_status read_bounds(progress *p, trilha_error *err) {
   trilha_kafka_feed *f = p->feed;
   const trilha_kafka_topic *topic = &f->described[p->topic];
-  p->partitions = topic->partitions == 0 ? 1 : (size_t)topic->partitions;
-  const size_t cells = f->consumer->options.type_count * p->partitions;
+  const size_t partitions = topic->partitions == 0 ? 1 : (size_t)topic->partitions;
+  const size_t cells = f->consumer->options.type_count * partitions;
   trilha_arena_reset(&f->arena);
-  p->first = trilha_arena_array(&f->arena, 2 * p->partitions + cells, sizeof *p->first);
+  p->first = trilha_arena_array(&f->arena, 2 * partitions + cells, sizeof *p->first);
   if (p->first == NULL) return trilha_error_no_memory(err);
+  p->partitions = partitions;
   p->end = p->first + p->partitions;
   p->next = p->end + p->partitions;
   for (size_t i = 0; i < cells; i++) p->next[i] = NO_OFFSET;
