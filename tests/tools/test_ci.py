@@ -81,6 +81,13 @@ def test_the_newest_change_comes_first_and_an_unknown_file_affects_everything_la
         assert affected() == ["relay slow", "relay", "log"]
 
 
+def test_a_narrow_rule_comes_before_a_wide_one_even_if_its_program_is_slow():
+    with project():
+        write(".ci/affects", "src/*slow* : relay?slow\nsrc/* : relay log\n.ci/* : pack\n")
+        commit("src/log/deep/slow.c")
+        assert affected() == ["log", "relay slow", "relay"]
+
+
 def test_without_the_verified_commit_everything_has_changed():
     with project():
         write(changes.VERIFIED, "1" * 40)

@@ -1,23 +1,15 @@
 """What changed since the last full run, and which test programs each file affects."""
 import dataclasses
-import enum
 import fnmatch
 import hashlib
 import json
+import math
 import os
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
 AFFECTS, VERIFIED = Path(".ci/affects"), Path(".ci/verified")
-
-
-class Link(enum.IntEnum):
-    """How a file affects a program, closest first."""
-    SOURCE = 0
-    RULE = 1
-    FOLDER = 2
-    UNKNOWN = 3  # no rule covers the file
 
 
 @dataclasses.dataclass(frozen=True)
@@ -83,24 +75,25 @@ class Affects:
             raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps/gate.py")
         return names
 
-    def of_file(self, path: str) -> dict[str, Link]:
-        links = {}
+    def of_file(self, path: str) -> dict[str, float]:
+        """The affected programs, each with its distance: the number of programs in the narrowest rule that names it.
+
+        The distance is 0 for a program's own source, and infinite if no rule covers the file."""
+        groups = [names for patterns, names in self.rules if any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns)]
         top, _, rest = path.partition("/")
         if top in ("src", "tests") and not path.endswith(".md"):
             nearest = next((str(folder) for folder in Path("tests", rest).parents if str(folder) in self.folders), None)
-            links = {each.name: Link.FOLDER for each in self.programs if each.folder == nearest}
-        for patterns, names in self.rules:
-            if any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns):
-                links.update(dict.fromkeys(names, Link.RULE))
-        links = links or {each.name: Link.UNKNOWN for each in self.programs}
-        return links | {each.name: Link.SOURCE for each in self.programs if path in each.sources}
+            groups.append({each.name for each in self.programs if each.folder == nearest})
+        distances: dict[str, float] = {name: len(names) for names in sorted(groups, key=len, reverse=True) for name in names}
+        distances = distances or {each.name: math.inf for each in self.programs}
+        return distances | {each.name: 0 for each in self.programs if path in each.sources}
 
     def ranked(self, ages: dict[str, int], seconds: dict[str, float]) -> list[str]:
-        """The affected programs: those of the newest change first, then the closest, then the shortest. Unknown links come last."""
-        ranks: dict[str, tuple[bool, int, Link]] = {}
+        """The affected programs: those of the newest change first, then the closest, then the shortest. Files without a rule come last."""
+        ranks: dict[str, tuple[bool, int, float]] = {}
         for path, age in ages.items():
-            for name, link in self.of_file(path).items():
-                rank = (link == Link.UNKNOWN, age, link)
+            for name, distance in self.of_file(path).items():
+                rank = (distance == math.inf, age, distance)
                 ranks[name] = min(rank, ranks.get(name, rank))
         return sorted(ranks, key=lambda name: (ranks[name], seconds[name], name))
 
