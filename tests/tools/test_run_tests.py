@@ -87,6 +87,11 @@ def test_program_that_crashes_hangs_stops_short_or_says_nothing_has_failed():
     assert failed == {"crashes", "hangs", "short", "silent", "status"}, lines
 
 
+def test_program_that_exits_with_zero_before_its_plan_is_printed_or_fulfilled_has_failed():
+    lines, _ = run({"unplanned": "echo ok 1 - a", "skips": "echo 1..3; echo 'ok 1 - a # SKIP no such processor'"})
+    assert lines[-1] == "1 passed, 2 failed", lines
+
+
 def test_run_in_which_nothing_ran_has_failed():
     for programs in ({}, {"skips": "echo '1..0 # SKIP no server'", "code": "exit 77"}):
         lines, status = run(programs)
