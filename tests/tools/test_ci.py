@@ -4,6 +4,7 @@ import io
 import math
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -12,7 +13,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
 import tap
-from ci_steps import changes, durations, full, runner
+from ci_steps import catalogue, changes, durations, full, gate, runner
 from ci_steps.catalogue import Variant
 from ci_steps.changes import Program
 
@@ -121,6 +122,38 @@ def test_a_full_run_repeats_only_what_failed_or_is_affected_and_then_records_the
         full.finish(record, "plain")
         assert ran == [] and changes.VERIFIED.read_text(encoding="utf-8").strip() == head and "pack" in durations.read()
         assert len(call()[0]) == 4
+
+
+def test_a_pass_does_not_count_if_its_files_changed_during_the_call():
+    with project():
+        assert call(pack="mkdir sql; touch sql/new.sql README.md")[1] == ["log", "pack"]
+        changes.git("clean", "-fd")
+        assert call()[:2] == (["pack"], [])
+
+
+def test_a_slow_serial_program_still_fits_the_gate():
+    with project():
+        durations.write({"broker": 500, "soak": 500})
+        programs = [Program("broker", parallel=False), Program("soak"), Program("new")]
+        assert durations.fill(programs, gate.charged_seconds(programs), gate.BUDGET_S[catalogue.GCC]) == ["broker", "new"]
+
+
+def test_a_build_folder_from_before_the_run_gets_warnings_as_errors():
+    with project():
+        assert catalogue.build("build-new") == "make test-build"
+        write("Makefile", "test-build:\n")
+        assert catalogue.build("build") != "make test-build" and runner.Runner().step("build", catalogue.build("build"))
+        assert catalogue.build("build") == "make test-build"
+
+
+def test_the_callers_environment_does_not_choose_the_tests():
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        shutil.copytree(ROOT / ".ci", ".ci")
+        shutil.copy(ROOT / "Makefile", ".")
+        write("tools/ci", "import os; os.system('make --dry-run test test-all sanitize')")
+        leaks = dict.fromkeys(("T", "PART", "TEST_BUILD", "ASAN_BUILD"), "leaked") | {"MAKEFLAGS": "T=leaked"}
+        commands = subprocess.run([".ci/run"], env=os.environ | leaks, capture_output=True, text=True, check=True).stdout
+        assert "run-tests" in commands and "leaked" not in commands, commands
 
 
 def test_a_skip_is_a_failure_unless_it_is_allowed():

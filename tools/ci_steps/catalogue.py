@@ -1,5 +1,6 @@
 """Everything that CI can run."""
 import dataclasses
+import json
 import shlex
 from pathlib import Path
 
@@ -27,10 +28,17 @@ VARIANTS = (GCC, ADDRESS, THREAD,
 
 PACKAGES = "tools/install-deps build test check ci deb dist roots valgrind && tools/install-tools node"
 TOOLS = "tools/install-tools typescript test check && tools/install-postgres 18 && tools/install-minio"
-BUILD = "make test-build"
 FORMAT = "set -o pipefail; git ls-files '*.c' '*.h' '*.cc' | xargs -P 2 -n 40 clang-format-14 --dry-run -Werror"
 LINT = "tools/lint --only shell --only python --only typescript"
 C_SUFFIXES = (".c", ".h", ".cc")
+
+
+def build(folder: str) -> str:
+    """MESON_FLAGS apply only to a new folder. One that `make test` created earlier still accepts warnings."""
+    options = Path(folder, "meson-info/intro-buildoptions.json")
+    if options.exists() and any(each["name"] == "werror" and not each["value"] for each in json.loads(options.read_bytes())):
+        return f"meson configure {folder} -Dwerror=true && make test-build"
+    return "make test-build"
 
 
 def clang_tidy(paths: list[str], *options: str) -> str:

@@ -1,6 +1,7 @@
 """What changed since the last full run, and which test programs each file affects."""
 import dataclasses
 import fnmatch
+import functools
 import hashlib
 import json
 import math
@@ -68,6 +69,7 @@ class Affects:
         self.folders = {program.folder for program in self.programs}
         lines = [line.split(" : ") for line in AFFECTS.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
         self.rules = [(patterns.split(), {name for target in targets.split() for name in self.named(target)}) for patterns, targets in lines]
+        self.of_file = functools.cache(self.distances_from)
 
     def named(self, target: str) -> list[str]:
         names = [each.name for each in self.programs if f"{each.folder}/".startswith(target) or fnmatch.fnmatchcase(each.name, target)]
@@ -75,7 +77,7 @@ class Affects:
             raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps/gate.py")
         return names
 
-    def of_file(self, path: str) -> dict[str, float]:
+    def distances_from(self, path: str) -> dict[str, float]:
         """The affected programs, each with its distance: the number of programs in the narrowest rule that names it.
 
         The distance is 0 for a program's own source, and infinite if no rule covers the file."""

@@ -22,8 +22,8 @@ def record_file() -> Path:
 class Record:
     """The passes that hold for the present files, by variant and program."""
 
-    def __init__(self, digests: dict[str, str]) -> None:
-        self.path, self.digests = record_file(), digests
+    def __init__(self, affects: changes.Affects) -> None:
+        self.path, self.affects, self.digests = record_file(), affects, affects.digests()
         self.path.parent.mkdir(parents=True, exist_ok=True)
         self.path.touch()
         self.passes: dict[tuple[str, str], Pass] = {}
@@ -32,10 +32,14 @@ class Record:
                 variant, name, digest, cases, seconds = json.loads(line)
             except ValueError:  # empty, or cut short by a kill
                 continue
-            if digests.get(name) == digest:
+            if self.digests.get(name) == digest:
                 self.passes[variant, name] = Pass(cases, seconds)
 
     def add(self, variant: str, passes: dict[str, Pass]) -> None:
+        """A program whose files have changed since the call began is left to the next call."""
+        unchanged = dict(self.affects.digests().items() & self.digests.items())
+        self.passes = {key: result for key, result in self.passes.items() if key[1] in unchanged}
+        passes = {name: result for name, result in passes.items() if name in unchanged}
         with self.path.open("a", encoding="utf-8") as file:
             for name, result in passes.items():
                 file.write("\n" + json.dumps([variant, name, self.digests[name], result.cases, result.seconds]))
@@ -66,7 +70,7 @@ def run(runner: Runner, variants: Sequence[Variant], steps: dict[Program, str], 
     """Returns the record, and the variant and name of everything that has not passed yet."""
     listed = {variant: runner.listed(variant.name, variant.command) for variant in variants}
     programs = {name: program for folder in sorted({each.folder for each in variants}) for name, program in changes.programs_of(folder).items()}
-    record = Record(changes.Affects([*programs.values(), *steps]).digests())
+    record = Record(changes.Affects([*programs.values(), *steps]))
     wanted = [(variant.name, name) for variant in variants for name in listed[variant]] + [(STEP, step.name) for step in steps]
     earlier = [record.passes[key] for key in wanted if key in record.passes]
     if earlier:

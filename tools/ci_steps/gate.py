@@ -9,13 +9,20 @@ from .runner import LOGS, Runner
 ALWAYS = ("release-api", "release-surface-*", "release-upgrade-*", "outbox-schema-*", "routines", "docs-readme", "docs-reference", "fuzz_*")
 BUDGET_S = {GCC: 360, ADDRESS: 70, THREAD: 40}
 STEPS = ("install",)  # the long steps that may use the budget of gcc
+SERIAL_MAX_S = 240
+
+
+def charged_seconds(programs: list[changes.Program]) -> dict[str, float]:
+    """The recorded times. That of a serial program is capped, or one slow recording would keep Kafka's tests out of every gate."""
+    seconds = durations.of(each.name for each in programs)
+    return seconds | {each.name: min(seconds[each.name], SERIAL_MAX_S) for each in programs if not each.parallel}
 
 
 def run(runner: Runner) -> str:
     """Returns a line about what it left out."""
     programs, steps = changes.programs_of(GCC.folder), catalogue.long_steps()
     affects = changes.Affects([*programs.values(), *steps])
-    seconds = durations.of(each.name for each in affects.programs)
+    seconds = charged_seconds(affects.programs)
     changed = changes.changed_files()
     affected = affects.ranked(changed, seconds)
     core = runner.listed("core", "make test")
