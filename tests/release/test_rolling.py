@@ -105,13 +105,8 @@ class OldProcesses:
 
 
 def upgrade(site):
-    """PostgreSQL may end the migration's transaction to resolve a deadlock. The operator then repeats the command."""
-    for command in (("init",), ("outbox", "install", *OUTBOX)):
-        for _ in range(10):
-            done = site.run(*command, status=None)
-            if not re.search("deadlock|STORE_BUSY", done.stderr, re.I):
-                break
-        assert done.returncode == 0, done.stderr
+    site.run("init")
+    site.run("outbox", "install", *OUTBOX)
 
 
 def migrate_to_the_future(site):
