@@ -156,6 +156,17 @@ def test_the_callers_environment_does_not_choose_the_tests():
         assert "run-tests" in commands and "leaked" not in commands, commands
 
 
+def test_a_second_signal_does_not_interrupt_the_stopping_of_the_steps():
+    with tempfile.TemporaryDirectory(prefix="trilha-ci.") as folder, contextlib.chdir(folder):
+        changes.git("init")
+        write("tools/install-deps", "#!/bin/sh\nexec 9>alive; flock 9; trap 'kill $CI_PID' TERM; sleep 1; kill $CI_PID\n"
+                                    "for _ in $(seq 30); do sleep 1; done; touch survived\n")
+        os.chmod("tools/install-deps", 0o755)
+        done = subprocess.run(["sh", "-c", 'CI_PID=$$ exec "$@"', "sh", sys.executable, ROOT / "tools/ci"], env=os.environ | {"TMPDIR": folder}, check=False)
+        subprocess.run(["flock", "alive", "true"], check=True)
+        assert done.returncode == 143 and not os.path.exists("survived")
+
+
 def test_a_skip_is_a_failure_unless_it_is_allowed():
     with project():
         write(TESTS["log"], "echo '1..0 # SKIP no server'")
