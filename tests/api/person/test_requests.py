@@ -33,11 +33,40 @@ def test_a_number_that_a_spreadsheet_changed_erases_nobody():
         assert "SUBJECT_AMBIGUOUS" in log.run("subject", "export", "17.0", "--reason", "request", status=3).err
         damaged = "cpf\n17\n1234567890\n"
         preview = erase_list(log, damaged)
-        assert [row.split()[:3] for row in preview.out.splitlines()[1:]] == [["1", "cpf", "nobody"], ["2", "17", "sealed"], ["3", "1234567890", "nobody"]]
-        assert "line 1, line 3 of" in preview.err and "line 1, line 3 of" in erase_list(log, damaged, "--yes", status=1).err
+        assert [row.split()[:3] for row in preview.out.splitlines()[1:]] == [["1", "cpf", "nobody"], ["2", "17", "sealed"], ["3", "1234567890", "damaged"]]
+        for said in (preview.err, erase_list(log, damaged, "--yes", status=1).err):
+            assert "line 1 of people: nothing was sealed" in said and "line 3 of people: the id looks damaged" in said
         assert readable(log) == people and log.tombstones() == []
         erase_list(log, '17\n="01234567890"\n12.345.000', "--yes")
         assert readable(log) == ["170"]
+
+
+def line_states(log, lines):
+    return [line["state"] for line in json.loads(erase_list(log, "\n".join(lines), "--json").out)["lines"]]
+
+
+def test_fractions_negative_numbers_and_scientific_notation_refuse_a_list():
+    with Scene() as scene:
+        log, people = Log(scene, DIGITS), ["17", "175", "1750", "012.345.678-90"]
+        log.publish(*({"who": who} for who in people))
+        assert "line 1 of" in erase_list(log, "17.5", "--yes", status=1).err
+        damaged = ["17.50", "-17", "1.7E+11", "1,23457E+10", "1e+05", "1.23456789E9", "0    17", "17,Ana"]
+        assert line_states(log, [*damaged, "1.750", "17-5", "012.345.678.90"]) == ["damaged"] * len(damaged) + ["sealed"] * 3
+        forced = erase_list(log, "1234567890", "--yes", "--json", "--force")
+        assert not json.loads(forced.out)["complete"] and "line 1 of" in forced.err
+        assert line_states(log, ["1234567890"]) == ["damaged"] and readable(log) == people
+
+
+def test_people_without_sealed_events_are_named_and_do_not_stop_a_list():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(*({"who": who} for who in ("17", "0042", "1234", "c-9", "175", "17.5", "-17", "1e5")))
+        damaged = ["17.0", '"17,00"', "42", "42.0", "'0042", '"1,234"', "1.234", '0,Ana,"c-9"']
+        strangers = [str(number) for number in range(5000, 5200)]
+        assert line_states(log, ["17", *strangers, *damaged]) == ["sealed"] + ["nobody"] * 200 + ["damaged"] * len(damaged)
+        nightly = erase_list(log, "17.5\n-17\n18\n1e5\n", "--yes", "--json")
+        assert "line 3 of people" in nightly.err and not json.loads(nightly.out)["complete"]
+        assert readable(log) == ["17", "0042", "1234", "c-9", "175"]
 
 
 def test_a_list_is_read_as_spreadsheets_save_it_and_can_be_repeated():

@@ -13,15 +13,16 @@ typedef struct trilha_cli_subject_list {
   trilha_arena arena;
   trilha_buffer subjects, lines; /* one item for each row: a trilha_text, and a struct of list.c */
   size_t count, matched;
-  bool incomplete; /* a subject has, or may have, a key in a tenant that the request leaves unstated */
+  bool incomplete; /* a person may stay readable, under another spelling or in an unstated tenant */
 } trilha_cli_subject_list;
 
 /* Reads the file, makes it the request's subjects, and looks them up. */
 trilha_status trilha_cli_subject_list_read(trilha_cli_subject_list *list, trilha_subject_request *request,
                                            trilha *handle, trilha_error *error) TRILHA_MUST_USE;
-/* Fails, and names the lines, if any is in this state: TRILHA_SUBJECT_AMBIGUOUS or TRILHA_SUBJECT_UNKNOWN. */
-trilha_status trilha_cli_subject_list_refuse(const trilha_cli_subject_list *list, trilha_subject_state state,
-                                             trilha_error *error) TRILHA_MUST_USE;
+/* Names the lines that match nobody. Fails with INVALID for ambiguous lines, and without `force` with NOT_FOUND for
+ * damaged ones. */
+trilha_status trilha_cli_subject_list_check(trilha_cli_subject_list *list, bool force,
+                                            trilha_error *error) TRILHA_MUST_USE;
 void trilha_cli_subject_list_print(const trilha_cli_subject_list *list);
 /* Adds the member `lines`. */
 void trilha_cli_subject_list_view(trilha_buffer *out, const trilha_cli_subject_list *list);

@@ -10,15 +10,13 @@
                            "titulares que seriam apagados: %lld; destes, sem eventos selados: %lld. Isso não pode ser desfeito. Nada mudou: repita com --yes\n"
 /* clang-format on */
 
-/* A dry run succeeds with lines that match nobody, so that a script can read its counts. It sets *refusal instead. */
+/* A dry run succeeds with damaged lines, so that a script can read its counts. It sets *refusal instead. */
 static trilha_status check_list(trilha_cli_subject_list *list, trilha_subject_request *request, trilha *handle,
                                 trilha_error *refusal, trilha_error *error) {
   trilha_status status = trilha_cli_subject_list_read(list, request, handle, error);
   if (status == TRILHA_OK && request->dry_run && !list->cli->json) trilha_cli_subject_list_print(list);
-  if (status == TRILHA_OK) status = trilha_cli_subject_list_refuse(list, TRILHA_SUBJECT_AMBIGUOUS, error);
-  if (status != TRILHA_OK || request->force) return status;
-  if (trilha_cli_subject_list_refuse(list, TRILHA_SUBJECT_UNKNOWN, refusal) == TRILHA_OK) return TRILHA_OK;
-  if (!request->dry_run) return trilha_error_copy(error, refusal);
+  if (status != TRILHA_OK || trilha_cli_subject_list_check(list, request->force, refusal) == TRILHA_OK) return status;
+  if (!request->dry_run || refusal->status != TRILHA_NOT_FOUND) return trilha_error_copy(error, refusal);
   trilha_cli_say(list->cli, "--yes would fail: %s", "--yes falharia: %s", refusal->text);
   return TRILHA_OK;
 }
