@@ -146,7 +146,7 @@ static trilha_status keep_facts(void *user, const trilha_cell *row, trilha_error
   return TRILHA_OK;
 }
 
-/* Aggregates are never purged, so an outbox that lacks the aggregate is not where the event came from. */
+/* An outbox that lacks the aggregate is not where the event came from, unless it has purged idle aggregates. */
 static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
   const trilha_value values[] = {trilha_person_string(origin->tenant_id), trilha_person_string(origin->aggregate_type),
                                  trilha_person_string(origin->aggregate_key)};
@@ -161,6 +161,15 @@ static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_o
   if (aggregate != 0) return TRILHA_OK;
   return notice(p, "outbox", origin->origem,
                 "events of this origin came from an outbox that was not searched: add it to `sources`", err);
+}
+
+static trilha_status name_unknown_outboxes(trilha_person *p, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  /* An outbox that could not be searched is named already, and may be where the events came from. */
+  const size_t origins = p->unreached + p->skipped != 0 ? 0 : TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins);
+  for (size_t i = 0; status == TRILHA_OK && i < origins; i++)
+    status = name_unknown_outbox(p, &TRILHA_PERSON_ITEMS(const trilha_person_origin, &p->origins)[i], err);
+  return status;
 }
 
 static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
@@ -209,10 +218,7 @@ static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_erro
   trilha_status status = name_other_kinds(p, err);
   if (status == TRILHA_OK && (p->request->tenant_id.data != NULL || p->saw_tenant || f->has_tenants != 0))
     status = name_unstated_tenants(p, err);
-  /* An outbox that could not be searched is named already, and may be where the events came from. */
-  const size_t origins = p->unreached + p->skipped != 0 ? 0 : TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins);
-  for (size_t i = 0; status == TRILHA_OK && i < origins; i++)
-    status = name_unknown_outbox(p, &TRILHA_PERSON_ITEMS(const trilha_person_origin, &p->origins)[i], err);
+  if (status == TRILHA_OK) status = name_unknown_outboxes(p, err);
   if (status == TRILHA_OK && f->set_aside != 0)
     status =
         notice(p, "set_aside", NULL,
@@ -358,6 +364,19 @@ static trilha_status count_pending(trilha_person *p, const trilha_person_source 
   return trilha_person_emit(p, record, err);
 }
 
+/* For a sweep that had no other reason to read the log. The erasure is done, so a failure is only reported. */
+static trilha_status find_origins(trilha_person *p, trilha_error *err) {
+  facts f = {0};
+  trilha_error own = {0};
+  const trilha_statement_call probe = {.statement = TRILHA_STATEMENT_person_facts, .visit = keep_facts, .user = &f};
+  trilha_status status = trilha_statement_on_log(p->parts->log, &probe, &own);
+  if (status == TRILHA_OK && f.has_relayed != 0) status = trilha_person_events(p, &own);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  return notice(p, "outbox", NULL,
+                "the log or its archive could not be searched for events of other outboxes: run `trilha doctor`", err);
+}
+
 trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text user, bool dry_run,
                                   int64_t *ret_pending, trilha_error *err) {
   TARGETS_SCOPED targets = {0};
@@ -378,6 +397,10 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
   if (status == TRILHA_OK && count.pending + count.unreached == 0 && count.skipped != 0) {
     activate(parts);
     status = each_source(&p, count_pending, err);
+  }
+  if (status == TRILHA_OK && parts->expects_all_outboxes) {
+    if (count.pending + count.unreached == 0) status = find_origins(&p, err);
+    if (status == TRILHA_OK) status = name_unknown_outboxes(&p, err);
   }
   return status == TRILHA_OK ? check_complete(&p, err) : status;
 }

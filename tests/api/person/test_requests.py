@@ -96,6 +96,24 @@ def test_an_erasure_is_incomplete_while_the_subject_has_a_key_in_an_unstated_ten
         assert gaps(log.erase("ana", "--json"), "tenant") == (True, [])
 
 
+def test_a_list_or_a_tenant_is_incomplete_while_payloads_stay_in_an_outbox():
+    with Scene() as scene:
+        log, shop = Log(scene, STRICT), scene.database("shop")
+        shop.install("bus")
+        enqueue(shop, ANA)
+        shop.run(*WORKER, "bus", "--bus", "--log", log.db.url, **log.env)
+        words = (*ACME, "--yes", "--json")
+
+        def leaves(outcome, what):
+            return not json.loads(outcome.out)["complete"] and f"not covered: {what}" in outcome.err
+        assert leaves(erase_list(log, "ana", *words), "outbox billing")
+        log.db.install()
+        assert leaves(log.erase("--all", *ACME, "--json"), "outbox billing")
+        log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": shop.url, "schema": "billing"}]}))
+        assert json.loads(erase_list(log, "ana", *words).out)["complete"]
+        assert leaves(erase_list(log, "ana", *words, "--mentions"), "--mentions")
+
+
 @tap.only_if(KIND == "sqlite")
 def test_sqlite_s_files_hold_no_erased_text_or_the_result_says_so():
     with Scene() as scene, contextlib.ExitStack() as stack:

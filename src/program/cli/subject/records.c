@@ -62,9 +62,11 @@ static trilha_status on_swept(void *user, const trilha_subject_record *r) {
   return TRILHA_OK;
 }
 
-static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subject_scope *scope, trilha_error *error) {
+static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subject_scope *scope,
+                               bool expects_all_outboxes, trilha_error *error) {
   int64_t pending = 0;
-  const trilha_status status = trilha_erasures_sweep(log, scope, false, &pending, error);
+  const trilha_status status = expects_all_outboxes ? trilha_erasures_sweep_all(log, scope, &pending, error)
+                                                    : trilha_erasures_sweep(log, scope, false, &pending, error);
   if (status == TRILHA_OK && pending != 0) trilha_cli_say(cli, SAY_SWEPT, (long long)pending);
   return status;
 }
@@ -73,7 +75,7 @@ trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_c
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   sweep s = {.cli = cli};
   trilha_cli_subject_sources(cli, on_swept, &s, &scope);
-  const trilha_status status = run_sweep(cli, log, &scope.sources.scope, error);
+  const trilha_status status = run_sweep(cli, log, &scope.sources.scope, ret_complete != NULL, error);
   if (ret_complete != NULL) *ret_complete = !s.incomplete && !scope.lacks_sources;
   return status;
 }
@@ -123,7 +125,7 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   trilha *log = find_log(cli);
   if (log != NULL) trilha_cli_archive_offer(cli, log);
   trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
-  if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, &own);
+  if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, false, &own);
   trilha_close(log);
   if (s.blocked) return trilha_error_copy(error, &own);
   if (status != TRILHA_OK && warn_without_log) trilha_cli_hint(cli, SAY_NO_LOG);

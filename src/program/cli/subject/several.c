@@ -8,6 +8,8 @@
 #define SAY_SEVERAL_ERASED "subjects erased: %lld; of those, without sealed events: %lld\n", "titulares apagados: %lld; destes, sem eventos selados: %lld\n"
 #define SAY_SEVERAL_WOULD  "subjects that would be erased: %lld; of those, without sealed events: %lld. This cannot be undone. Nothing changed: repeat with --yes\n", \
                            "titulares que seriam apagados: %lld; destes, sem eventos selados: %lld. Isso não pode ser desfeito. Nada mudou: repita com --yes\n"
+#define SAY_NO_MENTIONS    "not covered: --mentions applies only to a single subject; repeat it for each person", \
+                           "não coberto: --mentions só vale para um único titular; repita para cada pessoa"
 /* clang-format on */
 
 /* A dry run succeeds with damaged lines, so that a script can read its counts. It sets *refusal instead. */
@@ -46,8 +48,10 @@ trilha_status trilha_cli_erase_several(trilha_cli *cli, const trilha_cli_args *a
   if (status == TRILHA_OK) status = trilha_subject_erase(handle, &request, &erasure, error);
   if (status == TRILHA_OK && !request.dry_run) status = trilha_cli_subject_sweep(cli, handle, &complete, error);
   if (status != TRILHA_OK) return status;
+  const bool leaves_mentions = trilha_cli_has(args, "mentions");
+  if (leaves_mentions) trilha_cli_say(cli, SAY_NO_MENTIONS);
   if (cli->json)
-    TRILHA_CLI_PUT_RECORD(cli, view_result, &erasure, request.dry_run, complete, &list);
+    TRILHA_CLI_PUT_RECORD(cli, view_result, &erasure, request.dry_run, complete && !leaves_mentions, &list);
   else if (request.dry_run && complete)
     trilha_cli_tell(cli, SAY_SEVERAL_WOULD, (long long)erasure.subjects, (long long)erasure.unknown);
   else if (!request.dry_run)
