@@ -32,6 +32,22 @@ def test_a_finish_without_the_ledger_releases_no_outbox_and_revokes_no_grant():
         assert "trilha_apagado" in received.read_text() and SECRET not in received.read_text()
 
 
+def test_an_outbox_that_was_held_without_its_log_sends_no_erased_payload():
+    for words in ((), BILLING):
+        with Scene() as scene:
+            log = Log(scene, STRICT)
+            log.db.install()
+            log.publish(ANA, fields={"tenant_id": "acme"})
+            enqueue(log.db, ANA)
+            backup = scene.backup()
+            log.erase("ana", *ACME)
+            log.db = backup
+            log.run("restore", "begin", *WHY, *BILLING)
+            log.run("restore", "finish", *WHY, *words)
+            sent = log.run(*WORKER, "erp", "--stdout").out
+            assert "trilha_apagado" in sent and SECRET not in sent
+
+
 def test_an_outbox_that_refuses_a_step_leaves_the_log_as_it_was():
     with Scene() as scene:
         log, db = Log(scene), scene.app

@@ -135,9 +135,9 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
 typedef struct request {
   trilha_restore_options options;
   char user[256];
-  size_t in_progress; /* parts that finish found in a restore */
-  bool covers_log;
-  bool denied; /* a part refused this role */
+  size_t in_progress;       /* parts that finish found in a restore */
+  bool has_log, covers_log; /* it is one of the parts; the step applies to it */
+  bool denied;              /* a part refused this role */
   trilha_status (*call)(trilha_restore *restore, const trilha_restore_options *options, trilha_error *error);
 } request;
 
@@ -215,9 +215,10 @@ static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *u
   trilha_error own = {0};
   options.dry_run = true;
   const trilha_status status = r->call(part->restore, &options, &own);
-  r->covers_log |= part->log != NULL;
+  r->has_log |= part->log != NULL;
   r->denied |= status == TRILHA_DENIED;
   if (strcmp(own.code, "RESTORE_NOT_BEGUN") == 0) return TRILHA_OK; /* finish skips this part */
+  r->covers_log |= part->log != NULL;
   r->in_progress++;
   return status == TRILHA_OK ? TRILHA_OK : after_step(cli, part, trilha_error_copy(error, &own), error);
 }
@@ -229,7 +230,8 @@ static trilha_status prepare_finish(trilha_cli *cli, const trilha_cli_part *part
   if (part->outbox == NULL) return TRILHA_OK;
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   if (status != TRILHA_OK || !state.in_progress) return status;
-  if (!r->covers_log) status = trilha_cli_subject_require_ledger(cli, &r->options, error);
+  if (!r->covers_log)
+    status = trilha_cli_subject_require_ledger(cli, &r->options, r->has_log || part->others_left_out, error);
   return status == TRILHA_OK ? erase_payloads(cli, part, false, error) : after_step(cli, part, status, error);
 }
 

@@ -134,7 +134,7 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
 
 /* The outbox's owner may have no rights in the log. The sweep that follows warns of that. */
 trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
-                                                trilha_error *error) {
+                                                bool shares_database, trilha_error *error) {
   trilha_restore_options options = *finish;
   trilha_restore *restore = NULL;
   trilha_error own = {0};
@@ -144,7 +144,8 @@ trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_re
   trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
   if (status == TRILHA_OK) status = trilha_restore_of_log(log, &restore, &own);
   if (status == TRILHA_OK) status = trilha_restore_finish(restore, &options, &own);
-  if ((status == TRILHA_OK || (restore != NULL && status == TRILHA_DENIED)) &&
+  const bool left_out = shares_database && strcmp(own.code, "RESTORE_NOT_BEGUN") == 0;
+  if ((status == TRILHA_OK || left_out || (restore != NULL && status == TRILHA_DENIED)) &&
       trilha_erasures_reapply(log, options.user, NULL, NULL) != TRILHA_OK)
     trilha_cli_hint(cli, SAY_NO_LOG);
   trilha_restore_free(restore);

@@ -28,9 +28,9 @@ trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, bool *ret_c
  * could not be applied. */
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
                                                 bool warn_without_log, trilha_error *error);
-/* Before an outbox is released without its log: if the log is in a restore too, applies its ledger. Fails if the log
- * could not be finished for lack of that ledger. */
+/* Before an outbox is released without its log: applies the ledger if the log is in a restore too, or may have gone
+ * back with the outbox's database. Fails if the log could not be finished for lack of that ledger. */
 trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
-                                                trilha_error *error);
+                                                bool shares_database, trilha_error *error);
 
 #endif
