@@ -63,6 +63,15 @@ def test_a_reloaded_dump_of_release_0_2_0_is_named_by_the_upgrade_and_can_be_ack
         assert site.query("SELECT id FROM core.identity_change UNION ALL SELECT id FROM {p}outbox_identity_change") == []
 
 
+@tap.only_if(STORE == "postgresql")
+def test_an_outbox_that_is_not_upgraded_keeps_the_log_from_changing_its_jump():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.3.0")
+        site.run("init")
+        refused(site, ("restore", "announce", "--for", "1h", *REASON), "trilha outbox install", "OUTBOX_NOT_INSTALLED")
+        assert site.query("SELECT id FROM core.jump_rule") == []
+
+
 def test_applications_and_released_operations_keep_working():
     with Deployment(STORE, PROGRAM) as site:
         site.load_fixture()

@@ -75,6 +75,9 @@ def test_a_role_that_owns_only_one_part_changes_none():
             db.sql(f'GRANT CREATE ON DATABASE "{db.sql("SELECT current_database()")[0][0]}" TO "{name}"')
             owner.run("outbox", "install", *BILLING)
             assert "--log-only" in owner.run("restore", "begin", *WHY, status=1).err and held(db) == [False, False]
+            for change in (("jump", "--by", "100000"), ("announce", "--for", "1h")):
+                refusal = owner.run("restore", *change, *WHY, status=1).err
+                assert db.number("SELECT count(*) FROM {p}outbox_jump_rule") == 0 and "--log-only" in refusal
             owner.run("restore", "begin", *WHY, *BILLING)
             assert held(db) == [False, True]
 

@@ -53,6 +53,21 @@ static trilha_status change_and_show(trilha_cli *cli, const trilha_cli_part *par
   return TRILHA_OK;
 }
 
+/* Reading the rule fails on a part that is not upgraded. A dry run of begin needs the same owner as a change of the
+ * rule, and with next_sequence does not read the clock. */
+static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  const request *r = user;
+  const trilha_restore_options options = {.size = sizeof options,
+                                          .user = r->user,
+                                          .reason = r->reason,
+                                          .next_sequence = 1,
+
+                                          .dry_run = true};
+  trilha_restore_jump jump = {.size = sizeof jump};
+  const trilha_status status = trilha_restore_get_jump(part->restore, &jump, error);
+  return status == TRILHA_OK ? trilha_restore_begin(part->restore, &options, error) : status;
+}
+
 static int run(trilha_cli *cli, const trilha_cli_args *args, request r) {
   char user[256];
   r.user = trilha_cli_user(user, sizeof user);
@@ -60,7 +75,10 @@ static int run(trilha_cli *cli, const trilha_cli_args *args, request r) {
   if (r.call != NULL && r.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   if (trilha_cli_has(args, "log-only") && trilha_cli_has(args, "schema"))
     return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "log-only", "schema");
-  return trilha_cli_each_part(cli, args, change_and_show, &r);
+  if (r.call == NULL) return trilha_cli_each_part(cli, args, change_and_show, &r);
+  const int exit_status = trilha_cli_check_parts(cli, args, check, &r);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  return trilha_cli_each_part_until_failure(cli, args, change_and_show, &r);
 }
 
 static int run_jump(trilha_cli *cli, const trilha_cli_args *args) {

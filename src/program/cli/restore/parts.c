@@ -8,6 +8,12 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/subject/subject.h"
 
+/* clang-format off */
+#define SAY_UNCHANGED   "nothing was changed", "nada mudou"
+#define SAY_BY_OWNER    "if the log and the outboxes have different owners, each owner runs this step with --log-only or --schema", \
+                        "se o log e os outboxes têm donos diferentes, cada dono executa este passo com --log-only ou --schema"
+/* clang-format on */
+
 typedef struct found_parts {
   bool log;
   size_t outboxes;
@@ -60,6 +66,7 @@ typedef struct job {
   trilha_cli_part_work work;
   void *user;
   bool stops_at_failure, others_left_out;
+  bool denied; /* a part refused this role */
   int exit_status;
 } job;
 
@@ -75,6 +82,7 @@ static void run_part(job *j, bool is_log, const char *schema) {
   trilha_outbox_close(part.outbox);
   trilha_close(part.log);
   if (status == TRILHA_OK) return;
+  j->denied |= status == TRILHA_DENIED;
   trilha_error_while(&error, "working on the %s", part.name);
   int exit_status = trilha_cli_fail(j->cli, &error);
   if (j->exit_status == TRILHA_EXIT_OK) j->exit_status = exit_status;
@@ -100,20 +108,28 @@ static trilha_status run_parts(job *j, found_parts *found, trilha_error *error) 
   return TRILHA_OK;
 }
 
-static int run_job(job j) {
+static int run_job(job *j) {
   found_parts found = {.log = false};
   trilha_error error = {0};
   trilha_buffer_init(&found.schemas, 0);
-  trilha_status status = run_parts(&j, &found, &error);
+  trilha_status status = run_parts(j, &found, &error);
   trilha_buffer_done(&found.schemas);
-  return status == TRILHA_OK ? j.exit_status : trilha_cli_fail(j.cli, &error);
+  return status == TRILHA_OK ? j->exit_status : trilha_cli_fail(j->cli, &error);
 }
 
 int trilha_cli_each_part(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work, void *user) {
-  return run_job((job){cli, args, work, user, .stops_at_failure = false});
+  return run_job(&(job){cli, args, work, user, .stops_at_failure = false});
 }
 
 int trilha_cli_each_part_until_failure(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work,
                                        void *user) {
-  return run_job((job){cli, args, work, user, .stops_at_failure = true});
+  return run_job(&(job){cli, args, work, user, .stops_at_failure = true});
+}
+
+int trilha_cli_check_parts(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work check, void *user) {
+  job j = {cli, args, check, user, .stops_at_failure = false};
+  const int exit_status = run_job(&j);
+  if (exit_status != TRILHA_EXIT_OK) trilha_cli_hint(cli, SAY_UNCHANGED);
+  if (j.denied) trilha_cli_hint(cli, SAY_BY_OWNER);
+  return exit_status;
 }

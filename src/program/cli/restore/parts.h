@@ -30,5 +30,7 @@ int trilha_cli_each_part(trilha_cli *cli, const trilha_cli_args *args, trilha_cl
 /* The same, but it stops at the first part that fails. */
 int trilha_cli_each_part_until_failure(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work work,
                                        void *user);
+/* Like trilha_cli_each_part(), for the check before a change. After a refusal it says that nothing was changed. */
+int trilha_cli_check_parts(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work check, void *user);
 
 #endif

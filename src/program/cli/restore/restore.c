@@ -38,9 +38,6 @@
                         "os apagamentos não foram aplicados; não inicie a aplicação. Repita este comando com o livro ou, se ele se perdeu, com --accept-ledger-loss"
 #define SAY_PARTS_LEFT  "this database also holds the log or other outboxes, and they went back in time too: leave out --schema and --log-only", \
                         "este banco também contém o log ou outros outboxes, que também voltaram no tempo: omita --schema e --log-only"
-#define SAY_UNCHANGED   "nothing was changed", "nada mudou"
-#define SAY_BY_OWNER    "if the log and the outboxes have different owners, each owner runs this step with --log-only or --schema", \
-                        "se o log e os outboxes têm donos diferentes, cada dono executa este passo com --log-only ou --schema"
 #define SAY_GRANTS_WORD "--grants must be confirm or revoke", "--grants deve ser confirm ou revoke"
 /* clang-format on */
 
@@ -137,7 +134,6 @@ typedef struct request {
   char user[256];
   size_t in_progress;       /* parts that finish found in a restore */
   bool has_log, covers_log; /* it is one of the parts; the step applies to it */
-  bool denied;              /* a part refused this role */
   trilha_status (*call)(trilha_restore *restore, const trilha_restore_options *options, trilha_error *error);
 } request;
 
@@ -216,7 +212,6 @@ static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *u
   options.dry_run = true;
   const trilha_status status = r->call(part->restore, &options, &own);
   r->has_log |= part->log != NULL;
-  r->denied |= status == TRILHA_DENIED;
   if (strcmp(own.code, "RESTORE_NOT_BEGUN") == 0) return TRILHA_OK; /* finish skips this part */
   r->covers_log |= part->log != NULL;
   r->in_progress++;
@@ -239,9 +234,7 @@ static trilha_status prepare_finish(trilha_cli *cli, const trilha_cli_part *part
  * are. */
 static int check_and_run(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step, request *r) {
   r->call = step == begin ? trilha_restore_begin : step == finish ? trilha_restore_finish : trilha_restore_acknowledge;
-  int exit_status = trilha_cli_each_part(cli, args, check, r);
-  if (exit_status != TRILHA_EXIT_OK) trilha_cli_hint(cli, SAY_UNCHANGED);
-  if (r->denied) trilha_cli_hint(cli, SAY_BY_OWNER);
+  int exit_status = trilha_cli_check_parts(cli, args, check, r);
   if (exit_status == TRILHA_EXIT_OK && step == finish) exit_status = trilha_cli_each_part(cli, args, prepare_finish, r);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   return step == begin ? trilha_cli_each_part(cli, args, step, r)
