@@ -92,6 +92,25 @@ def test_a_limited_jump_starts_above_every_aggregate_and_also_holds_for_a_restor
         assert min(write(scene.backup("unlimited"))) > CLOCK
 
 
+@on_postgresql
+def test_a_new_outbox_inherits_the_rule_that_all_parts_have():
+    with Scene() as scene:
+        app = scene.app
+
+        def rule_of_new(schema):
+            app.run("outbox", "install", "--schema", schema)
+            rule = app.restore("jump", "--schema", schema)["outbox"]
+            return rule["distance"], rule["announced_until"]
+        app.install_log()
+        app.restore("jump", "--by", "1000000")
+        assert rule_of_new("billing") == (1000000, None)
+        app.run("outbox", "route", *BILLING, "*", "erp")
+        assert write(app) == (1, 1) and write(scene.backup()) == (1000001, 1000001)
+        app.restore("jump", "--to-clock", *BILLING)
+        until = app.restore("announce", "--for", "1h")["log"]["announced_until"]
+        assert rule_of_new("stock") == (None, until)
+
+
 def test_a_rule_that_cannot_be_kept_is_refused():
     with Scene() as scene:
         app = installed(scene)
