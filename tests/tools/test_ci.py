@@ -159,8 +159,8 @@ def test_the_callers_environment_does_not_choose_the_tests():
 def test_a_second_signal_does_not_interrupt_the_stopping_of_the_steps():
     with tempfile.TemporaryDirectory(prefix="trilha-ci.") as folder, contextlib.chdir(folder):
         changes.git("init")
-        write("tools/install-deps", "#!/bin/sh\nexec 9>alive; flock 9; trap 'kill $CI_PID' TERM; sleep 1; kill $CI_PID\n"
-                                    "for _ in $(seq 30); do sleep 1; done; touch survived\n")
+        write("tools/install-deps", "#!/bin/sh\nexec 9>alive; flock 9; turns=$(seq 30); trap 'kill $CI_PID' TERM; sleep 1; kill $CI_PID\n"
+                                    "for _ in $turns; do sleep 1; done; touch survived\n")
         os.chmod("tools/install-deps", 0o755)
         done = subprocess.run(["sh", "-c", 'CI_PID=$$ exec "$@"', "sh", sys.executable, ROOT / "tools/ci"], env=os.environ | {"TMPDIR": folder}, check=False)
         subprocess.run(["flock", "alive", "true"], check=True)
