@@ -45,8 +45,8 @@ def test_a_failure_of_node_is_shown_with_its_explanation():
 
 
 def test_nested_subtests_of_node_cause_no_warning_and_keep_the_explanation():
-    stream = ("'TAP version 13' '    not ok 1 - inner' '      ---' '      ...' '    1..1' 'not ok 1 - outer' '  ---' '  error: |-' '    3 is not 4' '  ...' "
-              "'    ok 1 - inner' '    1..1' 'ok 2 - right' 1..2")
+    stream = ("'TAP version 13' '    not ok 1 - inner' '      ---' '      ...' '    1..1' 'not ok 1 - outer' '  ---' '  error: |-' '    ' '    ...' '    3 is not 4' "
+              "'  ...' '    ok 1 - inner' '    1..1' 'ok 2 - right' 1..2")
     lines, _ = run({"node": rf"{ROOT.resolve()}/tests/support/skips printf '%s\n' {stream}"})
     assert lines[-2:] == ["      3 is not 4", "1 passed, 1 failed"] and not any("UNKNOWN" in line for line in lines), lines
 
