@@ -140,6 +140,13 @@ class Topic:
     def delete_before(self, offset):
         request(21, 0, self.one + struct.pack(">iiqi", 1, 0, offset, 30000))
 
+    def allow_only(self, operation):
+        """A topic with an ACL refuses what no ACL allows. Writing includes seeing the topic."""
+        code = {"write": 4, "describe_configs": 10}[operation]
+        request(30, 1, struct.pack(">ib", 1, 2) + text(self.name) + b"\3" + text("User:*") + text("*") + bytes([code, 3]))
+        ask = b"\2" + text(self.name) + struct.pack(">bhhbb", 3, -1, -1, code, 3)
+        until(lambda: text("User:*") in request(29, 1, ask), "the new ACL")
+
     def commit(self, offset):
         """As `kafka-consumer-groups --reset-offsets`, which also needs an empty group."""
         body = text(self.group) + struct.pack(">i", -1) + text("") + struct.pack(">q", -1) + self.one + struct.pack(">iiq", 1, 0, offset) + text("")

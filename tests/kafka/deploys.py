@@ -43,6 +43,12 @@ class Shop(Service):
     def use(self, topic):
         self.configure(topics=topic.settings()["topics"])
 
+    def use_new_topic(self):
+        topic = Topic(2)
+        self.use(topic)
+        self.ok("kafka", "topics", "--create")
+        return topic
+
     def feed(self, name):
         self.configure(consume={**self.settings["consume"], "colonies": ["stock" if name == "kafka" else "nobody"]})
 
@@ -172,6 +178,7 @@ def test_a_topic_is_replaced_in_either_order_and_rolled_back():
             s.sent += write(first, ["late"])
             first.delete_before(1)
             lost, = (row for row in findings(s) if row["level"] == "problem")
+            assert "kafka.partition_stopped" in s.drain().err and lost["fix"] in [row["fix"] for row in findings(s)]
             follow(s, lost)
             s.drain()
             delete_topic(first)
@@ -248,3 +255,21 @@ def test_a_return_to_the_log_without_the_handled_ids_is_refused_until_the_positi
                     s.ok("consumers", "move", "--colony", "stock", "--type", name, "--after", last, "--reason", "rollback")
                 s.drain("", BOTH, "--from", str(int(last) + 1))
                 s.check()
+
+
+def test_a_former_topic_that_is_no_longer_permitted_does_not_hold_up_the_new_one():
+    for allowed in ("write", "describe_configs"):
+        with Shop(False, 1) as s:
+            s.drain()
+            new = s.use_new_topic()
+            running = s.spawn(*reader("", BOTH))
+            s.sell()
+            s.catch_up()
+            s.topic.allow_only(allowed)
+            until(lambda: "kafka.former_topic_unreadable" in s.log(), s.log)  # noqa: B023
+            s.sell(to=new)
+            s.catch_up()
+            s.stop(running)
+            assert "kafka.former_topic_unreadable" in s.drain().err
+            s.ok("consumers", "retire", "stock", "--type", f"kafka:{s.topic.name}", "--reason", "replaced", "--yes")
+            assert "kafka.former_topic_unreadable" not in s.drain().err

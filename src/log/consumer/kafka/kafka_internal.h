@@ -147,7 +147,8 @@ typedef struct trilha_kafka_feed {
   trilha_kafka_settings *settings;
   const trilha_kafka_operations *op;
   uint64_t configured; /* one bit for each topic that the settings give to one of its types */
-  uint64_t topics;     /* those, and the former topics that still exist */
+  uint64_t topics;     /* those, and the former topics that can be read */
+  uint64_t unreadable; /* the former topics that are gone, or that the login may not read */
   int64_t created_ms;  /* what "from now" means, however long the first start takes */
   char group[TRILHA_KAFKA_GROUP_SIZE];
   trilha_lease_name member;

@@ -101,18 +101,49 @@ void trilha_kafka_log_standing_by(const trilha_consumer *c, const char *holder) 
               &fields);
 }
 
-/* A former topic that no longer exists is not read. */
+/* A login may see a topic and yet not read it, which only a fetch shows. Other errors return when it is claimed. */
+static bool can_read(trilha_kafka_feed *f, size_t topic) {
+  const trilha_kafka_assigned a = {.at.partition = trilha_kafka_partition_of(f, topic, 0), .topic = topic};
+  trilha_kafka_probed found;
+  trilha_error error = {0};
+  return f->described[topic].partitions != 0 &&
+         (trilha_kafka_probe_record(f, &a, 0, TRILHA_KAFKA_REQUEST_MS, &found, &error) == TRILHA_OK ||
+          strcmp(error.code, "KAFKA_DENIED") != 0);
+}
+
+/* A former topic that cannot be read must not hold up the configured ones. */
+static void choose_topics(trilha_kafka_feed *f) {
+  f->topics = f->configured;
+  f->unreadable = 0;
+  for (size_t i = 0; i < f->settings->topic_count; i++) {
+    if (f->former_types[i] == 0 || trilha_has_bit(f->configured, i)) continue;
+    if (can_read(f, i)) {
+      f->topics |= (uint64_t)1 << i;
+      continue;
+    }
+    f->unreadable |= (uint64_t)1 << i;
+    f->former_types[i] = 0;
+    trilha_fields fields = {0};
+    trilha_fields_text(&fields, "colonia", f->consumer->options.colonia);
+    trilha_fields_string(&fields, "topic", f->settings->topics[i].name);
+    trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.former_topic_unreadable",
+                "a former topic is gone, or this login may not read it, so records left there are not delivered; allow "
+                "reading and restart, or run `trilha consumers retire COLONY --type kafka:TOPIC`",
+                &fields);
+  }
+}
+
+/* Also opens the probe, once the brokers have answered. */
 static trilha_status describe_topics(trilha_kafka_feed *f, trilha_error *err) {
   trilha_error missing = {0};
   uint64_t existing = 0;
   const trilha_status status = trilha_kafka_require_topics(f->settings, f->configured, f->described, &missing);
-  f->topics = f->configured;
-  for (size_t i = 0; i < f->settings->topic_count; i++) {
-    if (f->described[i].partitions == 0) f->former_types[i] = 0;
-    existing |= (uint64_t)(f->described[i].partitions != 0) << i;
-    f->topics |= (uint64_t)(f->former_types[i] != 0) << i;
-  }
-  const bool others_exist = strcmp(missing.code, "KAFKA_TOPIC_MISSING") == 0 && (existing & f->topics) != 0;
+  if (status != TRILHA_OK && strcmp(missing.code, "KAFKA_TOPIC_MISSING") != 0) return trilha_error_copy(err, &missing);
+  const trilha_status opened = trilha_kafka_probe_open(f, err);
+  if (opened != TRILHA_OK) return opened;
+  choose_topics(f);
+  for (size_t i = 0; i < f->settings->topic_count; i++) existing |= (uint64_t)(f->described[i].partitions != 0) << i;
+  const bool others_exist = (existing & f->topics) != 0;
   if (status != TRILHA_OK && (!others_exist || f->consumer->options.once)) return trilha_error_copy(err, &missing);
   f->compacted =
       trilha_kafka_find_compacted(f->settings, f->described, f->topics & ~f->compacted, &f->consumer->diagnostics);
@@ -127,7 +158,6 @@ static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
   if (status == TRILHA_OK) status = trilha_kafka_history_load(f->consumer, &history, err);
   if (status == TRILHA_OK) status = trilha_kafka_find_former_topics(f, &history, err);
   if (status == TRILHA_OK) status = describe_topics(f, err);
-  if (status == TRILHA_OK) status = trilha_kafka_probe_open(f, err);
   if (status == TRILHA_OK) status = trilha_kafka_open_member(f, err);
   if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~f->log.types, history.known, err);
   if (status == TRILHA_OK) status = trilha_kafka_seed_known(f, &history, err);
