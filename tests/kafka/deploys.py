@@ -273,3 +273,13 @@ def test_a_former_topic_that_is_no_longer_permitted_does_not_hold_up_the_new_one
             assert "kafka.former_topic_unreadable" in s.drain().err
             s.ok("consumers", "retire", "stock", "--type", f"kafka:{s.topic.name}", "--reason", "replaced", "--yes")
             assert "kafka.former_topic_unreadable" not in s.drain().err
+
+
+def test_a_split_into_two_new_groups_repeats_nothing_with_from_start():
+    with Shop(False, 1, **{"from": "start"}) as s:
+        s.sell()
+        s.drain()
+        s.sell()
+        s.drain("fast", [TYPE])
+        s.drain("slow", [PAID])
+        s.check()

@@ -119,14 +119,15 @@ trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_histor
 }
 
 /* A new group that starts at the beginning with exactly another group's types is how Kafka's users read a topic a
- * second time. Returns that other group, or NULL. */
+ * second time. A group that has had other types may be halfway through a split, so it does not count. Returns that
+ * other group, or NULL. */
 static const trilha_kafka_group *copied_group(const trilha_kafka_history *h) {
   const trilha_consumer_options *o = &h->consumer->options;
   const trilha_kafka_group *found = NULL;
   for (size_t i = 0; o->from == TRILHA_FROM_START && i < h->group_count; i++) {
     const trilha_kafka_group *group = &h->groups[i];
     if (group->is_own) return NULL;
-    if (!group->holds_other_types && (size_t)__builtin_popcountll(group->held) == o->type_count) found = group;
+    if (!group->knows_other_types && (size_t)__builtin_popcountll(group->held) == o->type_count) found = group;
   }
   return found;
 }

@@ -31,7 +31,7 @@ typedef struct trilha_kafka_offset {
 typedef struct trilha_kafka_group {
   trilha_text name;
   uint64_t known, held; /* types with an offset, and with an active one; another group's must not be retired */
-  bool is_own, holds_other_types;
+  bool is_own, knows_other_types;
 } trilha_kafka_group;
 
 /* What the store has about the consumer's types in all of the colony's groups. */

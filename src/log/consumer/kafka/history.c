@@ -34,7 +34,7 @@ static trilha_status take_offset(void *user, const trilha_cell *row, trilha_erro
   if (group == NULL) return trilha_error_no_memory(err);
   const uint64_t type = trilha_kafka_type_bit(h->consumer, row[TIPO].text);
   const bool holds = row[ACTIVE].number != 0 && (group->is_own || row[RETIRED].number == 0);
-  group->holds_other_types |= holds && type == 0;
+  group->knows_other_types |= type == 0;
   if (type == 0) return TRILHA_OK;
   group->known |= type;
   if (holds) group->held |= type;
