@@ -128,7 +128,7 @@ enum {
   X(kafka_topics, false, "tnn") /* topic, compacted, age in seconds */ \
   /* In queries/kafka_handover.sql. */ \
   X(kafka_note_sources, true, "") /* colony */ \
-  X(kafka_type_offsets, false, "tttnnnnnnnnnn") /* colony */ \
+  X(kafka_type_offsets, false, "tttnnnnnnnnnnn") /* colony */ \
   X(kafka_carry, true, "") /* colony, group, topic, offsets as JSON */ \
   X(kafka_park, true, "") /* colony, group, type, retire */ \
   X(kafka_take_over, true, "") /* colony, previous group, type, group */ \

@@ -283,3 +283,18 @@ def test_a_split_into_two_new_groups_repeats_nothing_with_from_start():
         s.drain("fast", [TYPE])
         s.drain("slow", [PAID])
         s.check()
+
+
+def test_the_previous_release_reads_what_an_aborted_deploy_wrote_to_its_new_topic():
+    for postgres, group, types in ((False, "", (*BOTH, "pedido.novo")), (True, "renamed", BOTH)):
+        with Shop(postgres) as s:
+            s.drain()
+            s.spawn(*reader("", BOTH, "--lease", "3"))
+            s.sell()
+            s.catch_up()
+            new = s.use_new_topic()
+            aborted = s.spawn(*reader(group, types))
+            until(lambda: "kafka.standing_by" in s.log(), s.log)  # noqa: B023
+            s.stop(aborted)
+            s.sell(to=new)
+            s.catch_up()

@@ -9,7 +9,8 @@ SELECT core.kafka_note_sources($1::text);
 SELECT t.grupo::text, t.topic, t.tipo, t.part, CASE WHEN t.active THEN greatest(t.next_offset, p.next_offset) ELSE t.next_offset END, p.end_offset,
     p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active::int::int8,
     EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic))::int::int8,
-    EXISTS (SELECT FROM core.kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic))::int::int8
+    EXISTS (SELECT FROM core.kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic))::int::int8,
+    (NOT t.active AND p.cluster_id IS NULL)::int::int8
 FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = $1::text ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry

@@ -11,7 +11,8 @@ WHERE colonia = ?1 AND (active OR tipo NOT IN (SELECT tipo FROM core_kafka_type 
 SELECT t.grupo, t.topic, t.tipo, t.part, iif(t.active, max(t.next_offset, p.next_offset), t.next_offset), p.end_offset,
     p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active,
     EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic)),
-    EXISTS (SELECT 1 FROM core_kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic))
+    EXISTS (SELECT 1 FROM core_kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic)),
+    NOT t.active AND p.cluster_id IS NULL
 FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = ?1 ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry

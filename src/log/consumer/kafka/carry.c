@@ -5,12 +5,27 @@
 
 enum { NO_OFFSET = -1 };
 
+static uint64_t own_types_in(const trilha_kafka_history *h, const char *topic) {
+  uint64_t types = 0;
+  for (size_t i = 0; i < h->offset_count; i++)
+    if (h->groups[h->offsets[i].group].is_own && trilha_text_is(h->offsets[i].topic, topic))
+      types |= (uint64_t)1 << h->offsets[i].type;
+  return types;
+}
+
+/* A holder has offsets in all topics that it took over, so retiring or forgetting its own is enough. A release that was
+ * rolled back while its consumer stood by may have written to the topics that it planned to read. */
+static bool must_read(const trilha_kafka_history *h, const trilha_kafka_offset *o) {
+  if (o->retired) return false;
+  if (h->groups[o->group].is_own || !trilha_has_bit(h->held, o->type)) return o->is_source || o->is_planned;
+  return o->is_planned && !trilha_has_bit(h->groups[o->group].held | own_types_in(h, o->topic.data), o->type);
+}
+
 trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err) {
   memset(f->former_types, 0, sizeof f->former_types);
   for (size_t i = 0; i < h->offset_count; i++) {
     const trilha_kafka_offset *o = &h->offsets[i];
-    /* A holder has offsets in all topics that it took over, so retiring or forgetting its own is enough. */
-    if (!o->is_source || o->retired || (trilha_has_bit(h->held, o->type) && !h->groups[o->group].is_own)) continue;
+    if (!must_read(h, o)) continue;
     size_t topic = 0;
     const trilha_status status =
         trilha_kafka_settings_add_topic(f->settings, &f->settings->arena, o->topic, &topic, err);
@@ -18,6 +33,24 @@ trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha
     f->former_types[topic] |= (uint64_t)1 << o->type;
   }
   return TRILHA_OK;
+}
+
+static bool has_considered(const trilha_kafka_feed *f, trilha_text topic) {
+  for (size_t i = 0; i < f->settings->topic_count; i++)
+    if (trilha_text_is(topic, f->settings->topics[i].name)) return trilha_has_bit(f->topics | f->unreadable, i);
+  return false;
+}
+
+trilha_status trilha_kafka_check_former_topics(const trilha_kafka_feed *f, trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED h = {0};
+  const trilha_status status = trilha_kafka_history_load(f->consumer, &h, err);
+  for (size_t i = 0; status == TRILHA_OK && i < h.offset_count; i++)
+    if (!has_considered(f, h.offsets[i].topic) && must_read(&h, &h.offsets[i]))
+      return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE",
+                              "another release has moved a type to the topic %s, so this member joins its group again "
+                              "and reads that topic too; no action is needed",
+                              h.offsets[i].topic.data);
+  return status;
 }
 
 /* The colony's progress on some types in one topic. */
@@ -140,14 +173,6 @@ static void log_copy(const trilha_consumer *c, const trilha_kafka_group *copied)
               "this new group has the types of the named one and starts at the beginning, so it gets their events "
               "again; to rename a group instead, start without `from`",
               &fields);
-}
-
-static uint64_t own_types_in(const trilha_kafka_history *h, const char *topic) {
-  uint64_t types = 0;
-  for (size_t i = 0; i < h->offset_count; i++)
-    if (h->groups[h->offsets[i].group].is_own && trilha_text_is(h->offsets[i].topic, topic))
-      types |= (uint64_t)1 << h->offsets[i].type;
-  return types;
 }
 
 /* The group may yet turn out to share a type, so its first offsets are not above its configured start either. */

@@ -25,7 +25,8 @@ typedef struct trilha_kafka_offset {
   int64_t partition, next, end;
   trilha_kafka_anchors anchors;
   bool active, retired;
-  bool is_source; /* the colony has read the type in this topic */
+  bool is_source;  /* the colony has read the type in this topic */
+  bool is_planned; /* a member stored it while standing by, and the group has never read the partition */
 } trilha_kafka_offset;
 
 typedef struct trilha_kafka_group {
@@ -92,6 +93,8 @@ trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wa
 /* carry.c */
 /* Sets f->former_types, and adds those topics to the settings. */
 trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err);
+/* UNAVAILABLE if another release has added such a topic since, so that the member starts again and reads it. */
+trilha_status trilha_kafka_check_former_topics(const trilha_kafka_feed *f, trilha_error *err);
 /* Gives the group offsets for the types that the colony has read before, in the topics where it has none. */
 trilha_status trilha_kafka_seed_known(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err);
 /* Step 3 for offsets. Sets *lost if a topic was replaced while it had unread records. */

@@ -25,7 +25,22 @@ static trilha_kafka_group *group_named(trilha_kafka_history *h, trilha_text name
 }
 
 static trilha_status take_offset(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { GRUPO, TOPIC, TIPO, PART, NEXT, END, CHECKED, CHECKED_HASH, LAST, LAST_HASH, ACTIVE, RETIRED, SOURCE };
+  enum {
+    GRUPO,
+    TOPIC,
+    TIPO,
+    PART,
+    NEXT,
+    END,
+    CHECKED,
+    CHECKED_HASH,
+    LAST,
+    LAST_HASH,
+    ACTIVE,
+    RETIRED,
+    SOURCE,
+    PLANNED
+  };
   trilha_kafka_history *h = user;
   if (trilha_text_is(row[GRUPO].text, TRILHA_KAFKA_SUBSCRIPTIONS_GROUP) !=
       trilha_kafka_feeds_subscriptions(h->consumer))
@@ -48,7 +63,8 @@ static trilha_status take_offset(void *user, const trilha_cell *row, trilha_erro
                                                   .last = {row[LAST].number, row[LAST_HASH].number}},
                                       .active = row[ACTIVE].number != 0,
                                       .retired = row[RETIRED].number != 0,
-                                      .is_source = row[SOURCE].number != 0};
+                                      .is_source = row[SOURCE].number != 0,
+                                      .is_planned = row[PLANNED].number != 0};
   trilha_buffer_append(&h->offset_memory, &offset, sizeof offset);
   return offset.topic.data == NULL ? trilha_error_no_memory(err) : trilha_buffer_check(&h->offset_memory, err);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "consumer/kafka/handover.h"
 #include "consumer/kafka/window.h"
 
 enum {
@@ -13,6 +14,7 @@ enum {
   REPORT_MS = 1000,
   MAINTAIN_MS = 60000,
   CHECKS_MS = 100,
+  TOPICS_EVERY_LEASES = 4,
   POLL_INTERVAL_MS = 300000
 };
 enum { PURGE_ROWS = 5000, SET_ASIDE_S = 30 * 86400, HELD_BYTES = 8 << 20 };
@@ -181,7 +183,7 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
 /* --- periodic work ---------------------------------------------------------------------------------------------- */
 
 typedef struct timers {
-  trilha_deadline requests, report, maintain;
+  trilha_deadline requests, report, topics, maintain;
 } timers;
 
 static bool is_due(trilha_deadline *at, int64_t every_ms) {
@@ -224,6 +226,8 @@ static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_er
   if (is_due(&t->requests, REQUESTS_MS)) status = trilha_consumer_serve_requests(c, err);
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status == TRILHA_OK && is_due(&t->report, REPORT_MS)) status = report(f, err);
+  if (status == TRILHA_OK && is_due(&t->topics, (int64_t)c->options.lease_ms * TOPICS_EVERY_LEASES))
+    status = trilha_kafka_check_former_topics(f, err);
   if (status != TRILHA_OK || !is_due(&t->maintain, MAINTAIN_MS)) return status;
   status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
   if (status == TRILHA_OK) status = trilha_kafka_end_reprocess(f, NULL, err);
