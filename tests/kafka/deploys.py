@@ -298,3 +298,15 @@ def test_the_previous_release_reads_what_an_aborted_deploy_wrote_to_its_new_topi
             s.stop(aborted)
             s.sell(to=new)
             s.catch_up()
+
+
+def test_a_move_to_the_log_is_refused_if_only_an_earlier_release_has_read_from_kafka():
+    with Shop(False, 1) as s:
+        s.drain()
+        s.sql("DELETE FROM core.kafka_feed")  # 0.3.0 writes none
+        s.sell()
+        s.feed("log")
+        refused = s.run(*reader("", BOTH, "--once"))
+        assert refused.status != 0 and "KAFKA_PROGRESS_UNKNOWN" in refused.err, refused
+        s.drain("", BOTH, "--from", "1")
+        s.check()

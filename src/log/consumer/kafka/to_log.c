@@ -63,8 +63,12 @@ static trilha_status refuse_if_events_follow(trilha_consumer *c, trilha_cursor a
 
 trilha_status trilha_kafka_place_new_cursors(trilha_consumer *c, trilha_cursor *cursors, size_t count,
                                              trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED h = {0};
   trilha_kafka_fed fed;
   trilha_status status = trilha_kafka_fed_load(c, &fed, err);
+  /* Members of 0.3.0 recorded no feed. A cursor at the end of the log would skip what they left unread. */
+  if (status == TRILHA_OK && c->options.from != TRILHA_FROM_START) status = trilha_kafka_history_load(c, &h, err);
+  for (size_t i = 0; status == TRILHA_OK && i < h.group_count; i++) fed.positioned |= h.groups[i].held;
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     const size_t type = trilha_consumer_type(c, cursors[i].tipo.data);
     const trilha_cursor began = {cursors[i].tipo, fed.log_sequence[type]};
