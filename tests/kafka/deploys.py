@@ -262,8 +262,8 @@ def test_a_former_topic_that_is_no_longer_permitted_does_not_hold_up_the_new_one
         with Shop(False, 1) as s:
             s.drain()
             new = s.use_new_topic()
-            running = s.spawn(*reader("", BOTH))
             s.sell()
+            running = s.spawn(*reader("", BOTH))
             s.catch_up()
             s.topic.allow_only(allowed)
             until(lambda: "kafka.former_topic_unreadable" in s.log(), s.log)  # noqa: B023
