@@ -561,7 +561,7 @@ def test_consumers_list_has_the_names_that_programs_read():
         fill(store, "P-1", "P-2")
         row, = parsed(store.run("consumers", "list", "--json").out)
         assert list(row) == ["colonia", "grupo", "tipo", "last_sequence", "lag_events", "lag_seconds", "state", "holder",
-                             "updated_at"]
+                             "updated_at", "feed", "topic", "partition"]
         assert (row["colonia"], row["grupo"], row["tipo"], row["last_sequence"], row["lag_events"], row["state"]) == (
             "D-4", "", TYPE, "0", 2, "stopped")
         assert store.run("consumers", "list").out.splitlines()[0].split()[:4] == ["COLONY", "GROUP", "TYPE", "CURSOR"]

@@ -61,7 +61,6 @@ static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *u
                                           .user = r->user,
                                           .reason = r->reason,
                                           .next_sequence = 1,
-
                                           .dry_run = true};
   trilha_restore_jump jump = {.size = sizeof jump};
   const trilha_status status = trilha_restore_get_jump(part->restore, &jump, error);
