@@ -35,6 +35,7 @@ typedef struct trilha_async_options {
   trilha_text keys;          /**< the keyring itself, as lines of "kid:base64url", in place of trilha_options.keyring */
   trilha_variable_lookup lookup; /**< as in trilha_open_with_otel(); may be NULL */
   void *lookup_user;
+  bool explicit_begin; /**< a delivery's time limit starts at trilha_async_begin(), and not when it is taken */
 } trilha_async_options;
 
 /** Opens a store as trilha_open() does, and starts the threads. Blocks. Both options may be NULL.
@@ -56,8 +57,8 @@ TRILHA_API trilha_diagnostics trilha_async_diagnostics(trilha_async *async);
  * refused (ASYNC_CLOSED), except publishes with a parent. After `timeout_ms` the rest is cancelled:
  * - a queued publish completes with CANCELLED; a commit that is under way is waited for;
  * - a consumer's or a relay's delivery is repeated by the next process, at no cost in attempts;
- * - a subscription's delivery becomes a dead letter. Those that cannot be written within one more second are reported
- *   by the diagnostic async.deliveries_dropped.
+ * - a subscription's delivery becomes a dead letter. These are written in batches, for at most ten more seconds, or one
+ *   if the store fails. The rest are reported by the diagnostic async.deliveries_dropped.
  * A second call can only shorten the deadline. */
 TRILHA_API void trilha_async_shutdown(trilha_async *async, unsigned timeout_ms);
 /** Cancels what is left, joins the threads, closes the handle and the descriptor, and frees everything.
@@ -211,6 +212,20 @@ TRILHA_API trilha_status trilha_async_relay(trilha_async *async, trilha_relay *r
  *
  * Errors: NOT_FOUND (SUBSCRIPTION_NOT_FOUND), also when it has ended by itself. */
 TRILHA_API trilha_status trilha_async_stop(trilha_async *async, int64_t id, trilha_error *error) TRILHA_MUST_USE;
+
+/** Starts a delivery's time limit, or starts it again. With `explicit_begin`, call it right before each handler.
+ *
+ * `timeout_ms` is this call's limit; 0: none; negative: the colony's or the relay's. `*ret_timeout_ms` gets that limit,
+ * unless it is NULL. An outbox message also times out at the relay's timeout_ms after it was offered, since its lease
+ * runs. One that has waited so long that its limit no longer fits is withdrawn instead of begun. A consumer's delivery
+ * may wait for as long as you take items or begin a delivery once in every lease_ms.
+ * Errors: NOT_FOUND (DELIVERY_NOT_FOUND): the delivery is over, so do not call the handler. */
+TRILHA_API trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int timeout_ms,
+                                            unsigned *ret_timeout_ms, trilha_error *error) TRILHA_MUST_USE;
+/** Ends a delivery as a shutdown's deadline does, in place of trilha_async_ack(). Stop its consumer or relay first.
+ *
+ * Errors: NOT_FOUND (DELIVERY_NOT_FOUND), also when an earlier delivery of its queue is still open. */
+TRILHA_API trilha_status trilha_async_withdraw(trilha_async *async, uint64_t delivery, trilha_error *error);
 
 /** Why a handler failed. Trilha masks payload values in both texts before it stores them. */
 typedef struct trilha_async_failure {

@@ -154,6 +154,9 @@ typedef struct trilha_delivery_operations {
    * and nothing changed, when the failure's lease is somebody else's by now. */
   trilha_status (*dead_letter_fail)(trilha_store *store, const trilha_failure *failure, int64_t max_attempts,
                                     trilha_deadline deadline, int64_t *ret_attempts, trilha_error *err);
+  /* The same for several failures without a lease, in order and in one transaction. */
+  trilha_status (*dead_letters_fail)(trilha_store *store, const trilha_failure *failures, size_t count,
+                                     int64_t max_attempts, trilha_deadline deadline, trilha_error *err);
   /* Success by any way: sets an open row of (event, colony) to `resolved` with resolvido_em = now; no row or a closed
    * one: nothing. *ret_resolved tells. */
   trilha_status (*dead_letter_resolve)(trilha_store *store, const unsigned char event_id[16], trilha_text colonia,

@@ -4,6 +4,11 @@
 -- Share-locks the lease's row when delivered under one, locks the letter's row. Index: dead_letter_queue_event_id_colonia_key.
 SELECT core.dead_letter_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8);
 
+-- name: dead_letters_fail
+-- Locks the dead letters' rows. Index: dead_letter_queue_event_id_colonia_key.
+SELECT count(core.dead_letter_fail(f.event_id, f.sequence_number, f.colonia, f.handler, f.message, f.stack, $7::int8, NULL, NULL))
+FROM unnest($1::uuid[], $2::int8[], $3::text[], $4::text[], $5::text[], $6::text[]) AS f (event_id, sequence_number, colonia, handler, message, stack);
+
 -- name: consumer_fail
 -- Key-share-locks the lease's row, locks the anchor's and the letter's. Index: cursor_anchor_pkey, dead_letter_queue_event_id_colonia_key.
 SELECT core.consumer_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8, $10::int8);

@@ -78,7 +78,8 @@ trilha_status trilha_async_new(const trilha_async_options *options, const trilha
                              .publish_bytes_max = or_default(options->publish_bytes_max, TRILHA_ASYNC_BYTES_MAX),
                              .deliveries_max = or_default(options->deliveries_max, TRILHA_ASYNC_DELIVERIES_MAX),
                              .delivery_bytes_max = or_default(options->delivery_bytes_max, TRILHA_ASYNC_BYTES_MAX),
-                             .level = options->level};
+                             .level = options->level,
+                             .explicit_begin = options->explicit_begin};
   async->sink = options->diagnostics ? (trilha_diagnostics){trilha_async_emit, async} : *sink;
   async->opened_by = getpid();
   async->unforked = map_unforked();

@@ -95,9 +95,11 @@ struct trilha_async_delivery {
   trilha_async_waiter *waiter;
   trilha_sending *sending;
   bool taken, last_of_event;
-  unsigned timeout_ms;
-  int64_t started_ns, took_ns; /* started_ns 0: not running yet */
-  int64_t take_by_ns;          /* of a consumer's: it is withdrawn unless taken by then; 0: no limit */
+  unsigned timeout_ms, default_timeout_ms; /* of this call; of its colony or relay */
+  int64_t started_ns, took_ns;             /* started_ns 0: not running yet */
+  int64_t take_by_ns;                      /* of a consumer's: it is withdrawn unless taken by then; 0: no limit */
+  unsigned lease_ms;                       /* of a consumer's */
+  int64_t end_by_ns;                       /* of an outbox message: its lease covers it until then; 0: no limit */
 
   /* Retries of a subscription. */
   trilha_retry_policy policy;
@@ -172,7 +174,8 @@ struct trilha_async {
   bool signalled;
   trilha_async_node *first, *last;
   size_t items, diagnostics;
-  uint64_t takes; /* calls of trilha_async_take() so far */
+  uint64_t takes;         /* calls of trilha_async_take() so far */
+  int64_t caller_seen_ns; /* when it last took items or began a delivery */
   int64_t diagnostics_dropped, refused;
 
   trilha_async_publish_queue publishes;
@@ -271,6 +274,7 @@ void trilha_async_open_after(trilha_async *async, trilha_async_delivery *head, t
 void trilha_async_supervise_at(trilha_async *async, int64_t monotonic_ns);
 /* False: the delivery ended before it was taken, and the caller must not see it. */
 bool trilha_async_delivery_taken(trilha_async *async, const trilha_async_node *node);
+/* Does nothing if the caller starts the clocks, with trilha_async_begin(). */
 void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *delivery);
 /* An open delivery that was taken, or NULL. */
 trilha_async_delivery *trilha_async_find(trilha_async *async, uint64_t id);
@@ -293,13 +297,18 @@ trilha_status trilha_async_no_delivery(trilha_error *err);
 /* --- subscribe.c --- */
 
 extern const trilha_deferred_subscribers trilha_async_subscribers;
-void *trilha_async_record(void *async);
 /* Locked. */
 trilha_status trilha_async_admit(trilha_async *async, trilha_text tipo, bool nested, trilha_error *err) TRILHA_MUST_USE;
 bool trilha_async_unsubscribe(trilha_async *async, int64_t id);
 void trilha_async_queues_free(trilha_async *async);
 /* Makes a new delivery one of this queue's, and begins its span. */
 void trilha_async_subscribed(trilha_async *async, trilha_async_queue *queue, trilha_async_delivery *delivery);
+
+/* --- record.c --- */
+
+void *trilha_async_record(void *async);
+/* Not locked. */
+void trilha_async_report_dropped(const trilha_async *async, size_t count, int64_t first_sequence);
 
 /* --- retry.c: locked --- */
 

@@ -25,7 +25,8 @@ static trilha_async_delivery *delivery_new(const trilha_async_task *task, const 
   trilha_async_content_release(content);
   if (d == NULL) return NULL;
   d->finish = trilha_async_wake_waiter;
-  d->timeout_ms = trilha_bus_timeout_ms(task->async->parts.bus, colonia);
+  d->lease_ms = task->lease_ms;
+  d->timeout_ms = d->default_timeout_ms = trilha_bus_timeout_ms(task->async->parts.bus, colonia);
   return d;
 }
 
@@ -68,8 +69,9 @@ static bool offer(const trilha_async_task *task, trilha_async_delivery *d) {
 }
 
 /* Locked. */
-static void stall_unless_taken(trilha_async_task *task, const trilha_async_delivery *d) {
-  if (d->taken || task->stopping) return;
+static void stall_unless_started(trilha_async_task *task, const trilha_async_delivery *d) {
+  if (d->started_ns != 0 || d->ending == TRILHA_ASYNC_SUCCEEDED || d->ending == TRILHA_ASYNC_FAILED || task->stopping)
+    return;
   task->stalled_at_take = task->async->takes;
   trilha_consumer_stall(task->consumer, can_start);
 }
@@ -94,7 +96,7 @@ trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, 
     trilha_async_await(async, d, context, &socket);
     trilha_async_retire(async, d);
   }
-  stall_unless_taken(task, d);
+  stall_unless_started(task, d);
   pthread_mutex_unlock(&async->mutex);
   return conclude(d, socket, context);
 }
@@ -136,7 +138,7 @@ static void *begin_call(void *user, const trilha_event *event, trilha_delivery *
   if (offered)
     d->waiter = &call->waiter;
   else
-    stall_unless_taken(task, d);
+    stall_unless_started(task, d);
   trilha_async_unlock_and_wake(task->async);
   if (!offered) ended(argument);
   return call;
@@ -151,7 +153,7 @@ static trilha_status end_call(void *take_call) {
   while (call->waiter.users > 0) pthread_cond_wait(&async->room, &async->mutex);
   if (d->waiter != NULL) trilha_async_retire(async, d);
   d->waiter = NULL;
-  stall_unless_taken(call->task, d);
+  stall_unless_started(call->task, d);
   pthread_mutex_unlock(&async->mutex);
   const trilha_status status = conclude(d, call->waiter.socket, call->waiter.context);
   free(call);

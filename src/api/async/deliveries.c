@@ -105,10 +105,14 @@ void trilha_async_supervise_at(trilha_async *async, int64_t monotonic_ns) {
   pthread_cond_signal(&async->supervise);
 }
 
-void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *d) {
-  if (d->started_ns != 0) return;
+static void restart_clock(trilha_async *async, trilha_async_delivery *d) {
   d->started_ns = trilha_clock_monotonic_ns();
+  if (async->options.explicit_begin) async->caller_seen_ns = d->started_ns;
   if (d->timeout_ms != 0) trilha_async_supervise_at(async, d->started_ns + (int64_t)d->timeout_ms * 1000000);
+}
+
+void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *d) {
+  if (d->started_ns == 0 && !async->options.explicit_begin) restart_clock(async, d);
 }
 
 static void start_first(trilha_async *async, const trilha_async_queue *queue) {
@@ -302,6 +306,45 @@ void trilha_async_finish(trilha_async *async, trilha_async_ended *ended) {
 trilha_status trilha_async_no_delivery(trilha_error *err) {
   return trilha_error_set(err, TRILHA_NOT_FOUND, "DELIVERY_NOT_FOUND",
                           "this delivery is over: it was acknowledged before, passed its time limit or was cancelled");
+}
+
+/* An outbox message may always wait for a tenth of the relay's time, or a limit as long as that time would never fit.
+ */
+static bool waited_too_long(const trilha_async_delivery *d, unsigned timeout_ms) {
+  if (d->end_by_ns == 0 || d->started_ns != 0) return false;
+  const int64_t left_ms = (d->end_by_ns - trilha_clock_monotonic_ns()) / 1000000;
+  return left_ms < timeout_ms && left_ms < (int64_t)d->default_timeout_ms * 9 / 10;
+}
+
+trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int timeout_ms, unsigned *ret_timeout_ms,
+                                 trilha_error *error) {
+  trilha_async_ended ended = {0};
+  const trilha_status status = trilha_async_check(async, true, "", error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_delivery *d = trilha_async_find(async, delivery);
+  if (d != NULL) d->timeout_ms = timeout_ms < 0 ? d->default_timeout_ms : (unsigned)timeout_ms;
+  if (d != NULL && d->end_by_ns != 0 && d->timeout_ms > d->default_timeout_ms) d->timeout_ms = d->default_timeout_ms;
+  const bool begins = d != NULL && !waited_too_long(d, d->timeout_ms);
+  if (begins) restart_clock(async, d);
+  if (begins && ret_timeout_ms != NULL) *ret_timeout_ms = d->timeout_ms;
+  if (!begins && d != NULL) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
+  pthread_mutex_unlock(&async->mutex);
+  trilha_async_finish(async, &ended);
+  return begins ? TRILHA_OK : trilha_async_no_delivery(error);
+}
+
+trilha_status trilha_async_withdraw(trilha_async *async, uint64_t delivery, trilha_error *error) {
+  trilha_async_ended ended = {0};
+  const trilha_status status = trilha_async_check(async, true, "", error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_delivery *d = trilha_async_find(async, delivery);
+  const bool found = d != NULL && (d->queue == NULL || d->queue->first == d);
+  if (found) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
+  pthread_mutex_unlock(&async->mutex);
+  trilha_async_finish(async, &ended);
+  return found ? TRILHA_OK : trilha_async_no_delivery(error);
 }
 
 static trilha_text cut(trilha_text text, size_t max) {

@@ -45,6 +45,7 @@ const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
   if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return NULL;
   pthread_mutex_lock(&async->mutex);
   async->takes++;
+  async->caller_seen_ns = trilha_clock_monotonic_ns();
   for (size_t count = 0; async->first != NULL && (max == 0 || count < max);) {
     trilha_async_node *node = async->first;
     async->first = node->next;

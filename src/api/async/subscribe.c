@@ -1,4 +1,4 @@
-/* async/subscribe: plain subscriptions, their redeliveries and their dead letters.
+/* async/subscribe: plain subscriptions and their redeliveries.
  *
  * Publishers' threads add deliveries to a colony's queue, the caller's thread or a time limit ends them, and the
  * recorder's thread stores the failed ones. async->mutex guards the queues, the subscriptions and the recorder's list;
@@ -9,10 +9,7 @@
 #include "async/async_internal.h"
 #include "base/error.h"
 
-enum {
-  NESTED_ALLOWANCE = 4,  /* handlers may publish on while outside publishers are refused, or they could not drain */
-  RECORD_GRACE_MS = 1000 /* for dead letters after a shutdown's deadline */
-};
+enum { NESTED_ALLOWANCE = 4 }; /* handlers may publish on while outside publishers are refused, to drain */
 
 /* --- who subscribes: locked -------------------------------------------------------------------------------------- */
 
@@ -181,7 +178,7 @@ void trilha_async_subscribed(trilha_async *async, trilha_async_queue *queue, tri
   d->node.item.traceparent = d->traceparent[0] != '\0' ? d->traceparent : d->content->events->traceparent;
   d->finish = finish;
   d->queue = queue;
-  d->timeout_ms = trilha_bus_timeout_ms(async->parts.bus, queue->colonia);
+  d->timeout_ms = d->default_timeout_ms = trilha_bus_timeout_ms(async->parts.bus, queue->colonia);
 }
 
 /* Locked. Offers the event to each of the colony's handlers of its type, or to none when out of memory. Returns the
@@ -219,15 +216,6 @@ static trilha_async_delivery *offer_to(trilha_async *async, trilha_async_queue *
   return s == NULL ? last : NULL;
 }
 
-static void report_dropped(const trilha_async *async, size_t count, int64_t first_sequence) {
-  trilha_fields fields = {0};
-  trilha_fields_i64(&fields, "deliveries", (int64_t)count);
-  trilha_fields_i64(&fields, "sequence_number", first_sequence);
-  trilha_emit(&async->sink, TRILHA_ERROR, "async.deliveries_dropped",
-              "stored events did not reach a subscription and have no dead letter; replay from this sequence number",
-              &fields);
-}
-
 static trilha_async_content *content_of_row(const trilha_event_row *row, trilha_text stored_payload, unsigned depth) {
   trilha_async_content *content = trilha_async_content_new();
   if (content == NULL) return NULL;
@@ -261,7 +249,7 @@ static void committed(void *user, const trilha_event_row *row, trilha_text store
     trilha_async_wake(async);
   pthread_mutex_unlock(&async->mutex);
   trilha_async_content_release(content);
-  if (dropped > 0) report_dropped(async, dropped, row->sequence_number);
+  if (dropped > 0) trilha_async_report_dropped(async, dropped, row->sequence_number);
 }
 
 static void copy_outcome(const trilha_async_delivery *failed, trilha_outcome *ret_outcome,
@@ -298,62 +286,6 @@ static trilha_status deliver_now(void *user, trilha_text colonia, const trilha_e
   pthread_mutex_unlock(&async->mutex);
   trilha_async_content_release(content);
   return status;
-}
-
-/* --- dead letters ------------------------------------------------------------------------------------------------ */
-
-static void record(const trilha_async *async, const trilha_async_delivery *failed) {
-  const trilha_failed_delivery dead_letter = {.event = failed->content->events,
-                                              .stored_payload = failed->content->stored_payload,
-                                              .colonia = failed->colonia,
-                                              .handler_nome = failed->handler_nome,
-                                              .message = trilha_buffer_text(&failed->message),
-                                              .stack = trilha_buffer_text(&failed->stack)};
-  /* It reports its own failure, and a plain subscription goes on. */
-  (void)!trilha_deadletter_record(async->parts.deadletter, &dead_letter, NULL);
-}
-
-static trilha_async_delivery *take_dead_letter(trilha_async *async) {
-  trilha_async_delivery *d = async->first_dead_letter;
-  async->first_dead_letter = d->next_dead_letter;
-  if (async->first_dead_letter == NULL) async->last_dead_letter = NULL;
-  return d;
-}
-
-/* Locked. `d` is retired after the report, so that the report comes before TRILHA_ASYNC_CLOSED. */
-static void drop_dead_letters(trilha_async *async, const trilha_async_delivery *d) {
-  int64_t lowest = d->content->events->sequence_number;
-  size_t count = 1;
-  for (; async->first_dead_letter != NULL; count++) {
-    trilha_async_delivery *other = take_dead_letter(async);
-    if (other->content->events->sequence_number < lowest) lowest = other->content->events->sequence_number;
-    trilha_async_retire(async, other);
-  }
-  pthread_mutex_unlock(&async->mutex);
-  report_dropped(async, count, lowest);
-  pthread_mutex_lock(&async->mutex);
-}
-
-void *trilha_async_record(void *user) {
-  trilha_async *async = user;
-  pthread_mutex_lock(&async->mutex);
-  while (!async->closed) {
-    if (async->first_dead_letter == NULL) {
-      pthread_cond_wait(&async->record, &async->mutex);
-      continue;
-    }
-    trilha_async_delivery *d = take_dead_letter(async);
-    if (async->cancelled && trilha_clock_monotonic_ns() - async->deadline_ns > INT64_C(1000000) * RECORD_GRACE_MS) {
-      drop_dead_letters(async, d);
-    } else {
-      pthread_mutex_unlock(&async->mutex);
-      record(async, d->failed);
-      pthread_mutex_lock(&async->mutex);
-    }
-    trilha_async_retire(async, d);
-  }
-  pthread_mutex_unlock(&async->mutex);
-  return NULL;
 }
 
 /* --- the bus's questions ----------------------------------------------------------------------------------------- */

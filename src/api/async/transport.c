@@ -53,7 +53,9 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   trilha_send_result result = {.held = d->ending == TRILHA_ASYNC_CANCELLED};
   if (d->ending == TRILHA_ASYNC_FAILED) describe_failure(d, &result);
   if (d->ending == TRILHA_ASYNC_TIMED_OUT) result.status = trilha_bus_timed_out(d->timeout_ms, &result.error);
-  if (result.held) result.status = trilha_async_refuse_closed(&result.error);
+  if (result.held)
+    result.status = trilha_error_set(&result.error, TRILHA_CANCELLED, "ASYNC_CLOSED",
+                                     "the process is shutting down, or was too busy to start the handler in time");
   trilha_sending_done(d->sending, &result);
   pthread_mutex_lock(&async->mutex);
   trilha_async_retire(async, d);
@@ -73,7 +75,9 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
     d->node.item.traceparent = d->content->envelope->traceparent.data;
     d->finish = finish;
     d->sending = sending;
-    d->timeout_ms = envelope->timeout_ms;
+    d->timeout_ms = d->default_timeout_ms = envelope->timeout_ms;
+    d->end_by_ns = trilha_deadline_in_ms(envelope->timeout_ms).monotonic_ns;
+    trilha_async_supervise_at(async, d->end_by_ns);
     trilha_async_offer(async, d);
     trilha_async_start_clock(async, d); /* the lease runs, whenever the delivery is taken */
   }

@@ -161,6 +161,28 @@ trilha_status trilha_deadletter_record(trilha_deadletter *d, const trilha_failed
   return trilha_error_copy(err, &own);
 }
 
+trilha_status trilha_deadletter_record_all(trilha_deadletter *d, const trilha_failed_delivery *failed, size_t count,
+                                           trilha_error *err) {
+  scrubbed *texts = calloc(count, sizeof *texts);
+  trilha_failure *failures = texts == NULL ? NULL : calloc(count, sizeof *failures);
+  if (failures == NULL) {
+    free(texts);
+    return trilha_error_no_memory(err);
+  }
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
+    status = scrub(d, &failed[i], &texts[i], err);
+    failures[i] = texts[i].failure;
+  }
+  if (status == TRILHA_OK)
+    status = d->store->delivery->dead_letters_fail(d->store, failures, count, d->max_attempts, deadline(), err);
+  for (size_t i = 0; i < count; i++) scrubbed_done(&texts[i]);
+  free(texts);
+  free(failures);
+  if (status == TRILHA_OK) trilha_deadletter_say_gauge(d);
+  return status;
+}
+
 trilha_status trilha_deadletter_settle(trilha_deadletter *d, int64_t id, int64_t token,
                                        const trilha_failed_delivery *failed, trilha_error *err) {
   scrubbed s = {0};

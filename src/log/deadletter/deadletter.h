@@ -69,6 +69,10 @@ typedef struct trilha_failed_delivery {
  * returned: the caller must not pass the event. */
 trilha_status trilha_deadletter_record(trilha_deadletter *deadletter, const trilha_failed_delivery *failed,
                                        trilha_error *err) TRILHA_MUST_USE;
+/* Records one or more failures of subscriptions in one transaction, all or none. It does not log its failure: record
+ * them one by one then. */
+trilha_status trilha_deadletter_record_all(trilha_deadletter *deadletter, const trilha_failed_delivery *failed,
+                                           size_t count, trilha_error *err) TRILHA_MUST_USE;
 /* `own`, or the handle's limit where that is 0. */
 int64_t trilha_deadletter_max_attempts(const trilha_deadletter *deadletter, int64_t own);
 /* Ends one retry (failed NULL: success). */

@@ -95,6 +95,33 @@ static trilha_status dead_letter_fail(trilha_store *store, const trilha_failure 
   return status;
 }
 
+static trilha_status dead_letters_fail(trilha_store *store, const trilha_failure *failures, size_t count,
+                                       int64_t max_attempts, trilha_deadline deadline, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_uuid(&p, failures[i].event_id);
+  trilha_pg_array_end(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_INT8, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_i64(&p, failures[i].sequence_number);
+  trilha_pg_array_end(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, failures[i].colonia);
+  trilha_pg_array_end(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, failures[i].handler_nome);
+  trilha_pg_array_end(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, failures[i].mensagem_erro);
+  trilha_pg_array_end(&p);
+  trilha_pg_array_begin(&p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, failures[i].pilha_erro);
+  trilha_pg_array_end(&p);
+  trilha_pg_add_i64(&p, max_attempts);
+  return trilha_pg_write_one(trilha_pg_of(store), trilha_sql_postgres_dead_letters_fail, &p, deadline, &result, err);
+}
+
 static trilha_status dead_letter_resolve(trilha_store *store, const unsigned char event_id[16], trilha_text colonia,
                                          trilha_deadline deadline, bool *ret_resolved, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -467,6 +494,7 @@ static int connection_socket(void *connection) {
 const trilha_delivery_operations trilha_postgres_delivery = {
     .kafka = &trilha_postgres_kafka,
     .dead_letter_fail = dead_letter_fail,
+    .dead_letters_fail = dead_letters_fail,
     .dead_letter_resolve = dead_letter_resolve,
     .dead_letters_take = dead_letters_take,
     .dead_letter_settle = dead_letter_settle,

@@ -30,6 +30,8 @@ trilha_status trilha_sqlite_letter_resolve(trilha_sqlite_connection *c, const un
                                            trilha_text colonia, const char *now, bool *ret_resolved, trilha_error *err);
 
 /* letters.c */
+trilha_status trilha_sqlite_dead_letters_fail(trilha_store *store, const trilha_failure *failures, size_t count,
+                                              int64_t max_attempts, trilha_deadline deadline, trilha_error *err);
 trilha_status trilha_sqlite_dead_letter_fail(trilha_store *store, const trilha_failure *failure, int64_t max_attempts,
                                              trilha_deadline deadline, int64_t *ret_attempts, trilha_error *err);
 trilha_status trilha_sqlite_dead_letter_resolve(trilha_store *store, const unsigned char event_id[16],

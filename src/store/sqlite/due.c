@@ -111,6 +111,7 @@ trilha_status trilha_sqlite_events_due(trilha_store *store, trilha_text colonia,
 const trilha_delivery_operations trilha_sqlite_delivery = {
     .kafka = &trilha_sqlite_kafka,
     .dead_letter_fail = trilha_sqlite_dead_letter_fail,
+    .dead_letters_fail = trilha_sqlite_dead_letters_fail,
     .dead_letter_resolve = trilha_sqlite_dead_letter_resolve,
     .dead_letters_take = trilha_sqlite_dead_letters_take,
     .dead_letter_settle = trilha_sqlite_dead_letter_settle,

@@ -114,6 +114,18 @@ trilha_status trilha_sqlite_dead_letter_fail(trilha_store *store, const trilha_f
   return trilha_sqlite_write_end(s, fail(c, failure, max_attempts, ret_attempts, err), err);
 }
 
+trilha_status trilha_sqlite_dead_letters_fail(trilha_store *store, const trilha_failure *failures, size_t count,
+                                              int64_t max_attempts, trilha_deadline deadline, trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(store);
+  trilha_sqlite_connection *c = NULL;
+  int64_t attempts = 0;
+  trilha_status status = trilha_sqlite_write_begin(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  for (size_t i = 0; i < count && status == TRILHA_OK; i++)
+    status = fail(c, &failures[i], max_attempts, &attempts, err);
+  return trilha_sqlite_write_end(s, status, err);
+}
+
 /* --- success by any way --------------------------------------------------------------------------------------- */
 
 trilha_status trilha_sqlite_letter_resolve(trilha_sqlite_connection *c, const unsigned char event_id[16],

@@ -307,6 +307,26 @@ static void a_colony_has_one_kind_of_subscription(void **state) {
   WAIT_UNTIL(calls == 1);
 }
 
+static void with_explicit_begin_the_caller_starts_each_limit(void **state) {
+  const trilha_async_options options = {.size = sizeof options, .explicit_begin = true};
+  loop *l = loop_open(state, &options);
+  unsigned limit_ms = 0;
+  CHECKED(trilha_set_handler_timeout(trilha_async_handle(l->async), (trilha_text){0}, 1, error));
+  loop_subscribe(l, "teste.a", "D-4", 1);
+  loop_subscribe(l, "teste.a", "D-5", 2);
+  loop_publish(l, "teste.a", 1, NULL);
+  const uint64_t waiting = loop_next(l, TRILHA_ASYNC_DELIVERY)->delivery;
+  const uint64_t begun = loop_next(l, TRILHA_ASYNC_DELIVERY)->delivery;
+  CHECKED(trilha_async_begin(l->async, begun, -1, &limit_ms, error));
+  assert_int_equal(limit_ms, 1);
+  assert_int_equal(loop_next(l, TRILHA_ASYNC_ABANDONED)->delivery, begun);
+  REFUSED(trilha_async_begin(l->async, begun, -1, NULL, error), "DELIVERY_NOT_FOUND");
+  CHECKED(trilha_async_begin(l->async, waiting, 0, NULL, error));
+  CHECKED(trilha_async_withdraw(l->async, waiting, error));
+  assert_string_equal(loop_next(l, TRILHA_ASYNC_ABANDONED)->error->code, "ASYNC_CLOSED");
+  REFUSED(trilha_async_withdraw(l->async, waiting, error), "DELIVERY_NOT_FOUND");
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
@@ -315,6 +335,7 @@ int main(void) {
       LOOP_TEST(a_failure_is_one_masked_dead_letter_that_any_process_can_reprocess),
       LOOP_TEST(a_handler_publishes_to_its_own_colony_up_to_the_nesting_limit),
       LOOP_TEST(a_handler_past_its_limit_is_abandoned_and_the_next_one_runs),
+      LOOP_TEST(with_explicit_begin_the_caller_starts_each_limit),
       LOOP_TEST(slow_handlers_bound_the_backlog_and_may_still_publish),
       LOOP_TEST(a_shutdown_drains_and_its_deadline_makes_dead_letters),
       LOOP_TEST(a_delivery_has_a_span_whose_trace_its_publishes_join),
