@@ -31,6 +31,8 @@ NAPI_MODULE_INIT() {
       {.utf8name = "forward", .method = node_forward},
       {.utf8name = "kafkaFeeds", .method = node_kafka_feeds},
       {.utf8name = "stop", .method = node_stop},
+      {.utf8name = "begin", .method = node_begin},
+      {.utf8name = "withdraw", .method = node_withdraw},
       {.utf8name = "ack", .method = node_ack},
       {.utf8name = "receipt", .method = node_receipt},
       {.utf8name = "setTimeout", .method = node_set_timeout},

@@ -123,6 +123,9 @@ trilha_status node_job_register_types(node_job *job, trilha_error *error);
 trilha_status node_job_check_health(node_job *job, trilha_error *error); /* health.c */
 trilha_status node_job_search(node_job *job, trilha_error *error);       /* search.c */
 trilha_status node_job_subject(node_job *job, trilha_error *error);      /* subjects.c */
+/* dead_messages.c */
+trilha_status node_job_list_dead_messages(node_job *job, trilha_error *error);
+trilha_status node_job_retry_dead_message(node_job *job, trilha_error *error);
 /* NULL when there is no job of that name. */
 node_job_run node_job_find(trilha_text name);
 
@@ -132,6 +135,8 @@ napi_value node_publish(napi_env env, napi_callback_info info);
 napi_value node_subscribe(napi_env env, napi_callback_info info);
 napi_value node_consume(napi_env env, napi_callback_info info);
 napi_value node_stop(napi_env env, napi_callback_info info);
+napi_value node_begin(napi_env env, napi_callback_info info);
+napi_value node_withdraw(napi_env env, napi_callback_info info);
 napi_value node_ack(napi_env env, napi_callback_info info);
 napi_value node_receipt(napi_env env, napi_callback_info info);
 napi_value node_forward(napi_env env, napi_callback_info info);

@@ -196,16 +196,39 @@ napi_value node_stop(napi_env env, napi_callback_info info) {
   return status == TRILHA_NOT_FOUND ? NULL : outcome(env, status, &error);
 }
 
-/* ack(session, delivery, failure | undefined). The acknowledgement of an abandoned delivery changes nothing. */
+/* begin(session, delivery, timeoutMs): returns the limit, or undefined when the delivery is over. */
+napi_value node_begin(napi_env env, napi_callback_info info) {
+  napi_value argv[3];
+  node_session *session = node_session_of(env, info, argv, 3, true);
+  int32_t asked_ms = -1;
+  unsigned limit_ms = 0;
+  if (session == NULL || napi_get_value_int32(env, argv[2], &asked_ms) != napi_ok) return NULL;
+  if (trilha_async_begin(session->async, node_id(env, argv[1]), asked_ms, &limit_ms, NULL) != TRILHA_OK) return NULL;
+  return node_number_value(env, limit_ms);
+}
+
+/* withdraw(session, delivery) */
+napi_value node_withdraw(napi_env env, napi_callback_info info) {
+  napi_value argv[2];
+  node_session *session = node_session_of(env, info, argv, 2, true);
+  if (session != NULL) (void)trilha_async_withdraw(session->async, node_id(env, argv[1]), NULL);
+  return NULL;
+}
+
+static napi_value acknowledge(napi_env env, node_session *session, napi_value id, const trilha_async_failure *failure) {
+  napi_value accepted = NULL;
+  napi_get_boolean(env, trilha_async_ack(session->async, node_id(env, id), failure, NULL) == TRILHA_OK, &accepted);
+  return accepted;
+}
+
+/* ack(session, delivery, failure | undefined): returns false for an abandoned delivery, and changes nothing then. */
 napi_value node_ack(napi_env env, napi_callback_info info) {
   napi_value argv[3];
   node_session *session = node_session_of(env, info, argv, 3, true);
   if (session == NULL) return NULL;
   napi_valuetype type = napi_object;
-  if (napi_typeof(env, argv[2], &type) == napi_ok && type == napi_undefined) {
-    (void)trilha_async_ack(session->async, node_id(env, argv[1]), NULL, NULL);
-    return NULL;
-  }
+  if (napi_typeof(env, argv[2], &type) == napi_ok && type == napi_undefined)
+    return acknowledge(env, session, argv[1], NULL);
   node_arguments arguments;
   (void)node_arguments_init(&arguments, env, argv[2]); /* without memory it is a failure without a text */
   const trilha_async_failure failure = {.size = sizeof failure,
@@ -213,9 +236,9 @@ napi_value node_ack(napi_env env, napi_callback_info info) {
                                         .stack = node_text(&arguments, "stack"),
                                         .code = node_text(&arguments, "code"),
                                         .permanent = node_flag(&arguments, "permanent")};
-  (void)trilha_async_ack(session->async, node_id(env, argv[1]), &failure, NULL);
+  napi_value accepted = acknowledge(env, session, argv[1], &failure);
   node_arguments_done(&arguments);
-  return NULL;
+  return accepted;
 }
 
 /* receipt(session, delivery): returns [statement, parameter]. */

@@ -256,6 +256,8 @@ node_job_run node_job_find(trilha_text name) {
       {"installOutbox", node_job_install_outbox},
       {"advanceOutbox", node_job_advance_outbox},
       {"listOutbox", node_job_list_outbox},
+      {"listDeadMessages", node_job_list_dead_messages},
+      {"retryDeadMessage", node_job_retry_dead_message},
       {"queryEvents", query_events},
       {"searchEvents", node_job_search},
       {"getEvent", get_event},

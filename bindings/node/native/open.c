@@ -39,6 +39,7 @@ trilha_status node_job_open(node_job *job, trilha_error *error) {
       .keys = node_text(arguments, "keys"),
       .lookup = variable,
       .lookup_user = arguments,
+      .explicit_begin = true,
   };
   trilha_status status = trilha_error_copy(error, &arguments->error);
   if (status == TRILHA_OK && node_flag(arguments, "migrate")) {

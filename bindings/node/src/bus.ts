@@ -1,6 +1,13 @@
 import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
+import {
+  type DeadMessage,
+  type DeadMessageFilter,
+  type DeadMessageId,
+  listDeadMessages,
+  retryDeadMessage,
+} from './dead-messages.js';
 import type { ManipuladorEvento } from './delivery.js';
-import type { Handler } from './dispatcher.js';
+import type { Handler } from './running-delivery.js';
 import {
   type ConsultarEventosDto,
   type ConsumerState,
@@ -20,7 +27,13 @@ import {
 import { TrilhaError, invalidArgument } from './errors.js';
 import { KafkaSubscriptions } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
-import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource } from './options.js';
+import {
+  ARCHIVE_OPTIONS,
+  type ArchiveOptions,
+  type BusOptions,
+  type TypeSource,
+  checkMilliseconds,
+} from './options.js';
 import { snapshotPayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
@@ -35,7 +48,7 @@ import {
   eraseSubject,
   searchSubject,
 } from './subjects.js';
-import { Checks, type HealthFinding } from './checks.js';
+import { Checks, type HealthFinding, type HealthWarning } from './checks.js';
 import { now, sleep, within } from './timers.js';
 import { typeArguments } from './type-files.js';
 import { RunningWorker, type Worker } from './worker.js';
@@ -58,6 +71,8 @@ export interface SubscribeOptions {
    * never inherits the publisher's context. Default: false, and true for the decorator.
    */
   retry?: boolean | RetryOptions;
+  /** The time limit of each call; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
+  timeoutMs?: number;
 }
 
 export interface Health {
@@ -72,19 +87,26 @@ export interface Health {
   /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
   lostEvents?: { firstSequence: string; lastSequence: string };
   /**
-   * The problems that `trilha status` finds in the log, except dead letters, and the checks that could not run; absent
-   * when there are none.
+   * The problems that `trilha status` finds in the log and in the outboxes that this bus installs or relays, and the checks
+   * that could not run; absent when there are none. The log's pending dead letters are only counted.
    * Restarting this process would not repair them, so they do not change the status.
    */
   findings?: HealthFinding[];
+  /** The warnings of the same checks; absent when there are none. */
+  warnings?: HealthWarning[];
+  /** The dead messages of those outboxes; absent when there are none. */
+  deadMessages?: number;
 }
 
 const REPLAY_EVENTS_MAX = 100_000;
+const DEAD_LETTERS_PAGE_MAX = 500;
+/** The part of a drain that is left when signals abort, so that handlers can clean up. */
+const ABORT_SHARE = 0.1;
 const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
 const CONSUMER_START_WAIT_MS = 10_000;
 
-const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true, retry: true };
+const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true, retry: true, timeoutMs: true };
 const AUDITED: OptionNames<Audited> = { user: true, reason: true };
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true,
@@ -186,7 +208,7 @@ export class EventBus {
   /** @internal Starts the subscriptions that Kafka feeds, and gives their groups a moment to form. */
   async startKafka(): Promise<void> {
     this.bootstrapping = false;
-    if (this.#session.closing) return;
+    if (this.#session.closing || !this.#session.runsConsumers) return;
     const consumers = this.#kafka
       .take()
       .map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
@@ -235,13 +257,17 @@ export class EventBus {
     requireText('tipo', tipo);
     requireText('colonia', colonia);
     if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
+    const { timeoutMs } = options;
+    checkMilliseconds('timeoutMs', timeoutMs ?? 0);
+    const attempts = retryOf(options.retry)?.attempts;
     if (this.#session.isFedFromKafka(colonia, tipo)) {
+      if (options.inheritContext) this.#warnOfValue(`${colonia} reads from Kafka, so inheritContext has no effect`);
       const later: Handler = (event, delivery) =>
         starting?.()?.then(() => manipulador(event, delivery)) ?? manipulador(event, delivery);
       this.#kafka.add(
         colonia,
         tipo,
-        Object.defineProperty(later, 'name', { value: manipulador.name }),
+        { handler: Object.defineProperty(later, 'name', { value: manipulador.name }), timeoutMs },
         retryOf(options.retry),
       );
       if (!this.bootstrapping)
@@ -264,6 +290,8 @@ export class EventBus {
           const event = parsed as EventoConsultado;
           return {
             handler: manipulador,
+            timeoutMs,
+            attempts,
             value: event,
             colonia,
             eventId: event.event_id,
@@ -278,6 +306,10 @@ export class EventBus {
     this.#session.subscribedTypes.add(tipo);
   }
 
+  #warnOfValue(message: string): void {
+    this.#session.warnOnce('call.value_ignored', message);
+  }
+
   /** Not an error, since the type may be registered later. */
   async #warnOfUnknownType(tipo: string): Promise<void> {
     if (await this.#session.job('isKnownType', { tipo }).catch(() => true)) return;
@@ -287,7 +319,9 @@ export class EventBus {
 
   /** @internal Ends an application's start. A consumer that is slow to start does not hold the application back. */
   async startConsumers(all: ConsumerOptions[]): Promise<void> {
-    const consumers = all.map((options) => this.#track(new RunningConsumer(this.#session, options)));
+    const consumers = (this.#session.runsConsumers ? all : []).map((options) =>
+      this.#track(new RunningConsumer(this.#session, options)),
+    );
     // started() logs what it waits for.
     const started = (consumer: RunningConsumer): Promise<void> => within(CONSUMER_START_WAIT_MS, consumer.started());
     const types = [...this.#session.subscribedTypes];
@@ -299,6 +333,7 @@ export class EventBus {
     if (Object.hasOwn(filtros ?? {}, 'tenant_id'))
       throw invalidArgument('consultarEventos has no filter tenant_id: use searchEvents({ tenant_id, where: {} })');
     refuseUnknownOptions('consultarEventos', filtros, EVENT_FILTERS);
+    this.#session.warnOfIgnoredValues('consultarEventos', filtros);
     for (const name of ['limite', 'sequence_fim'] as const) {
       // To C, 0 means that the filter is absent.
       if (/^0+$/.test(String(filtros[name]))) throw invalidArgument(`${name} must be at least 1`);
@@ -433,6 +468,11 @@ export class EventBus {
    * One process of a colony has the lease, and the others stand by. Resolves when the cursor exists.
    */
   async consume<T extends string>(options: ConsumerOptions<T>): Promise<Worker> {
+    if (!this.#session.runsConsumers) {
+      const message = `the consumer of ${options?.colonia} is not started, because the bus has consumers: false`;
+      this.#session.warnOnce('consumer.disabled', message);
+      return { done: Promise.resolve(), stop: () => Promise.resolve() };
+    }
     const consumer = this.#track(new RunningConsumer(this.#session, options as unknown as ConsumerOptions));
     try {
       await consumer.started();
@@ -459,6 +499,9 @@ export class EventBus {
   /** Returns one page of dead letters of any status, by id. */
   async listDeadLetters(filter: DeadLetterFilter = {}): Promise<DLQEntrada[]> {
     refuseUnknownOptions('listDeadLetters', filter, DEAD_LETTER_FILTERS);
+    this.#session.warnOfIgnoredValues('listDeadLetters', filter);
+    if (Number(filter.limite) > DEAD_LETTERS_PAGE_MAX)
+      this.#warnOfValue(`listDeadLetters returns at most ${DEAD_LETTERS_PAGE_MAX} at once: continue with afterId`);
     return reviveRows(await this.#session.job('queryDeadLetters', filter));
   }
 
@@ -466,6 +509,18 @@ export class EventBus {
   async retryDeadLetter(id: number | bigint, by: Audited): Promise<void> {
     this.#session.warnOfUnknownMembers('retryDeadLetter', by, AUDITED);
     await this.#session.job('retryDeadLetter', { id, user: by?.user, reason: by?.reason });
+  }
+
+  /** Returns one page of an outbox's dead messages, without their payloads. */
+  listDeadMessages(filter: DeadMessageFilter = {}): Promise<DeadMessage[]> {
+    return listDeadMessages(this.#session, filter);
+  }
+
+  /** Makes a dead outbox message due again, with new attempts. On PostgreSQL the login needs the operator duty. */
+  async retryDeadMessage(message: DeadMessageId, by: Audited): Promise<void> {
+    this.#session.warnOfUnknownMembers('retryDeadMessage', by, AUDITED);
+    await retryDeadMessage(this.#session, message, by);
+    for (const relay of this.relays) relay.wake();
   }
 
   /** Registers event types, all or none, as the option `types` does. */
@@ -479,9 +534,13 @@ export class EventBus {
     await this.#session.job('configureArchive', options);
   }
 
-  /** Gives one colony's handlers a time limit of their own; 0: none. */
+  /** Gives one colony's handlers a time limit of their own; 0: none. A handler's `timeoutMs` takes precedence. */
   setHandlerTimeout(colonia: string, timeoutMs: number): void {
     requireText('colonia', colonia);
+    if (timeoutMs === undefined || timeoutMs === null)
+      this.#warnOfValue(`setHandlerTimeout got no time, so ${colonia} has no limit`);
+    if (this.relays.some((relay) => relay.serves(colonia)))
+      this.#warnOfValue(`setHandlerTimeout does not apply to the outbox destination '${colonia}': use its timeoutMs`);
     this.#session.setHandlerTimeout(colonia, timeoutMs);
   }
 
@@ -499,6 +558,7 @@ export class EventBus {
   #track<T extends RunningWorker>(worker: T): T {
     for (const other of this.#workers)
       if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
+    for (const other of this.#workers) if (!other.ended && !other.stopping) worker.warnOfRival?.(other);
     this.#workers.add(worker);
     worker.done.then(
       () => this.#workers.delete(worker),
@@ -511,9 +571,9 @@ export class EventBus {
   async health(timeoutMs = 2000): Promise<Health> {
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
-      const [statistics, findings] = await Promise.all([
+      const [statistics, results] = await Promise.all([
         within(timeoutMs, this.obterEstatisticasDLQ()),
-        (this.#checks ??= new Checks(this.#session)).findings(timeoutMs / 2),
+        (this.#checks ??= new Checks(this.#session)).results(timeoutMs / 2),
       ]);
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
@@ -522,9 +582,9 @@ export class EventBus {
         pendingPublishes: publishes,
         pendingDeliveries: deliveries,
         pendingDeadLetters: statistics.total_pendentes,
+        ...results,
       };
       if (retrying > 0) counts.retrying = retrying;
-      if (findings.length > 0) counts.findings = findings;
       if (lostFirst !== undefined && lostLast !== undefined)
         counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
@@ -545,6 +605,7 @@ export class EventBus {
    * durable consumers have caught up. It does not wait for outbox messages that a relay has not claimed yet.
    */
   async waitForDeliveries(timeoutMs = 10_000): Promise<void> {
+    if (typeof timeoutMs !== 'number') this.#warnOfValue('waitForDeliveries ignores a time limit that is not a number');
     const deadline = now() + timeoutMs;
     for (let pause = 0; !(await this.#isIdle()); pause = Math.min(pause + 1, IDLE_POLL_MAX_MS)) {
       if (now() >= deadline) {
@@ -575,11 +636,24 @@ export class EventBus {
     return this.#session.quiet && last === (await this.obterMaiorSequence()) && this.#session.quiet;
   }
 
-  /** @internal Stops consumers and relays and waits for the work in progress, but still accepts publishes. */
-  async quiesce(timeoutMs: number): Promise<void> {
+  /**
+   * @internal Stops consumers and relays and waits for the work in progress, but still accepts publishes.
+   *
+   * Shortly before the time ends it aborts their signals, and in the `last` drain those of subscribers too.
+   */
+  async quiesce(timeoutMs: number, last = false): Promise<void> {
     const deadline = now() + timeoutMs;
+    let abortAt = deadline - timeoutMs * ABORT_SHARE;
     const waitFor = async (condition: () => boolean): Promise<boolean> => {
-      for (; !condition(); await sleep(1)) if (now() >= deadline) return false;
+      for (; !condition(); await sleep(1)) {
+        const time = now();
+        if (time >= abortAt) {
+          abortAt = Infinity;
+          this.#session.interrupt(last);
+        } else if (time >= deadline) {
+          return false;
+        }
+      }
       return true; // not tested again: other threads may have made it false since
     };
     const workers = [...this.#workers];

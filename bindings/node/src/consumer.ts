@@ -1,11 +1,12 @@
 // Durable consumers. To add an option: declare it here, list it in CONSUMER_OPTIONS, and read it in native/bus.c.
 import { type ConcurrencyOptions, checkConcurrency } from './concurrency.js';
 import type { Delivery } from './delivery.js';
-import type { Handler } from './dispatcher.js';
+import type { Handler } from './running-delivery.js';
 import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
-import { type RetryOptions, retryArguments } from './retry.js';
+import { checkMilliseconds } from './options.js';
+import { type RetryOptions, retryArguments, retryOf } from './retry.js';
 import type { Session } from './session.js';
 import { sleep } from './timers.js';
 import { RunningWorker } from './worker.js';
@@ -40,6 +41,8 @@ export interface ConsumerOptions<T extends string = string> extends ConcurrencyO
    * while the consumer stops is left to the next process. Default: false.
    */
   retry?: boolean | RetryOptions;
+  /** The time limit of each call; 0: none. Default: the colony's, or the bus's `handlerTimeoutMs`. */
+  timeoutMs?: number;
   /** Attempts of a dead letter, by reprocessing, before it is 'failed_permanent'. Default: the bus's `maxAttempts`. */
   maxAttempts?: number;
   /** End after catching up with the log. */
@@ -62,6 +65,7 @@ const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
   because: true,
   leaseMs: true,
   retry: true,
+  timeoutMs: true,
   maxAttempts: true,
   once: true,
 };
@@ -73,10 +77,16 @@ const HANDLER_NAME_MAX = 255;
 const POLL_MAX_MS = 250;
 const SLOW_START_MS = 5000;
 const DUE_PAGE = 20;
+const TOMBSTONE_TYPE = 'trilha.titular_apagado';
 
 /** @internal */
 export function handlerName(handler: Handler): string | undefined {
   return [...String(handler.name)].slice(0, HANDLER_NAME_MAX).join('') || undefined;
+}
+
+function warnOfMissingAggregate(session: Session, colonia: string, tipo: string): void {
+  const message = `the consumer of ${colonia} is concurrent, and an event of ${JSON.stringify(tipo)} has no aggregate, so it keeps order only with events of its correlation id: publish with aggregate_type and aggregate_key, or set orderBy`;
+  session.warnOnce('consumer.aggregate_missing', message, { colonia, tipo });
 }
 
 /** @internal */
@@ -87,13 +97,17 @@ export class RunningConsumer extends RunningWorker {
 
   constructor(session: Session, options: ConsumerOptions) {
     refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
-    const { handler: single, batchHandler, retry, ...rest } = options;
+    const { handler: single, batchHandler, retry, timeoutMs, ...rest } = options;
     const handler = single ?? batchHandler;
     if (typeof handler !== 'function' || (single !== undefined && batchHandler !== undefined)) {
       throw invalidArgument('consume needs one function: handler or batchHandler');
     }
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
     checkConcurrency(options);
+    checkMilliseconds('timeoutMs', timeoutMs ?? 0);
+    session.warnOfIgnoredValues('consume', rest);
+    const attempts = retryOf(retry)?.attempts;
+    let checksAggregate = (options.concurrency ?? 1) > 1 && options.orderBy === undefined;
     const batches = batchHandler !== undefined;
     const startupSequence = (options as { [STARTUP_SEQUENCE]?: bigint })[STARTUP_SEQUENCE];
     super(
@@ -111,8 +125,14 @@ export class RunningConsumer extends RunningWorker {
         const events = (parsed as unknown[]).map(reviveEvent);
         const last = events[events.length - 1];
         const only = events.length === 1 ? last : undefined;
+        if (checksAggregate && !last.aggregate_key && last.tipo !== TOMBSTONE_TYPE) {
+          checksAggregate = false;
+          warnOfMissingAggregate(session, rest.colonia, last.tipo);
+        }
         return {
           handler,
+          timeoutMs,
+          attempts,
           value: batches ? events : last,
           colonia: rest.colonia,
           eventId: only?.event_id ?? null,
@@ -124,6 +144,18 @@ export class RunningConsumer extends RunningWorker {
     this.#session = session;
     this.#options = { ...rest, tipos: [...options.tipos] };
     this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
+  }
+
+  /** Consumers of the log exclude each other if they have the same group, or a type in common. */
+  override warnOfRival(other: RunningWorker): void {
+    if (!(other instanceof RunningConsumer) || this.#fromKafka || other.#fromKafka) return;
+    const { colonia, grupo, tipos } = this.#options;
+    if (other.#options.colonia !== colonia) return;
+    const sharesType = tipos.some((tipo) => other.#options.tipos.includes(tipo));
+    if (!sharesType && (grupo ?? '') !== (other.#options.grupo ?? '')) return;
+    const fix = sharesType ? 'give each a colony' : 'list all types in one consume(), or give each a grupo';
+    const message = `this bus has two consumers of ${colonia}, and one is not called while the other runs: ${fix}`;
+    this.#session.warnOnce('consumer.duplicated', message, { colonia });
   }
 
   /** Undefined while a type has no cursor, or the consumer group no partition. With `orStandingBy`, it is enough that

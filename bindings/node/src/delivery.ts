@@ -16,7 +16,10 @@ export interface Delivery {
   /** From 1. */
   readonly attempt: number;
   readonly traceparent: string | undefined;
-  /** Aborted at the time limit, and when a shutdown stops waiting. The handler's result is ignored from then on. */
+  /**
+   * Aborted at the time limit, and when a shutdown stops waiting. A handler that has read `signal` is then taken to have
+   * given up, even if it returns normally.
+   */
   readonly signal: AbortSignal;
   /**
    * Moves a durable consumer's cursor inside your PostgreSQL transaction, so that it commits with the effect.
@@ -31,6 +34,9 @@ export type ManipuladorEvento<P = Payload> = (evento: EventoConsultado<P>, deliv
 
 /** Runs around each call of a handler. It must call `next`, which settles as the handler does. */
 export type AroundDelivery = (delivery: Delivery, next: () => Promise<void>) => unknown;
+
+/** Gets what a handler threw, or the TrilhaError of its time limit. `handler` is a name such as 'Billing.bill'. */
+export type HandlerErrorHook = (error: unknown, context: { handler: string; delivery: Delivery }) => unknown;
 
 /** @internal */
 export const deliveries = new AsyncLocalStorage<Delivery | undefined>();

@@ -1,108 +1,33 @@
 // Runs handlers in the order that C prescribes, and reports their results.
 import { AsyncResource } from 'node:async_hooks';
 import { completeAround, completionOf } from './completion.js';
-import { type AroundDelivery, type Delivery, type Query, deliveries } from './delivery.js';
-import type { TrilhaError } from './errors.js';
+import { type AroundDelivery, type Delivery, deliveries } from './delivery.js';
+import { TrilhaError } from './errors.js';
 import { failureOf } from './failure.js';
+import { LateCall, LateCalls } from './late-calls.js';
 import type { Arguments } from './native.js';
 import { PendingTable } from './pending.js';
+import type { DeliveryOwner, RunningDelivery, Subject } from './running-delivery.js';
+import { StartQueue } from './start-queue.js';
+import { now, within } from './timers.js';
 import { withTrace } from './tracing.js';
 
-export type Handler = (subject: never, delivery: Delivery) => unknown;
+export type { RunningDelivery };
 
-export interface Acknowledger {
+/** A retry's time limit while it waits is this much longer than the wait, in case the event loop is busy then. */
+const WAIT_MARGIN_MS = 30_000;
+const WAIT_MAX_MS = 3_600_000;
+
+export interface Acknowledger extends DeliveryOwner {
   readonly aroundDelivery: AroundDelivery | undefined;
-  warnOnce(name: string, message: string): void;
-  ack(delivery: number, failure?: Arguments): void;
-  receipt(delivery: number): [sql: string, parameter: string];
-}
-
-/** What a delivery's JSON turned out to be. */
-export interface Subject {
-  handler: Handler;
-  value: unknown;
-  colonia: string;
-  eventId: string | null;
-  correlationId: string | null;
-  tracestate?: string;
-  /** The handler starts when this has resolved. */
-  notBefore?: Promise<void>;
-}
-
-type Tenanted = { tenant_id?: string } | undefined;
-
-export class RunningDelivery implements Delivery {
-  readonly colonia: string;
-  readonly event_id: string | null;
-  readonly correlacao_id: string | null;
-  readonly tenant_id: string | undefined;
-  readonly attempt: number;
-  readonly traceparent: string | undefined;
-  readonly #owner: Acknowledger;
-  readonly #id: number;
-  readonly #depth: number;
-  readonly #mixedTenants: boolean;
-  #controller: AbortController | undefined;
-
-  constructor(owner: Acknowledger, id: number, subject: Subject, attempt: number, depth: number, traceparent?: string) {
-    this.colonia = subject.colonia;
-    this.event_id = subject.eventId;
-    this.correlacao_id = subject.correlationId;
-    const value = subject.value as Tenanted | Tenanted[];
-    const tenant = (Array.isArray(value) ? value[0] : value)?.tenant_id;
-    this.#mixedTenants = Array.isArray(value) && value.some((event) => event?.tenant_id !== tenant);
-    this.tenant_id = this.#mixedTenants ? undefined : tenant;
-    this.attempt = attempt;
-    this.traceparent = traceparent;
-    this.#owner = owner;
-    this.#id = id;
-    this.#depth = depth;
-  }
-
-  get signal(): AbortSignal {
-    return (this.#controller ??= new AbortController()).signal;
-  }
-
-  // A property, so that a handler can take it out of its argument: `(event, { confirm }) => ...`.
-  get confirm(): (query: Query) => Promise<void> {
-    return async (query) => {
-      this.#controller?.signal.throwIfAborted();
-      const [sql, parameter] = this.#owner.receipt(this.#id);
-      await query(sql, [parameter]);
-    };
-  }
-
-  get depth(): number {
-    return this.#depth;
-  }
-
-  /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */
-  inheritedTenant(): string | undefined {
-    if (this.#mixedTenants) {
-      const message = `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`;
-      this.#owner.warnOnce('delivery.tenant_ambiguous', message);
-    }
-    return this.tenant_id === 'default' ? undefined : this.tenant_id;
-  }
-
-  abort(reason: TrilhaError): void {
-    (this.#controller ??= new AbortController()).abort(reason);
-  }
-
-  /** The arguments that make this delivery the parent of a publish. Its id means nothing to another bus. */
-  asParent(publisher: Acknowledger): object {
-    return {
-      parentDelivery: publisher === this.#owner ? this.#id : 0,
-      parentDepth: this.#depth,
-      parentEventId: this.event_id,
-      parentCorrelationId: this.correlacao_id,
-      parentTraceparent: this.traceparent,
-    };
-  }
+  /** False: the delivery was abandoned before. */
+  ack(delivery: number, failure?: Arguments): boolean;
+  withdraw(delivery: number): void;
 }
 
 interface Task {
   id: number;
+  receiver: number;
   subject: Subject;
   delivery: RunningDelivery;
   /** The asynchronous context of the publisher, in which a subscriber runs. */
@@ -111,6 +36,11 @@ interface Task {
   queue: Queue | undefined;
   next: Task | undefined;
   abandoned: boolean;
+  called: boolean;
+  /** Once its call has passed the limit. */
+  late: LateCall | undefined;
+  /** Ends its wait for a late call. */
+  wake: (() => void) | undefined;
 }
 
 /** The deliveries of one colony's subscriptions. */
@@ -134,7 +64,10 @@ function callWithHook(task: Task): unknown {
 function call(task: Task): unknown {
   const { notBefore } = task.subject;
   if (notBefore === undefined) return callWithHook(task);
-  return notBefore.then(() => (task.abandoned ? undefined : callWithHook(task)));
+  return notBefore.then(() => {
+    task.delivery.beginOrThrow(task.subject);
+    return callWithHook(task);
+  });
 }
 
 function callTraced(task: Task): unknown {
@@ -152,25 +85,58 @@ function invoke(task: Task): unknown {
   );
 }
 
+function reported(task: Task, thrown: unknown): Arguments {
+  const failure = failureOf(thrown); // first, since the hook may change the error
+  task.delivery.reportFailure(thrown);
+  return failure;
+}
+
+/** The events of a batch that fails are always delivered again. */
+function isLastAttempt({ subject: { value, attempts = 1 }, delivery }: Task): boolean {
+  return delivery.attempt >= attempts && !(Array.isArray(value) && value.length > 1);
+}
+
 export class Dispatcher {
   readonly #owner: Acknowledger;
   readonly #queues = new Map<number, Queue>();
   readonly #tasks = new PendingTable<Task>();
+  readonly #starts = new StartQueue<Task>((task) => this.#start(task));
+  readonly #lateCalls = new LateCalls();
 
   constructor(owner: Acknowledger) {
     this.#owner = owner;
   }
 
-  /** Deliveries with the same queue number run one at a time; those with 0 start at once. */
-  add(id: number, queueNumber: number, subject: Subject, delivery: RunningDelivery, publisher?: AsyncResource): void {
+  /** Deliveries with the same queue number run one at a time; those with 0 are independent. */
+  add(
+    id: number,
+    receiver: number,
+    queueNumber: number,
+    subject: Subject,
+    delivery: RunningDelivery,
+    publisher?: AsyncResource,
+  ): void {
     let queue = this.#queues.get(queueNumber);
     if (queue === undefined && queueNumber !== 0) {
       this.#queues.set(queueNumber, (queue = { first: undefined, last: undefined, running: undefined, closed: false }));
     }
     const hook = this.#owner.aroundDelivery;
-    const task: Task = { id, subject, delivery, publisher, hook, queue, next: undefined, abandoned: false };
+    const task: Task = {
+      id,
+      receiver,
+      subject,
+      delivery,
+      publisher,
+      hook,
+      queue,
+      next: undefined,
+      abandoned: false,
+      called: false,
+      late: undefined,
+      wake: undefined,
+    };
     this.#tasks.add(task);
-    if (queue === undefined) return this.#start(task);
+    if (queue === undefined) return this.#starts.add(task);
     if (queue.last === undefined) queue.first = task;
     else queue.last.next = task;
     queue.last = task;
@@ -181,12 +147,29 @@ export class Dispatcher {
     return this.#tasks.values().map(({ delivery }) => delivery);
   }
 
+  /** Aborts the signals of the consumers' and relays' calls, and with `subscribers` those of running subscribers too. */
+  interrupt(subscribers: boolean): void {
+    const message = 'the application is shutting down';
+    const reason = new TrilhaError({ code: 'ASYNC_CLOSED', kind: 'cancelled', message });
+    for (const task of this.#tasks.values()) {
+      if (task.queue !== undefined && !(subscribers && task.queue.running === task)) continue;
+      task.delivery.abort(reason);
+      task.wake?.();
+    }
+  }
+
   abandon(id: number, reason: TrilhaError): void {
     const task = this.#tasks.get(id);
     if (task === undefined) return;
     this.#tasks.delete(id);
     task.abandoned = true;
-    task.delivery.abort(reason);
+    task.wake?.();
+    if (task.called && reason.code === 'HANDLER_TIMED_OUT') {
+      this.#noteLate(task);
+      task.delivery.timeOut();
+    } else {
+      task.delivery.abort(reason);
+    }
     if (task.queue === undefined) return;
     // A shutdown abandons the deliveries behind this one too, but says so only in later items.
     task.queue.closed ||= reason.code === 'ASYNC_CLOSED';
@@ -210,7 +193,32 @@ export class Dispatcher {
     }
   }
 
+  #noteLate(task: Task): void {
+    task.late = new LateCall(task.delivery.limitMs);
+    if (isLastAttempt(task)) this.#lateCalls.forget(task);
+    else this.#lateCalls.add(task, task.late);
+  }
+
   #start(task: Task): void {
+    if (task.abandoned) return;
+    const earlier = this.#lateCalls.find(task);
+    if (earlier?.state === 'succeeded') this.#finish(task);
+    else if (earlier !== undefined && !task.delivery.aborted) void this.#startAfter(earlier, task);
+    else if (task.delivery.begin(task.subject)) this.#call(task);
+    else if (task.delivery.aborted) this.#withdraw(task);
+    // Otherwise C has abandoned it, and abandon() follows.
+  }
+
+  async #startAfter(earlier: LateCall, task: Task): Promise<void> {
+    const waitMs = Math.min(Math.max(1, Math.ceil(earlier.hungAt - now())), WAIT_MAX_MS);
+    if (this.#owner.begin(task.id, waitMs + WAIT_MARGIN_MS) === undefined) return;
+    await within(waitMs, Promise.race([earlier.ended, new Promise<void>((resolve) => (task.wake = resolve))]));
+    this.#start(task);
+    if (task.queue !== undefined) this.#advance(task.queue);
+  }
+
+  #call(task: Task): void {
+    task.called = true;
     let failure: Arguments | undefined;
     try {
       const { publisher } = task;
@@ -218,12 +226,12 @@ export class Dispatcher {
       if (typeof (result as PromiseLike<unknown> | undefined)?.then === 'function') {
         Promise.resolve(result).then(
           () => this.#settled(task),
-          (thrown) => this.#settled(task, failureOf(thrown)),
+          (thrown) => this.#settled(task, reported(task, thrown)),
         );
         return;
       }
     } catch (thrown) {
-      failure = failureOf(thrown);
+      failure = reported(task, thrown);
     }
     this.#finish(task, failure);
   }
@@ -234,8 +242,28 @@ export class Dispatcher {
   }
 
   #finish(task: Task, failure?: Arguments): void {
+    const { delivery } = task;
+    const succeeded = failure === undefined && delivery.lateResultCounts;
+    if (delivery.aborted && !task.abandoned && !succeeded) return this.#withdraw(task);
+    this.#remove(task);
+    if (this.#owner.ack(task.id, failure)) {
+      if (failure === undefined || isLastAttempt(task)) this.#lateCalls.forget(task);
+      return;
+    }
+    // Synchronous work passes its limit and ends before abandon() can be called.
+    if (task.called && !task.abandoned) this.#noteLate(task);
+    task.late?.end(succeeded);
+    if (task.late !== undefined && succeeded) this.#owner.failures.reportLateSuccess(delivery, !isLastAttempt(task));
+  }
+
+  /** A shutdown is no fault of the handler, so it uses no attempt. */
+  #withdraw(task: Task): void {
+    this.#remove(task);
+    this.#owner.withdraw(task.id);
+  }
+
+  #remove(task: Task): void {
     this.#tasks.delete(task.id);
-    this.#owner.ack(task.id, failure);
     if (task.queue?.running === task) task.queue.running = undefined;
   }
 }

@@ -5,6 +5,7 @@ export type { RetryOptions } from './retry.js';
 export {
   type AroundDelivery,
   type Delivery,
+  type HandlerErrorHook,
   type ManipuladorEvento,
   type Query,
   currentDelivery,
@@ -58,4 +59,5 @@ export type {
   SubjectSource,
 } from './subjects.js';
 export type { Worker } from './worker.js';
-export type { HealthFinding } from './checks.js';
+export type { HealthFinding, HealthWarning } from './checks.js';
+export type { DeadMessage, DeadMessageFilter, DeadMessageId } from './dead-messages.js';

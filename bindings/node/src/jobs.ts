@@ -25,6 +25,8 @@ class Semaphore {
 }
 
 const QUERIES_MAX = 8;
+/** Checks of an outbox that does not answer must not use up the queries' threads. */
+const CHECKS_MAX = 8;
 const REDELIVERIES_MAX = 32;
 /** These wait for handlers, which may need a query to finish: they must not use up the queries' threads. */
 const REDELIVERIES = ['reprocess', 'redeliver'];
@@ -40,6 +42,7 @@ export class Jobs {
   readonly #handle: Handle;
   readonly #queries = new Semaphore(QUERIES_MAX);
   readonly #redeliveries = new Semaphore(REDELIVERIES_MAX);
+  readonly #checks = new Semaphore(CHECKS_MAX);
   readonly #running = new Map<number, Running>();
   #lastToken = 0;
   #unfinished = 0;
@@ -62,7 +65,11 @@ export class Jobs {
 
   async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
     const flat = ['job', job, ...toArguments(options)];
-    const threads = REDELIVERIES.includes(job) ? this.#redeliveries : this.#queries;
+    const threads = REDELIVERIES.includes(job)
+      ? this.#redeliveries
+      : job === 'checkHealth'
+        ? this.#checks
+        : this.#queries;
     this.#unfinished++;
     try {
       await threads.acquire();

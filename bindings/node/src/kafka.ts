@@ -1,6 +1,6 @@
 // Kafka between services: the settings, and subscriptions that are fed from a consumer group.
 import type { ConsumerOptions } from './consumer.js';
-import type { Handler } from './dispatcher.js';
+import type { LimitedHandler } from './running-delivery.js';
 import { TrilhaError } from './errors.js';
 import { fanOut } from './fan-out.js';
 import type { RetryOptions } from './retry.js';
@@ -37,13 +37,13 @@ export function kafkaSettings(option: KafkaSettings | undefined): string | undef
  * A consumer passes the types that it does not have. One that started before all were known would lose the others' backlog.
  */
 export class KafkaSubscriptions {
-  readonly #colonies = new Map<string, Map<string, Handler[]>>();
+  readonly #colonies = new Map<string, Map<string, LimitedHandler[]>>();
   /** One consumer has one backoff: that of the colony's subscription with the most attempts. */
   readonly #retries = new Map<string, RetryOptions>();
   readonly #started = new Set<string>();
 
-  add(colonia: string, tipo: string, handler: Handler, retry?: RetryOptions): void {
-    const types = this.#colonies.get(colonia) ?? new Map<string, Handler[]>();
+  add(colonia: string, tipo: string, handler: LimitedHandler, retry?: RetryOptions): void {
+    const types = this.#colonies.get(colonia) ?? new Map<string, LimitedHandler[]>();
     if (this.#started.has(colonia) && !types.has(tipo)) {
       throw new TrilhaError({
         code: 'KAFKA_SUBSCRIPTION_LATE',

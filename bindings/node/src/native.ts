@@ -74,7 +74,9 @@ export interface Addon {
   setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
   wakeRelay(handle: Handle, token: number): void;
   stop(handle: Handle, id: number): Failure | undefined;
-  ack(handle: Handle, delivery: number, failure?: Arguments): void;
+  begin(handle: Handle, delivery: number, timeoutMs: number): number | undefined;
+  withdraw(handle: Handle, delivery: number): void;
+  ack(handle: Handle, delivery: number, failure?: Arguments): boolean;
   receipt(handle: Handle, delivery: number): [sql: string, parameter: string] | Failure;
   counts(handle: Handle): Counts | Failure;
   endRetries(handle: Handle): void;

@@ -1,5 +1,5 @@
 // The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
-import type { AroundDelivery } from './delivery.js';
+import type { AroundDelivery, HandlerErrorHook } from './delivery.js';
 import type { TypeVersion } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
@@ -68,7 +68,7 @@ export interface BusOptions {
   types?: TypeSource;
   /** Create or upgrade the store's tables. Default: false. */
   migrate?: boolean;
-  /** The time limit of each call of a handler; 0: none. Default: 30,000. */
+  /** The time limit of each call of a handler that has no `timeoutMs`; 0: none. Default: 30,000. It never shortens a relay's. */
   handlerTimeoutMs?: number;
   /** How long close() waits for handlers and queued publishes. Default: 10,000. */
   shutdownTimeoutMs?: number;
@@ -100,6 +100,10 @@ export interface BusOptions {
   archive?: ArchiveOptions;
   /** Runs around each call of a subscriber's, consumer's or relay's handler, for example to enter a tenant's context. */
   aroundDelivery?: AroundDelivery;
+  /** Called for every failed call of a handler, with the unredacted error. It is not awaited, and changes no outcome. */
+  onHandlerError?: HandlerErrorHook;
+  /** False: this instance starts no durable consumer, and leaves their events to other instances. Default: true. */
+  consumers?: boolean;
   /** Acknowledge a publish before it is on disk. For tests only. */
   unsafeNoFsync?: boolean;
 }
@@ -136,6 +140,8 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   kafka: true,
   archive: true,
   aroundDelivery: true,
+  onHandlerError: true,
+  consumers: true,
   unsafeNoFsync: true,
 };
 
@@ -159,9 +165,9 @@ export function openArguments(options: BusOptions): object {
   refuseUnknownOptions('archive', options.archive ?? {}, ARCHIVE_OPTIONS);
   const level = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
-  if (typeof (options.logger ?? Function) !== 'function') throw invalidArgument('logger must be a function');
-  if (typeof (options.aroundDelivery ?? Function) !== 'function')
-    throw invalidArgument('aroundDelivery must be a function');
+  for (const name of ['logger', 'aroundDelivery', 'onHandlerError'] as const)
+    if (typeof (options[name] ?? Function) !== 'function') throw invalidArgument(`${name} must be a function`);
+  if (typeof (options.consumers ?? true) !== 'boolean') throw invalidArgument('consumers must be true or false');
   if (options.store === '' || (hasUnsetStore(options) && process.env.NODE_ENV === 'production')) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",
@@ -184,14 +190,15 @@ export function openArguments(options: BusOptions): object {
     TRILHA_KAFKA: kafkaSettings(options.kafka),
     logger: undefined,
     aroundDelivery: undefined,
+    onHandlerError: undefined,
     level,
   };
 }
 
-/** @internal One line: the message, then the name and the fields. */
-export function formatDiagnostic({ name, message, fields }: Diagnostic): string {
+/** @internal One line: the message, then the name and the fields. A stack follows on lines of its own. */
+export function formatDiagnostic({ name, message, fields: { stack, ...fields } }: Diagnostic): string {
   const pairs = Object.entries(fields).map(
     ([key, value]) => ` ${key}=${value !== null && /^[\w.:@/-]+$/.test(value) ? value : JSON.stringify(value)}`,
   );
-  return `${message} [${name}${pairs.join('')}]`;
+  return `${message} [${name}${pairs.join('')}]${stack ? `\n${stack}` : ''}`;
 }

@@ -3,6 +3,7 @@ import type { Delivery } from './delivery.js';
 import { type Payload, withToJson } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { relayLimits } from './relay-limits.js';
 import type { Session } from './session.js';
 import { RunningWorker, type Worker } from './worker.js';
 
@@ -64,9 +65,11 @@ export interface RelayOptions extends OutboxLocation {
   maxLanesPerTenant?: number;
   /** Default: 16. */
   messagesPerLease?: number;
-  /** The time limit of one call of a handler. Default: 30,000. */
+  /** The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes. */
   timeoutMs?: number;
-  /** Must exceed timeoutMs by more than 5,000. Default: timeoutMs plus 20,000. */
+  /** The time limits of single destinations, in place of `timeoutMs`. */
+  timeoutsMs?: Record<string, number>;
+  /** Must exceed the longest time limit by more than 5,000. Default: that limit plus 20,000. */
   leaseMs?: number;
   /** The longest first pause after a failure; it doubles with each attempt. Default: 1,000. */
   initialBackoffMs?: number;
@@ -100,6 +103,7 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
   maxLanesPerTenant: true,
   messagesPerLease: true,
   timeoutMs: true,
+  timeoutsMs: true,
   leaseMs: true,
   initialBackoffMs: true,
   maxBackoffMs: true,
@@ -108,9 +112,6 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
   once: true,
   credential: true,
 };
-
-const TIMEOUT_MS = 30_000;
-const LEASE_BEYOND_TIMEOUT_MS = 20_000;
 
 /** @internal The database of an outbox. */
 export function outboxUrl(session: Session, location: OutboxLocation): string {
@@ -129,6 +130,7 @@ export async function installOutbox(session: Session, options: InstallOutboxOpti
     [destinations].flat().flatMap((destination) => [pattern, destination]),
   );
   await session.job('installOutbox', { ...options, url: outboxUrl(session, options), routes });
+  session.addOutbox(outboxUrl(session, options), options.schema);
 }
 
 /** @internal */
@@ -143,7 +145,8 @@ export class RunningRelay extends RunningWorker implements Relay {
     for (const [destination, handler] of handlers) {
       if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
     }
-    const timeoutMs = options.timeoutMs || TIMEOUT_MS;
+    session.warnOfIgnoredValues('startRelay', options);
+    const { limits, sendMs, leaseMs } = relayLimits(session, options);
     const { retryDelayMs } = session.test;
     const flat = {
       ...options,
@@ -151,8 +154,9 @@ export class RunningRelay extends RunningWorker implements Relay {
       url: outboxUrl(session, options),
       handlers: undefined,
       destinations: [...handlers.keys()],
-      timeoutMs,
-      leaseMs: options.leaseMs ?? timeoutMs + LEASE_BEYOND_TIMEOUT_MS,
+      timeoutMs: sendMs,
+      timeoutsMs: undefined,
+      leaseMs,
     };
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
       const envelope = withToJson(parsed as OutboxEnvelope);
@@ -161,12 +165,15 @@ export class RunningRelay extends RunningWorker implements Relay {
       return {
         handler: handlers.get(envelope.destination) as OutboxHandler,
         value: envelope,
+        timeoutMs: limits.get(envelope.destination),
+        attempts: Infinity, // only C knows which one is the last
         colonia: envelope.destination,
         eventId: envelope.message_id,
         correlationId: envelope.correlation_id,
       };
     });
     this.#session = session;
+    session.addOutbox(flat.url, options.schema);
     this.#location = { url: flat.url, schema: options.schema };
     this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
   }
@@ -209,6 +216,18 @@ export class RunningRelay extends RunningWorker implements Relay {
         destination,
         'has a route but no handler here: its messages wait for a relay that has one',
       );
+  }
+
+  serves(destination: string): boolean {
+    return this.#destinations.includes(destination);
+  }
+
+  override warnOfRival(other: RunningWorker): void {
+    if (!(other instanceof RunningRelay) || other.outboxKey !== this.outboxKey) return;
+    for (const destination of this.#destinations.filter((own) => other.serves(own))) {
+      const message = `this bus has two relays for the destination '${destination}', and each message goes to only one: for two effects, use two destinations`;
+      this.#session.warnOnce('relay.duplicated', message, { destination });
+    }
   }
 
   wake(): void {

@@ -73,6 +73,7 @@ function condition([field, value]: [string, unknown]): string {
 /** @internal */
 export async function searchEvents(session: Session, options: SearchOptions): Promise<SearchPage> {
   refuseUnknownOptions('searchEvents', options, OPTIONS);
+  session.warnOfIgnoredValues('searchEvents', options);
   if (typeof options.where !== 'object' || options.where === null || Array.isArray(options.where)) {
     throw invalidArgument('where must be an object of fields and values');
   }

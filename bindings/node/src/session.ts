@@ -2,9 +2,11 @@
 import { AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { type AroundDelivery, deliveries } from './delivery.js';
-import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './dispatcher.js';
+import { type Acknowledger, Dispatcher } from './dispatcher.js';
 import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
+import { FailureReporter } from './failure-reporter.js';
+import { ignoredValues } from './ignored-values.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
 import {
@@ -32,8 +34,9 @@ import {
 } from './options.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
+import { RunningDelivery, type Subject } from './running-delivery.js';
 import { holdTemporaryStore } from './temporary-stores.js';
-import { clearInterval, setInterval } from './timers.js';
+import { clearInterval, setImmediate, setInterval } from './timers.js';
 import { activeTrace } from './tracing.js';
 import { typeArguments } from './type-files.js';
 
@@ -72,6 +75,12 @@ export interface Receiver {
   inheritsContext?: boolean;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
+}
+
+/** An outbox that this bus has installed or relayed. */
+export interface KnownOutbox {
+  url: string;
+  schema: string | undefined;
 }
 
 interface LaterPublishes {
@@ -122,9 +131,14 @@ function logToConsole(diagnostic: Diagnostic): void {
 export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
   readonly shutdownTimeoutMs: number;
+  readonly handlerTimeoutMs: number;
+  readonly runsConsumers: boolean;
+  readonly user: string;
+  readonly failures: FailureReporter;
   readonly aroundDelivery: AroundDelivery | undefined;
   /** @internal */
   readonly test: TestSettings;
+  readonly #outboxes = new Map<string, KnownOutbox>();
   readonly #warned = new Set<string>();
   readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };
   readonly #releaseStore: (() => void) | undefined;
@@ -149,6 +163,10 @@ export class Session implements Acknowledger {
 
   private constructor(options: BusOptions) {
     this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
+    this.handlerTimeoutMs = options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS;
+    this.runsConsumers = options.consumers ?? true;
+    this.user = options.user ?? 'unknown';
+    this.failures = new FailureReporter((diagnostic) => this.#logInOrder(diagnostic), options.onHandlerError);
     this.#store = options.store ?? 'sqlite:trilha.db';
     this.aroundDelivery = options.aroundDelivery ?? undefined;
     this.test = (options as { [TEST_SETTINGS]?: TestSettings })[TEST_SETTINGS] ?? {};
@@ -181,10 +199,11 @@ export class Session implements Acknowledger {
       throw error;
     }
     session.#open = true;
+    session.warnOfIgnoredValues('openBus', options);
     if (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
       session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
-      session.setHandlerTimeout(undefined, options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS);
+      session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
       if (options.archive) await session.job('configureArchive', options.archive);
       if (types !== undefined) await session.job('registerTypes', { ...types, user: options.user });
     } catch (error) {
@@ -197,6 +216,14 @@ export class Session implements Acknowledger {
   /** A getter, so that printing the session shows no password. */
   get store(): string {
     return this.#store;
+  }
+
+  get outboxes(): KnownOutbox[] {
+    return [...this.#outboxes.values()];
+  }
+
+  addOutbox(url: string, schema: string | undefined): void {
+    this.#outboxes.set(JSON.stringify([url, schema]), { url, schema });
   }
 
   get forwardsToKafka(): boolean {
@@ -282,6 +309,11 @@ export class Session implements Acknowledger {
     }
   }
 
+  /** Logs after the diagnostics that C queues in this turn of the event loop, which come in the next. */
+  #logInOrder(diagnostic: Diagnostic): void {
+    setImmediate(() => setImmediate(() => this.log(diagnostic)));
+  }
+
   /** Reports a caller's mistake that is not refused. */
   warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}): void {
     if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
@@ -289,7 +321,13 @@ export class Session implements Acknowledger {
     this.log({ level: 'warn', name, message, fields });
   }
 
+  warnOfIgnoredValues(call: string, options: object): void {
+    for (const problem of ignoredValues(options)) this.warnOnce('call.value_ignored', `${call} ${problem}`);
+  }
+
   warnOfUnknownMembers(call: string, given: object | undefined, known: Record<string, true>): void {
+    if (given !== undefined && typeof given !== 'object')
+      return this.warnOnce('call.value_ignored', `${call} ignores options that are not an object`);
     for (const name in given) {
       if (known[name] === true || !Object.hasOwn(given, name)) continue;
       const message = `${call} ignores the member ${JSON.stringify(name)}; it knows ${Object.keys(known).join(', ')}`;
@@ -312,20 +350,21 @@ export class Session implements Acknowledger {
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;
-      check(
-        this.#addon.publish(
-          this.#opened(),
-          id,
-          this.#rareMembers(dto),
-          tipo,
-          optionalText('origem', dto.origem),
-          json,
-          eventId,
-          version,
-          optionalText('correlacao_id', dto.correlacao_id),
-        ),
+      const parent = deliveries.getStore() as RunningDelivery | undefined;
+      const refused = this.#addon.publish(
+        this.#opened(),
+        id,
+        this.#rareMembers(dto),
+        tipo,
+        optionalText('origem', dto.origem),
+        json,
+        eventId,
+        version,
+        optionalText('correlacao_id', dto.correlacao_id),
       );
-      const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
+      if (refused !== undefined) parent?.distrustLateResult(); // the handler may not await this publish
+      check(refused);
+      const depth = (parent?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
       if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
       this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
@@ -404,8 +443,20 @@ export class Session implements Acknowledger {
     return check(this.#addon.counts(this.#opened()));
   }
 
-  ack(delivery: number, failure?: Arguments): void {
-    if (this.#open) this.#addon.ack(this.#handle, delivery, failure);
+  interrupt(subscribers: boolean): void {
+    this.#dispatcher.interrupt(subscribers);
+  }
+
+  begin(delivery: number, timeoutMs: number | undefined): number | undefined {
+    return this.#open ? this.#addon.begin(this.#handle, delivery, timeoutMs ?? -1) : undefined;
+  }
+
+  ack(delivery: number, failure?: Arguments): boolean {
+    return this.#open && this.#addon.ack(this.#handle, delivery, failure);
+  }
+
+  withdraw(delivery: number): void {
+    if (this.#open) this.#addon.withdraw(this.#handle, delivery);
   }
 
   receipt(delivery: number): [sql: string, parameter: string] {
@@ -433,7 +484,7 @@ export class Session implements Acknowledger {
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const publisher = this.#receivers.get(token)?.inheritsContext ? publishing?.context : undefined;
-        return this.#dispatcher.add(delivery, queue, subject, running, publisher);
+        return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
       }
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));

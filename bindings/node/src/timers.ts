@@ -5,7 +5,7 @@ import * as timers from 'node:timers';
 const { clearTimeout, setTimeout } = timers;
 
 /** @internal */
-export const { clearInterval, setInterval } = timers;
+export const { clearInterval, setImmediate, setInterval } = timers;
 
 /** @internal Monotonic milliseconds. */
 export const now = performance.now.bind(performance);

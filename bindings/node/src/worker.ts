@@ -15,6 +15,7 @@ export class RunningWorker implements Worker {
   readonly name: string;
   readonly token: number;
   ended = false;
+  stopping = false;
   failure: TrilhaError | undefined;
   readonly #stop: () => void;
 
@@ -45,7 +46,11 @@ export class RunningWorker implements Worker {
     ({ token: this.token, stop: this.#stop } = session.register(call, options, { read, ended }));
   }
 
+  /** Warns if another running worker of the bus takes this one's work. */
+  warnOfRival?(other: RunningWorker): void;
+
   async stop(): Promise<void> {
+    this.stopping = true;
     this.#stop();
     await this.done.catch(() => undefined);
   }

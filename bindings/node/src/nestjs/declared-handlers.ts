@@ -4,7 +4,7 @@ import type { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
 import { DEFAULT_WINDOW } from '../concurrency.js';
 import type { ConsumerOptions } from '../consumer.js';
-import type { Handler } from '../dispatcher.js';
+import type { Handler, LimitedHandler } from '../running-delivery.js';
 import { invalidArgument } from '../errors.js';
 import { fanOut } from '../fan-out.js';
 import { clearInterval, setInterval } from '../timers.js';
@@ -12,6 +12,7 @@ import {
   type DeclaredHandler,
   classOf,
   handlersOfClasses,
+  handlersOfEnhancers,
   handlersOfValues,
   ofKind,
   providersOf,
@@ -23,9 +24,10 @@ const LAZY_MODULES_POLL_MS = 500;
 function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions {
   const { colony } = members[0].declaration;
   const options: Record<string, unknown> = {};
-  const handlers = new Map<string, Handler[]>();
+  const handlers = new Map<string, LimitedHandler[]>();
   for (const { declaration, handler } of members) {
-    for (const [name, value] of Object.entries(declaration.options).filter(([, given]) => given !== undefined)) {
+    const { timeoutMs, ...shared } = declaration.options;
+    for (const [name, value] of Object.entries(shared).filter(([, given]) => given !== undefined)) {
       if (name in options && !isDeepStrictEqual(options[name], value)) {
         throw invalidArgument(
           `${handler.name} and another method of the colony '${colony}' give '${name}' different values: they share one consumer, so agree on one, or give one method a group`,
@@ -33,7 +35,10 @@ function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions
       }
       options[name] = value;
     }
-    for (const type of declaration.types) handlers.set(type, [...new Set([...(handlers.get(type) ?? []), handler])]);
+    for (const type of declaration.types) {
+      const others = handlers.get(type) ?? [];
+      if (!others.some((other) => other.handler === handler)) handlers.set(type, [...others, { handler, timeoutMs }]);
+    }
   }
   const crowded = [...handlers.keys()].find((type) => handlers.get(type)?.length !== 1);
   if (options.guarantee === 'atomic' && crowded !== undefined) {
@@ -191,6 +196,13 @@ export class DeclaredHandlers {
       if (schema === undefined ? this.outboxSchemas.size > 0 : this.outboxSchemas.has(schema)) continue;
       const missing = schema === undefined ? 'OutboxModule' : `OutboxModule with the schema '${schema}'`;
       session.warnOnce('handler.unreachable', `${handler.name} is never called: the application has no ${missing}`);
+    }
+    for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
+      if (handlersOf.has(declaration)) continue;
+      session.warnOnce(
+        'handler.unreachable',
+        `${handler.name} is never called: list its class in a module's providers`,
+      );
     }
     for (const provider of providersOf(this.#modules)) {
       const type = classOf(provider);

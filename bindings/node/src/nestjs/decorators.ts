@@ -4,10 +4,11 @@ import type { ConsumerOptions } from '../consumer.js';
 import type { Delivery } from '../delivery.js';
 import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventTypes } from '../dto.js';
 import { invalidArgument } from '../errors.js';
+import { checkMilliseconds } from '../options.js';
 
 const NOT_FOR_METHODS = ['colonia', 'tipos', 'grupo', 'handler', 'batchHandler', 'once'] as const;
 
-/** Options of the consumer that a colony's methods share. Two methods must not give one option different values. */
+/** Options of the consumer that a colony's methods share. Two methods must not give one option different values, except `timeoutMs`. */
 export interface ConsumeOptions extends Omit<ConsumerOptions, (typeof NOT_FOR_METHODS)[number]> {
   /** Gives these methods a consumer of their own within the colony, with its own lease and options. */
   group?: string;
@@ -30,7 +31,7 @@ type LiveEvent<T extends string> = T extends keyof EventTypes
 export type Declaration =
   | { kind: 'consumer'; types: string[]; colony: string; options: ConsumeOptions }
   | { kind: 'subscriber'; types: string[]; colony: string; options: SubscribeOptions }
-  | { kind: 'outbox'; destination: string; schema: string | undefined };
+  | { kind: 'outbox'; destination: string; schema: string | undefined; timeoutMs?: number };
 
 // By name, because another decorator may replace the function; and by function, because a mixin may copy it.
 const byName = new WeakMap<object, Map<string | symbol, Declaration[]>>();
@@ -65,6 +66,7 @@ function checked(decorator: string, type: unknown, colony: unknown, options: unk
   }
   if (typeof options !== 'object' || options === null)
     throw invalidArgument(`@${decorator}() takes an object of options`);
+  checkMilliseconds('timeoutMs', (options as SubscribeOptions).timeoutMs ?? 0);
   return types as string[];
 }
 

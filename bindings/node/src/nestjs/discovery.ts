@@ -2,7 +2,7 @@
 import { type ContextId, ContextIdFactory, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
 import type { Delivery } from '../delivery.js';
-import type { Handler } from '../dispatcher.js';
+import type { Handler } from '../running-delivery.js';
 import { type Declaration, declarationsOf } from './decorators.js';
 
 /** @internal */
@@ -66,6 +66,13 @@ export function handlersOfClasses(modules: ModulesContainer): DeclaredHandler[] 
   return providersOf(modules).flatMap((provider) =>
     handlersOf(provider, classOf(provider)?.prototype as object | undefined),
   );
+}
+
+/** @internal Those of guards, interceptors, pipes, filters and middleware, which Nest keeps apart from providers. */
+export function handlersOfEnhancers(modules: ModulesContainer): DeclaredHandler[] {
+  return [...modules.values()]
+    .flatMap((module) => [...module.injectables.values(), ...module.middlewares.values()])
+    .flatMap((enhancer) => handlersOf(enhancer, classOf(enhancer)?.prototype as object | undefined));
 }
 
 /** @internal Those of values and of factories' results, once they exist. An instance with several tokens counts once. */

@@ -117,7 +117,7 @@ export class EventBusService
   async #drain(step: keyof typeof SHARES): Promise<void> {
     this.declared.stop();
     const began = now();
-    await this.quiesce(this.#budgetMs * SHARES[step]);
+    await this.quiesce(this.#budgetMs * SHARES[step], step === 'shutdown');
     this.#budgetMs = Math.max(0, Math.floor(this.#budgetMs - (now() - began)));
   }
 

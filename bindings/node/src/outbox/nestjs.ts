@@ -14,6 +14,7 @@ import {
   RunningRelay,
   outboxUrl,
 } from '../relay.js';
+import type { RunningDelivery } from '../running-delivery.js';
 import { within } from '../timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { withoutData } from './transaction.js';
@@ -39,10 +40,26 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
   relay: true,
 };
 
+export interface OnOutboxMessageOptions {
+  schema?: string;
+  /** The time limit of each call. Default: the relay's. */
+  timeoutMs?: number;
+}
+
 /** Makes a provider's method the handler of a destination; repeat it for more. With several outboxes, `schema` says whose. */
-export const OnOutboxMessage = (destination: string, schema?: string): MethodDecorator => {
+export const OnOutboxMessage = (
+  destination: string,
+  schemaOrOptions?: string | OnOutboxMessageOptions,
+): MethodDecorator => {
   if (typeof destination !== 'string') throw invalidArgument("@OnOutboxMessage() takes a destination's name");
-  return declaring('OnOutboxMessage', { kind: 'outbox', destination, schema });
+  const options = typeof schemaOrOptions === 'string' ? { schema: schemaOrOptions } : (schemaOrOptions ?? {});
+  refuseUnknownOptions('@OnOutboxMessage()', options, { schema: true, timeoutMs: true });
+  return declaring('OnOutboxMessage', {
+    kind: 'outbox',
+    destination,
+    schema: options.schema,
+    timeoutMs: options.timeoutMs,
+  });
 };
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OutboxModuleOptions>({
@@ -81,6 +98,20 @@ async function createOutbox(options: OutboxModuleOptions, bus: EventBusService):
   return outbox;
 }
 
+/** The stored error quotes no data. The log and onHandlerError get the original's class and place. */
+function withoutDataInErrors(handler: OutboxHandler): OutboxHandler {
+  const call: (...values: Parameters<OutboxHandler>) => Promise<void> = async (envelope, delivery) => {
+    try {
+      await completionOf(handler(envelope, delivery), delivery);
+    } catch (error) {
+      (delivery as RunningDelivery).reportFailure(error);
+      throw error;
+    }
+  };
+  const safe: OutboxHandler = (envelope, delivery) => withoutData(call(envelope, delivery));
+  return Object.defineProperty(safe, 'name', { value: handler.name });
+}
+
 /** Starts the relay when all providers are initialised. EventBusService drains it at shutdown. */
 @Injectable()
 class RelayStarter implements OnApplicationBootstrap {
@@ -95,12 +126,12 @@ class RelayStarter implements OnApplicationBootstrap {
     const { relay } = this.options;
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
-    for (const [destination, handler] of this.#decoratedHandlers()) {
+    const timeoutsMs = { ...relay?.timeoutsMs };
+    for (const [destination, handler, timeoutMs] of this.#decoratedHandlers()) {
       if (handlers.has(destination))
         throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
-      handlers.set(destination, (envelope, delivery) =>
-        withoutData((async () => completionOf(handler(envelope, delivery), delivery))()),
-      );
+      handlers.set(destination, withoutDataInErrors(handler));
+      if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
     }
     if (handlers.size === 0 && relay?.busDestination === undefined) {
       throw invalidArgument(
@@ -111,16 +142,17 @@ class RelayStarter implements OnApplicationBootstrap {
       ...relay,
       ...locationOf(this.options),
       handlers: Object.fromEntries(handlers),
+      timeoutsMs,
     });
     // An outbox that is unreachable must not delay the start.
     if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
   }
 
-  #decoratedHandlers(): [string, OutboxHandler][] {
+  #decoratedHandlers(): [string, OutboxHandler, number | undefined][] {
     const { schema } = this.options;
     return ofKind('outbox', [...handlersOfClasses(this.modules), ...handlersOfValues(this.modules)])
       .filter(({ declaration }) => (declaration.schema ?? schema) === schema)
-      .map(({ declaration, handler }) => [declaration.destination, handler as OutboxHandler]);
+      .map(({ declaration, handler }) => [declaration.destination, handler as OutboxHandler, declaration.timeoutMs]);
   }
 }
 

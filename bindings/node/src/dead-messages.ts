@@ -1,0 +1,84 @@
+// Lists and retries the outbox messages that have used up their attempts.
+import type { Audited } from './bus.js';
+import { invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { outboxUrl } from './relay.js';
+import type { KnownOutbox, Session } from './session.js';
+
+/** Needed only if this bus knows several outboxes, or none. */
+interface WhichOutbox {
+  schema?: string;
+  url?: string;
+}
+
+export interface DeadMessageFilter extends WhichOutbox {
+  destination?: string;
+  tenant_id?: string;
+  error_code?: string;
+  /** For the next page: the `place` of this page's last message. */
+  after?: string;
+  /** From 1 to 1,000. Default: 100. */
+  limit?: number;
+}
+
+export interface DeadMessageId extends WhichOutbox {
+  message_id: string;
+  destination: string;
+}
+
+/** It blocks the later messages of its aggregate for its destination. */
+export interface DeadMessage extends Omit<DeadMessageId, 'url'> {
+  message_type: string;
+  tenant_id: string;
+  aggregate_type: string;
+  aggregate_key: string;
+  attempts: number;
+  error_code: string | null;
+  /** The part that cannot quote the payload. */
+  error_text: string | null;
+  failed_at: string | null;
+  /** The messages that wait behind it, counted up to 1,000. */
+  behind: number;
+  /** A pagination cursor. */
+  place: string;
+}
+
+const LIMIT_MAX = 1000;
+const FILTERS: OptionNames<DeadMessageFilter> = {
+  schema: true,
+  url: true,
+  destination: true,
+  tenant_id: true,
+  error_code: true,
+  after: true,
+  limit: true,
+};
+
+function locate(session: Session, which: WhichOutbox): KnownOutbox {
+  const known = session.outboxes.filter(
+    ({ url, schema }) => (which.url ?? url) === url && (which.schema ?? schema) === schema,
+  );
+  if (known.length > 1)
+    throw invalidArgument('this bus has several outboxes: name one by its schema, or by url and schema');
+  return known[0] ?? { url: outboxUrl(session, which), schema: which.schema };
+}
+
+/** @internal */
+export async function listDeadMessages(session: Session, filter: DeadMessageFilter): Promise<DeadMessage[]> {
+  refuseUnknownOptions('listDeadMessages', filter, FILTERS);
+  session.warnOfIgnoredValues('listDeadMessages', filter);
+  const limit = filter.limit ?? 1;
+  if (limit < 1 || limit > LIMIT_MAX) throw invalidArgument(`limit must be from 1 to ${LIMIT_MAX}`);
+  const outbox = locate(session, filter);
+  const rows = (await session.job('listDeadMessages', { ...filter, ...outbox })) as DeadMessage[];
+  return rows.map((row) => ({ ...row, schema: outbox.schema }));
+}
+
+/** @internal */
+export async function retryDeadMessage(session: Session, message: DeadMessageId, by: Audited): Promise<void> {
+  const { message_id, destination } = message ?? {};
+  if (typeof message_id !== 'string' || typeof destination !== 'string')
+    throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
+  const audit = { user: by?.user ?? session.user, reason: by?.reason };
+  await session.job('retryDeadMessage', { ...locate(session, message), message_id, destination, ...audit });
+}

@@ -1,0 +1,107 @@
+// How a handler's failure is found and repaired.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Consume, type Payload, Subscribe } from 'trilha/nestjs';
+import { OnOutboxMessage } from 'trilha/outbox/nestjs';
+import { waitForOutbox } from 'trilha/testing';
+import { startApplication } from './application.js';
+import { enqueue } from './enqueue.js';
+import { PATIENCE_MS, freshBus, publish, range, settled, until } from './fixture.js';
+
+const nameOf = (payload: Payload): string => (payload.customer as { name: string }).name;
+
+test('the first failure of each kind of handler logs its class and place, and the hook gets every error', async (t) => {
+  class Shop {
+    @Consume('a', 'billing', { retry: { attempts: 3 } })
+    bill({ payload }: { payload: Payload }) {
+      nameOf(payload);
+    }
+    @Consume('a', 'billing')
+    book({ payload }: { payload: Payload }) {
+      nameOf(payload);
+    }
+    @Subscribe('a', 'cache', { retry: { attempts: 3 } })
+    clear({ payload }: { payload: Payload }) {
+      nameOf(payload);
+    }
+    @OnOutboxMessage('mail')
+    send({ payload }: { payload: Payload }) {
+      nameOf(payload);
+    }
+  }
+  const hooked: string[] = [];
+  const { bus, store, named } = await startApplication(
+    t,
+    [Shop],
+    {
+      onHandlerError: (error, { handler, delivery }) =>
+        hooked.push(`${handler} ${delivery.attempt} ${error instanceof TypeError}`),
+    },
+    { maxAttempts: 3 },
+  );
+  await publish(bus, 'a', 1);
+  await enqueue(store, 'k', 'a', 1);
+  await waitForOutbox(bus, PATIENCE_MS);
+  const handlers = ['Shop.bill', 'Shop.book', 'Shop.clear', 'Shop.send'];
+  const records = named('handler.error').map(({ fields }) => fields);
+  assert.deepEqual(records.map(({ handler }) => handler).sort(), handlers);
+  for (const { error, attempt, stack } of records) {
+    assert.deepEqual([error, attempt], ['TypeError', '1']);
+    assert.match(String(stack), /^ +at nameOf .*failures\.test.*\n +at Shop\./);
+  }
+  assert.deepEqual(
+    hooked.sort(),
+    handlers.flatMap((name) => [1, 2, 3].map((n) => `${name} ${n} true`)),
+  );
+});
+
+test('the log has no value of an error, and a hook that fails changes nothing', async (t) => {
+  const { bus, logged } = await freshBus(t, { onHandlerError: () => Promise.reject(new Error('Mariana')) });
+  const thrown = [
+    new Error('Mariana\n    at Mariana (street:1:2)', { cause: new RangeError('Mariana') }),
+    Object.assign(new Error('Mariana'), { name: 'Mariana', code: 'MARIANA' }),
+    { constructor: { name: 'Mariana' }, stack: 'Mariana' },
+    'Mariana',
+    undefined,
+  ];
+  bus.subscribe('a', 'cache', ({ payload }) => Promise.reject(thrown[payload.n as number]));
+  for (const n of thrown.keys()) await publish(bus, 'a', n);
+  await settled(bus);
+  await until(() => logged.filter(({ name }) => name === 'handler.error').length === thrown.length);
+  assert.doesNotMatch(JSON.stringify(logged), /Mariana/i);
+  assert.match(JSON.stringify(logged), /Caused by RangeError.*handler\.hook_failed/);
+  assert.equal((await bus.listDeadLetters()).length, thrown.length);
+});
+
+test('health shows dead outbox messages and stays up, and they can be listed and retried', async (t) => {
+  let broken = true;
+  const sent: unknown[] = [];
+  class Mail {
+    @OnOutboxMessage('mail')
+    send({ payload }: { payload: Payload }) {
+      if (broken) throw Object.assign(new Error('no'), { permanent: true });
+      sent.push(payload.n);
+    }
+  }
+  const { bus, store } = await startApplication(t, [Mail], {}, {});
+  for (const n of range(6)) await enqueue(store, `k${n}`, 'a', n);
+  await waitForOutbox(bus, PATIENCE_MS);
+  const { status, deadMessages, findings } = await bus.health(PATIENCE_MS);
+  assert.deepEqual([status, deadMessages], ['up', 6]);
+  assert.equal(findings?.find(({ kind }) => kind === 'lanes_dead')?.subject, 'outbox shop');
+
+  const first = await bus.listDeadMessages({ limit: 4 });
+  const rest = await bus.listDeadMessages({ after: first[3].place });
+  assert.deepEqual([first.length, rest.length, await bus.listDeadMessages({ tenant_id: 'other' })], [4, 2, []]);
+  await assert.rejects(bus.retryDeadMessage(first[0], {} as never), /reason/);
+  broken = false;
+  for (const message of [...first, ...rest]) await bus.retryDeadMessage(message, { reason: 'fixed' });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual([sent.sort(), (await bus.health(PATIENCE_MS)).deadMessages], [range(6), undefined]);
+  await assert.rejects(bus.retryDeadMessage(first[0], { reason: 'again' }), { code: 'LANE_NOT_DEAD' });
+
+  await bus.installOutbox({ schema: 'other', routes: { a: 'sms' } });
+  await assert.rejects(bus.listDeadMessages(), /several outboxes/);
+  const { warnings } = await bus.health(PATIENCE_MS);
+  assert.equal(warnings?.find(({ kind }) => kind === 'no_worker')?.subject, 'outbox other');
+});
