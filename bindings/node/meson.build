@@ -49,6 +49,7 @@ if get_option('tests')
     ['nestjs', ['sqlite'], ['node', 'processes']],
     ['lifecycle', ['sqlite'], ['node', 'processes']],
     ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],
     ['package', ['sqlite'], ['node', 'processes']],

@@ -17,6 +17,7 @@ import { OutboxModule } from 'trilha/outbox/nestjs';
 import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox } from 'trilha/testing';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
+import './sqlite.test.js';
 
 const SECRET = 'cpf-529.982.247-25';
 const server = process.env.TRILHA_TEST_POSTGRES_URL as string;
@@ -144,6 +145,47 @@ for (const [name, open] of Object.entries(LIBRARIES))
     test('a delayed message is replaced and cancelled by its key, in both kinds of transaction', async () => {
       await delaysReplacesAndCancels(watched);
       await delaysReplacesAndCancels((work) => lib.own(work));
+    });
+
+    test('an event keeps its place among messages, and an invalid one aborts both kinds of transaction', async () => {
+      await bus.installOutbox({ schema: 'shop', routes: { [name]: 'bus' } });
+      const attached = new Outbox({ schema: 'shop' }).attach(bus);
+      for (const run of [watched, (work: (tx: object) => Promise<unknown>) => lib.own(work)]) {
+        const key = randomUUID();
+        const event = { tipo: name, origem: 'shop', aggregate_type: 'order', aggregate_key: key, payload: { key } };
+        await run(async (tx) => {
+          const [first] = await Promise.all([attached.publish(tx, event), outbox.enqueue(tx, message(key))]);
+          assert.equal(first.aggregate_sequence, 1n);
+        });
+        await run(async (tx) => {
+          await lib.insert(tx, key);
+          await assert.rejects(
+            attached.publish(tx, { ...event, payload: { key: [SECRET] } }),
+            safeError('PAYLOAD_INVALID'),
+          );
+        }).catch(safeError('TRANSACTION_ABORTED'));
+        assert.deepEqual(await stored(key), [0, 2]);
+      }
+    });
+
+    test('OutboxModule warns at the start if this client cannot reach the outbox', async () => {
+      for (const [schema, outboxUrl, warns] of [
+        ['shop', url, false],
+        ['shop', `sqlite:${name}.db`, true],
+        ['far', await freshDatabase(), true],
+      ] as const) {
+        const logged: string[] = [];
+        @Module({
+          imports: [
+            EventBusModule.forRoot(testBusOptions({ outboxUrl, logger: (each) => logged.push(each.name) })),
+            OutboxModule.register({ schema, install: {}, relay: false }),
+          ],
+          providers: [{ provide: 'db', useValue: lib.db }],
+        })
+        class AppModule {}
+        await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();
+        await until(() => logged.includes('outbox.database_differs') === warns);
+      }
     });
 
     test('an enqueue that is not awaited never leaves a row without its message', async () => {

@@ -156,6 +156,7 @@ napi_value node_take_items(napi_env env, napi_callback_info info);
 
 napi_value node_relay_start(napi_env env, napi_callback_info info);
 napi_value node_relay_wake(napi_env env, napi_callback_info info);
+trilha_status node_job_check_message(node_job *job, trilha_error *error);
 trilha_status node_job_install_outbox(node_job *job, trilha_error *error);
 trilha_status node_job_advance_outbox(node_job *job, trilha_error *error);
 trilha_status node_job_list_outbox(node_job *job, trilha_error *error);

@@ -253,6 +253,7 @@ node_job_run node_job_find(trilha_text name) {
       {"checkHealth", node_job_check_health},
       {"configureArchive", node_job_configure_archive},
       {"registerTypes", node_job_register_types},
+      {"checkMessage", node_job_check_message},
       {"installOutbox", node_job_install_outbox},
       {"advanceOutbox", node_job_advance_outbox},
       {"listOutbox", node_job_list_outbox},

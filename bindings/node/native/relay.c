@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "addon.h"
+#include "trilha/breaker.h"
 #include "trilha/delayed.h"
 #include "view/log.h"
 
@@ -124,6 +125,32 @@ void node_relays_free(node_session *session) {
   while (session->relays != NULL) node_relay_ended(session, session->relays->token);
 }
 
+/* Returns null if the bus would accept this message as an event, and otherwise the error with its payload errors. */
+trilha_status node_job_check_message(node_job *job, trilha_error *error) {
+  node_arguments *message = &job->arguments;
+  const trilha_publication publication = {.tipo = node_text(message, "message_type"),
+                                          .origem = node_text(message, "origin"),
+                                          .payload = node_text(message, "payload"),
+                                          .event_id = node_text(message, "message_id"),
+                                          .versao_schema = node_text(message, "version"),
+                                          .timestamp = node_text(message, "occurred_at"),
+                                          .correlacao_id = node_text(message, "correlation_id"),
+                                          .tenant_id = node_text(message, "tenant_id"),
+                                          .company_id = node_text(message, "company_id"),
+                                          .aggregate_type = node_text(message, "aggregate_type"),
+                                          .aggregate_key = node_text(message, "aggregate_key"),
+                                          .aggregate_sequence = 1,
+                                          .causation_id = node_text(message, "causation_id"),
+                                          .traceparent = node_text(message, "traceparent")};
+  if (message->error.status != TRILHA_OK) return trilha_error_copy(error, &message->error);
+  trilha_publish_result result = {0};
+  trilha_error refusal = {0};
+  if (trilha_publish_check(job->handle, &publication, &result, &refusal) != TRILHA_OK)
+    node_write_error(&job->out, &refusal, &result);
+  trilha_publish_result_done(&result);
+  return TRILHA_OK;
+}
+
 /* The argument "routes" alternates between a type pattern and its destination. */
 trilha_status node_job_install_outbox(node_job *job, trilha_error *error) {
   const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
@@ -140,7 +167,13 @@ trilha_status node_job_install_outbox(node_job *job, trilha_error *error) {
   return status;
 }
 
-static trilha_status add_routed(void *out, trilha_text type_pattern, trilha_text destination) {
+static trilha_status add_known(void *out, const trilha_outbox_breaker *breaker) {
+  trilha_view_item(out, breaker->destination);
+  return TRILHA_OK;
+}
+
+static trilha_status add_route(void *out, trilha_text type_pattern, trilha_text destination) {
+  trilha_view_item(out, type_pattern);
   trilha_view_item(out, destination);
   return TRILHA_OK;
 }
@@ -181,7 +214,8 @@ trilha_status node_job_advance_outbox(node_job *job, trilha_error *error) {
   return status;
 }
 
-/* Lists destinations: the "routed" ones, the "busy" ones, or the "served" ones as one text for each live worker. */
+/* Lists destinations: the "known" ones, the "busy" ones, the "served" ones as one text for each live worker, or those
+ * of the "routes", each after its pattern. */
 trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
   const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
   const trilha_text which = node_text(&job->arguments, "which");
@@ -190,8 +224,10 @@ trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&job->out, '[');
-  if (trilha_text_is(which, "routed"))
-    status = trilha_outbox_routes(outbox, add_routed, &job->out, error);
+  if (trilha_text_is(which, "routes"))
+    status = trilha_outbox_routes(outbox, add_route, &job->out, error);
+  else if (trilha_text_is(which, "known")) /* a relay's role may not call trilha_outbox_destinations() */
+    status = trilha_outbox_breakers(outbox, add_known, &job->out, error);
   else if (trilha_text_is(which, "served"))
     status = trilha_outbox_workers(outbox, add_served, &job->out, error);
   else

@@ -224,8 +224,13 @@ export class EventBus {
    */
   publicar<T extends string, V extends string = '1.0.0'>(
     dto: PublicarEventoDto<T, V>,
-  ): Promise<EventoConsultado<PayloadOf<T>>> {
-    return this.#session.publish(dto as PublicarEventoDto) as Promise<EventoConsultado<PayloadOf<T>>>;
+  ): Promise<EventoConsultado<PayloadOf<T>>>;
+  publicar(dto: PublicarEventoDto, extra?: unknown): Promise<unknown> {
+    if (Object(extra) === extra) {
+      const problem = 'publicar ignores its second argument, and stores the event even if your transaction rolls back';
+      this.#session.warnOnce('call.member_unknown', `${problem}: use outbox.publish(tx, event)`);
+    }
+    return this.#session.publish(dto);
   }
 
   /**

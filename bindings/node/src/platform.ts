@@ -37,7 +37,8 @@ export function prebuilt(name: string): string {
     );
   if (typeof __filename !== 'string' || !__filename.endsWith('/dist/src/platform.js')) {
     throw unusable(
-      'the package trilha was bundled, so its addon cannot be found: keep it external (esbuild: --external:trilha; webpack: externals: [/^trilha(\\/|$)/]) and install it beside the bundle',
+      'the package trilha was bundled, so its addon cannot be found: keep it external together with NestJS, and install them beside the bundle ' +
+        "(esbuild: --packages=external; webpack: externalsType: 'commonjs', externals: [/^(trilha|@nestjs|typeorm)(\\/|$)/])",
     );
   }
   const folder = join(__dirname, '../../prebuilds');

@@ -4,7 +4,9 @@ import { type Payload, withToJson } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { relayLimits } from './relay-limits.js';
+import { RelayRuns, type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from './session.js';
+import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
 import { RunningWorker, type Worker } from './worker.js';
 
 /** One outbox message on its way to one destination. */
@@ -44,7 +46,7 @@ export interface OutboxLocation {
 }
 
 export interface InstallOutboxOptions extends OutboxLocation {
-  /** The destinations of each type pattern: a type, a prefix followed by '*', or '*'. Routes are only added. */
+  /** The destinations of each type pattern: a type, a prefix followed by '*', or '*'. Other stored routes stay, with a warning. */
   routes?: Record<string, string | readonly string[]>;
 }
 
@@ -126,11 +128,16 @@ export function outboxUrl(session: Session, location: OutboxLocation): string {
 /** @internal */
 export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
-  const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) =>
-    [destinations].flat().flatMap((destination) => [pattern, destination]),
-  );
-  await session.job('installOutbox', { ...options, url: outboxUrl(session, options), routes });
-  session.addOutbox(outboxUrl(session, options), options.schema);
+  const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) => {
+    if (destinations?.length === 0)
+      session.warnOnce('call.member_unknown', `the route '${pattern}' has no destination, and adds or removes nothing`);
+    return [destinations].flat().map((destination): Route => [pattern, destination]);
+  });
+  const location = { url: outboxUrl(session, options), schema: options.schema };
+  refuseDeadlock(sqliteFileOf(location.url), 'installOutbox()');
+  await session.job('installOutbox', { ...options, ...location, routes: routes.flat() });
+  session.addOutbox(location.url, location.schema);
+  if (options.routes) await warnOfUndeclaredRoutes(session, location, routes);
 }
 
 /** @internal */
@@ -138,6 +145,7 @@ export class RunningRelay extends RunningWorker implements Relay {
   readonly #session: Session;
   readonly #location: OutboxLocation;
   readonly #destinations: string[];
+  readonly #runs: RelayRuns;
 
   constructor(session: Session, options: RelayOptions) {
     refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
@@ -158,7 +166,8 @@ export class RunningRelay extends RunningWorker implements Relay {
       timeoutsMs: undefined,
       leaseMs,
     };
-    super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
+    const runs = new RelayRuns(session);
+    super(runs, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
       const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
@@ -174,11 +183,12 @@ export class RunningRelay extends RunningWorker implements Relay {
     });
     this.#session = session;
     session.addOutbox(flat.url, options.schema);
+    this.#runs = runs;
     this.#location = { url: flat.url, schema: options.schema };
     this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
   }
 
-  async #list(which: 'routed' | 'served' | 'busy'): Promise<string[]> {
+  async #list(which: 'served' | 'busy'): Promise<string[]> {
     return (await this.#session.job('listOutbox', { ...this.#location, which })) as string[];
   }
 
@@ -200,12 +210,12 @@ export class RunningRelay extends RunningWorker implements Relay {
   /** Only warnings: another service may add the route, or start its relay later. */
   async warnOfUnmatchedRoutes(): Promise<void> {
     // The relay itself reports an outbox that cannot be read.
-    const routed = await this.#list('routed').catch(() => undefined);
+    const routed = (await storedRoutes(this.#session, this.#location).catch(() => undefined))?.map(([, name]) => name);
     if (routed === undefined) return;
     const warn = (name: string, destination: string, problem: string): void =>
       this.#session.warnOnce(name, `${this.name}: the destination '${destination}' ${problem}`, { destination });
     for (const destination of this.#destinations.filter((own) => !routed.includes(own)))
-      warn('relay.route_missing', destination, 'has a handler but no route: check its spelling, or add a route');
+      warnOfMissingRoute(this.#session, this.#location.schema, destination);
     const others = routed.filter((destination) => !this.#destinations.includes(destination));
     if (others.length === 0) return;
     // A role with only the relay's duty may not list workers.
@@ -231,6 +241,6 @@ export class RunningRelay extends RunningWorker implements Relay {
   }
 
   wake(): void {
-    this.#session.wakeRelay(this.token);
+    this.#runs.wake();
   }
 }

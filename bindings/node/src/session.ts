@@ -35,6 +35,7 @@ import {
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
 import { RunningDelivery, type Subject } from './running-delivery.js';
+import { WriteLockGuard, sqliteFileOf } from './sqlite-lock.js';
 import { holdTemporaryStore } from './temporary-stores.js';
 import { clearInterval, setImmediate, setInterval } from './timers.js';
 import { activeTrace } from './tracing.js';
@@ -154,6 +155,7 @@ export class Session implements Acknowledger {
   readonly #logLevel: number;
   /** During a round of finishCurrentWork(): what was published since it began. */
   #publishedLater: LaterPublishes | undefined;
+  #writeLock: WriteLockGuard | undefined;
   #lastToken = 0;
   #workers = 0;
   #keepAliveTimer: NodeJS.Timeout | undefined;
@@ -200,6 +202,9 @@ export class Session implements Acknowledger {
     }
     session.#open = true;
     session.warnOfIgnoredValues('openBus', options);
+    const file = sqliteFileOf(session.#store);
+    const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
+    if (file !== undefined) session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
     if (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
       session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
@@ -297,6 +302,7 @@ export class Session implements Acknowledger {
 
   async job(name: string, options?: object, onPart?: (part: unknown) => void): Promise<unknown> {
     this.#opened();
+    this.#writeLock?.beforeJob(name);
     return await this.#jobs.run(name, options, onPart);
   }
 
@@ -350,6 +356,7 @@ export class Session implements Acknowledger {
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;
+      this.#writeLock?.beforePublish(id);
       const parent = deliveries.getStore() as RunningDelivery | undefined;
       const refused = this.#addon.publish(
         this.#opened(),

@@ -20,7 +20,7 @@ export class RunningWorker implements Worker {
   readonly #stop: () => void;
 
   constructor(
-    session: Session,
+    session: Pick<Session, 'register' | 'log'>,
     call: 'consume' | 'forward' | 'startRelay',
     name: string,
     options: object,

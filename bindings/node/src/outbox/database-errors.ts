@@ -33,6 +33,12 @@ const KNOWN: Record<string, [code: string, kind: ErrorKind]> = {
 };
 /** Classes of SQLSTATE whose primary message names objects and never values. */
 const WITHOUT_VALUES = /^(TL|08|23|25|28|3F|40|42501|42883|42P01|42703|53|55|57)/;
+const SQLITE_WITHOUT_VALUES =
+  /^([A-Z ]+ constraint failed|no such table|database |disk I\/O|attempt to write|cannot (start|commit|store))/;
+const ID_TAKEN: [string, ErrorKind] = ['MESSAGE_ID_TAKEN', 'conflict'];
+const ABORTED = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
+const NO_OUTBOX =
+  "; if the outbox is missing from this transaction's database, create it with bus.installOutbox(), or give OutboxModule that url";
 const TRANSIENT = /^(08|53|57|55P03)/;
 
 function layers(error: unknown): Wrapped[] {
@@ -55,7 +61,37 @@ function primaryMessage({ originalMessage, message, detail, hint }: Wrapped): st
   return text.split(' - ').at(-1) as string;
 }
 
+/** @internal Returns SQLite's own message, or undefined if the error is not from SQLite. */
+export function sqliteErrorOf(error: unknown): string | undefined {
+  const found = layers(error).findLast(({ code, originalCode, originalMessage }) =>
+    [code, originalCode, originalMessage].some((text) => /^(ERR_)?SQLITE_/.test(String(text))),
+  );
+  return found && primaryMessage(found).replace(/^(SQLITE_\w+: )+/, '');
+}
+
+/** @internal */
+export function abortedError(what: string): TrilhaError {
+  return new TrilhaError({ code: 'TRANSACTION_ABORTED', kind: 'conflict', message: `${what} failed: ${ABORTED}` });
+}
+
+function sqliteFailure(what: string, text: string): TrilhaError {
+  const failure = (code: string, kind: ErrorKind, message: string): TrilhaError =>
+    new TrilhaError({ code, kind, retriable: kind === 'timeout', message: `${what} failed: ${message}` });
+  const raised = [...Object.values(KNOWN), ID_TAKEN].find(([code]) => text.startsWith(`${code}: `));
+  if (raised !== undefined) return failure(...raised, text.slice(raised[0].length + 2));
+  if (text.startsWith('database is locked'))
+    return failure(
+      'STORE_BUSY',
+      'timeout',
+      'another connection is writing to the SQLite file, or wrote after this transaction had read: use transaction(), which waits for the write lock',
+    );
+  if (/^no such table: \w+_(out|in)box_/.test(text)) return failure('DATABASE_ERROR', 'invalid', text + NO_OUTBOX);
+  const withheld = "SQLite's message is withheld because it can quote data";
+  return failure('DATABASE_ERROR', 'invalid', SQLITE_WITHOUT_VALUES.test(text) ? text : withheld);
+}
+
 function serverError(error: unknown): { sqlstate: string; message: string } | undefined {
+  if (sqliteErrorOf(error) !== undefined) return undefined;
   for (const layer of layers(error).reverse()) {
     // Node's own codes (EPIPE) and Prisma's (P2010) look like SQLSTATEs, but have no severity.
     const sqlstate = layer.originalCode ?? (layer.severity === undefined ? undefined : layer.code);
@@ -71,6 +107,7 @@ export function sqlStateOf(error: unknown): string | undefined {
 
 /** @internal Whether a driver or ORM threw it. */
 export function isDatabaseError(error: unknown): boolean {
+  if (sqliteErrorOf(error) !== undefined) return true;
   return layers(error).some(
     (layer) =>
       (layer.severity !== undefined && layer.code !== undefined) ||
@@ -82,10 +119,18 @@ export function isDatabaseError(error: unknown): boolean {
 
 /** @internal `what` names the operation that failed. */
 export function databaseError(what: string, error: unknown): TrilhaError {
+  const sqlite = sqliteErrorOf(error);
+  if (sqlite !== undefined) return sqliteFailure(what, sqlite);
   const server = serverError(error);
   if (server === undefined) {
     const all = layers(error);
     const reason = all.map(({ code }) => code).find((code) => typeof code === 'string') ?? all[0]?.name;
+    if (reason === 'TRANSACTION_CLOSED')
+      return new TrilhaError({
+        code: 'NOT_IN_TRANSACTION',
+        kind: 'usage',
+        message: `${what} failed: the transaction has ended`,
+      });
     if (reason === 'P2028') {
       return new TrilhaError({
         code: 'NOT_IN_TRANSACTION',
@@ -108,12 +153,10 @@ export function databaseError(what: string, error: unknown): TrilhaError {
     ? server.message
     : "the server's message is withheld because it can quote data";
   let [code, kind] = KNOWN[sqlstate] ?? ['DATABASE_ERROR', TRANSIENT.test(sqlstate) ? 'unavailable' : 'invalid'];
-  if (sqlstate === '23505' && message.includes('outbox_message')) [code, kind] = ['MESSAGE_ID_TAKEN', 'conflict'];
+  if (sqlstate === '23505' && message.includes('outbox_message')) [code, kind] = ID_TAKEN;
   if (sqlstate === '55000' && message.startsWith('LEASE_LOST')) [code, kind] = ['LEASE_LOST', 'conflict'];
-  if (sqlstate === '25P02')
-    message = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
-  if (sqlstate === '3F000' || sqlstate === '42883')
-    message += '; if the outbox is missing, create it with bus.installOutbox()';
+  if (sqlstate === '25P02') message = ABORTED;
+  if (sqlstate === '3F000' || sqlstate === '42883') message += NO_OUTBOX;
   return new TrilhaError({
     code,
     kind,

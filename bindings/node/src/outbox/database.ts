@@ -1,26 +1,30 @@
-// What differs between pg, Prisma, TypeORM and Drizzle. They are recognised by shape, so none of them has to be installed.
+// What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../errors.js';
 
-/** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database. */
+/** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource, or a Drizzle or SQLite database. */
 export type TransactionOf<D> = D extends { $connect: unknown }
   ? Omit<D, '$connect' | '$disconnect' | '$on' | '$use' | '$extends'>
   : D extends { createQueryRunner: unknown; manager: infer Manager }
     ? Manager
-    : D extends { transaction(work: (tx: infer Tx) => never): unknown }
-      ? Tx
-      : D extends { query: unknown }
-        ? Pick<D, 'query'>
-        : object;
+    : D extends { prepare: unknown; exec: unknown }
+      ? Pick<D, 'prepare' | 'exec'>
+      : D extends { transaction(work: (tx: infer Tx) => never): unknown }
+        ? Tx
+        : D extends { query: unknown }
+          ? Pick<D, 'query'>
+          : object;
 
 /**
  * Runs one statement in your open transaction, and returns the driver's result.
  *
  * `sql` has each of `$1`, `$2`… once and in order, so a driver that wants `?` takes `sql.replace(/\$\d+/g, '?')`.
+ * On SQLite it has `?` already, and must pass on the driver's errors.
  */
 export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseLike<unknown>;
 
 export interface TransactionOptions {
+  /** SQLite is always serializable. */
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
   /** Prisma only: its `timeout` and `maxWait`. */
   timeoutMs?: number;
@@ -33,13 +37,20 @@ export type Row = Record<string, string | null>;
 export type Values = (string | null)[];
 
 /** @internal */
-export interface Connection {
+export interface Queries {
+  /** Starts the statement at once, even if nobody awaits it. */
+  query: (sql: string, values: Values) => Promise<Row[]>;
+  /** For a statement that returns no rows, which SQLite's drivers run with another method. */
+  execute: (sql: string) => Promise<unknown>;
+}
+
+/** @internal */
+export interface Connection extends Queries {
+  dialect: 'postgres' | 'sqlite' | 'unknown';
   /** The same for a transaction and its savepoints. */
   key: object;
   /** False if only the server knows whether a transaction is open. */
   knownOpen: boolean;
-  /** Starts the statement at once, even if nobody awaits it. */
-  query(sql: string, values: Values): Promise<Row[]>;
   /** Prisma only: who commits the transaction, and its id there. */
   prisma?: { engine: PrismaEngine; id: string };
   /** The driver's connection. Prisma hides it, and only that of `pg` emits notices. */
@@ -57,21 +68,35 @@ export interface PrismaEngine {
   transaction(action: 'start' | 'commit' | 'rollback', headers: unknown, info?: { id?: string }): Promise<unknown>;
 }
 
-type Work = (tx: object) => Promise<unknown>;
-interface Shapes {
+/** @internal */
+export type Work = (tx: object) => Promise<unknown>;
+/** @internal */
+export interface Shapes {
   /** Of MikroORM's EntityManager and of Sequelize, which otherwise look like TypeORM's and like pg. */
   fork?: unknown;
   getQueryInterface?: unknown;
   $connect?: unknown;
   _engine?: PrismaEngine;
+  _activeProvider?: unknown;
+  $executeRawUnsafe?(sql: string): PromiseLike<unknown>;
   $queryRawUnsafe?(sql: string, ...values: Values): PromiseLike<Row[]>;
   $transaction?(work: Work, options: object): Promise<unknown>;
   createQueryBuilder?: unknown;
   queryRunner?: Shapes;
+  createQueryRunner?(): Shapes;
+  dataSource?: Shapes;
+  connection?: Shapes;
+  options?: { type?: unknown };
+  transactionDepth?: number;
   isTransactionActive?: boolean;
   session?: { client?: object };
   databaseConnection?: object;
   rollback?: unknown;
+  resultKind?: 'sync' | 'async';
+  all?(statement: unknown): Row[] | PromiseLike<Row[]>;
+  run?(statement: unknown): unknown;
+  prepare?(sql: string): { all(...values: Values): Row[] };
+  exec?(sql: string): unknown;
   execute?(statement: unknown): PromiseLike<Row[] | { rows: Row[] }>;
   transaction?(...parts: unknown[]): Promise<unknown>;
   query?(sql: string, values?: Values): Promise<unknown>;
@@ -93,11 +118,12 @@ export function notInTransaction(what: string): TrilhaError {
 
 function unknownLibrary(): TrilhaError {
   return invalidArgument(
-    'expected a client or transaction of pg, Prisma, TypeORM or Drizzle; with another library, give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
+    'expected a client or transaction of pg, Prisma, TypeORM, Drizzle or better-sqlite3; with another library, give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
   );
 }
 
-function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' {
+/** @internal */
+export function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' | 'sqlite' {
   if (
     typeof value === 'function' ||
     [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function')
@@ -105,10 +131,33 @@ function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' {
     throw unknownLibrary();
   if (typeof value?.$queryRawUnsafe === 'function') return 'prisma';
   if ((value?.createQueryBuilder ?? value?.isTransactionActive) !== undefined) return 'typeorm';
-  if (typeof value?.execute === 'function' && value.session !== undefined) return 'drizzle';
+  if (typeof (value?.execute ?? value?.all) === 'function' && value.session !== undefined) return 'drizzle';
   if (typeof value?.query === 'function') return 'pg';
+  // node-sqlite3 has these methods too, with callbacks.
+  if (typeof value?.prepare === 'function' && typeof value.exec === 'function' && !value.all) return 'sqlite';
   throw unknownLibrary();
 }
+
+/** @internal Of any object of TypeORM; undefined for another library. */
+export function dataSourceOf(db: Shapes): Shapes | undefined {
+  return libraryOf(db) === 'typeorm' ? (db.dataSource ?? db.connection ?? db) : undefined;
+}
+
+/** @internal */
+export function dialectOf(db: Shapes): 'postgres' | 'sqlite' {
+  const library = libraryOf(db);
+  const kind = library === 'prisma' ? db._activeProvider : (dataSourceOf(db)?.options?.type ?? library);
+  const onSqlite = kind === 'sqlite' || kind === 'better-sqlite3' || (kind === 'drizzle' && db.execute === undefined);
+  return onSqlite ? 'sqlite' : 'postgres';
+}
+
+/** @internal Of a client on SQLite. */
+export function isSynchronous(db: Shapes): boolean {
+  return libraryOf(db) === 'sqlite' || db.resultKind === 'sync';
+}
+
+/** @internal The keys of the open transactions that transaction() began on a synchronous driver. */
+export const synchronousTransactions = new WeakSet<object>();
 
 interface DrizzleSql {
   raw(text: string): unknown;
@@ -120,18 +169,27 @@ let drizzleSql: DrizzleSql | undefined;
 function drizzleStatement(text: string, values: Values): unknown {
   const sql = (drizzleSql ??= (createRequire(__filename)('drizzle-orm') as { sql: DrizzleSql }).sql);
   return sql.join(
-    text.split(/\$(\d+)/).map((part, i) => (i % 2 === 0 ? sql.raw(part) : sql.param(values[Number(part) - 1]))),
+    text.split(/(\$\d+|\?)/).map((part, i) => (i % 2 === 0 ? sql.raw(part) : sql.param(values[(i - 1) / 2]))),
   );
 }
 
 /** The queries of Prisma and Drizzle are lazy: they start when then() is called. */
-const start = <T>(lazy: PromiseLike<T>): Promise<T> =>
-  new Promise((resolve, reject) => void lazy.then(resolve, reject));
+const start = <T>(call: () => T | PromiseLike<T>): Promise<T> =>
+  new Promise((resolve, reject) => {
+    const result = call() as PromiseLike<T> | undefined;
+    if (typeof result?.then === 'function') void result.then(resolve, reject);
+    else resolve(result as T);
+  });
+
+/** @internal */
+export function noRows(): TrilhaError {
+  return invalidArgument("the query function must return the driver's result, with its rows");
+}
 
 /** Drivers return the rows, an object with `rows`, or a pair of the rows and metadata. */
 function rowsOf(result: unknown): Row[] {
   const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
-  if (!Array.isArray(rows)) throw invalidArgument("the query function must return the driver's result, with its rows");
+  if (!Array.isArray(rows)) throw noRows();
   return (Array.isArray(rows[0]) ? rows[0] : rows) as Row[];
 }
 
@@ -140,54 +198,78 @@ function isQueryFunction(value: object): value is QueryFunction {
   return typeof value === 'function' && !('raw' in value) && !('unsafe' in value);
 }
 
-/** @internal Refuses an outer client or a pool, whose statements would commit on their own. */
-export function connectionOf(transaction: object): Connection {
-  if (isQueryFunction(transaction)) {
-    const query = async (sql: string, values: Values): Promise<Row[]> => rowsOf(await transaction(sql, values));
-    return { key: transaction, knownOpen: false, query };
+/** @internal Of a client or a transaction. */
+export function queriesOf(client: object): Queries {
+  const db = client as Required<Shapes>;
+  switch (libraryOf(db)) {
+    case 'prisma':
+      return {
+        query: (sql, values) => start(() => db.$queryRawUnsafe(sql, ...values)),
+        execute: (sql) => start(() => db.$executeRawUnsafe(sql)),
+      };
+    case 'drizzle':
+      return {
+        query: (sql, values) =>
+          start<unknown>(() => (db.execute ?? db.all).call(db, drizzleStatement(sql, values))).then(rowsOf),
+        execute: (sql) => start(() => (db.execute ?? db.run).call(db, drizzleStatement(sql, []))),
+      };
+    case 'sqlite':
+      return {
+        query: (sql, values) => start(() => db.prepare(sql).all(...values)),
+        execute: (sql) => start(() => db.exec(sql)),
+      };
+    default:
+      return { query: async (sql, values) => rowsOf(await db.query(sql, values)), execute: (sql) => db.query(sql) };
   }
-  const tx = transaction as Required<Shapes>;
+}
+
+function stateOf(tx: Required<Shapes>): Pick<Connection, 'key' | 'knownOpen' | 'prisma' | 'client'> {
   switch (libraryOf(tx)) {
     case 'prisma': {
       if (tx.$connect !== undefined) throw notInTransaction('the outer PrismaClient');
       const { scopeState, txId: id } =
-        (transaction as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
+        (tx as object as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
       const known = id !== undefined && typeof tx._engine?.transaction === 'function';
-      return {
-        key: scopeState ?? tx,
-        knownOpen: true,
-        prisma: known ? { engine: tx._engine, id } : undefined,
-        query: (sql, values) => start(tx.$queryRawUnsafe(sql, ...values)),
-      };
+      return { key: scopeState ?? tx, knownOpen: true, prisma: known ? { engine: tx._engine, id } : undefined };
     }
     case 'typeorm': {
       const runner = tx.queryRunner ?? tx;
       if (runner.isTransactionActive !== true) throw notInTransaction('this DataSource, EntityManager or QueryRunner');
-      return {
-        key: runner,
-        knownOpen: true,
-        client: runner.databaseConnection,
-        query: (sql, values) => tx.query(sql, values) as Promise<Row[]>,
-      };
+      return { key: runner, knownOpen: true, client: runner.databaseConnection };
     }
     case 'drizzle':
       if (tx.rollback === undefined) throw notInTransaction('the outer Drizzle database');
-      return {
-        key: tx.session,
-        knownOpen: false,
-        client: tx.session.client,
-        query: (sql, values) =>
-          start(tx.execute(drizzleStatement(sql, values))).then((result) => ('rows' in result ? result.rows : result)),
-      };
+      return { key: tx.session, knownOpen: false, client: tx.session.client };
     case 'pg':
       if (tx.totalCount !== undefined) throw notInTransaction('a Pool');
-      return {
-        key: tx,
-        knownOpen: tx.getTransactionStatus?.() === 'T',
-        client: transaction,
-        query: async (sql, values) => ((await tx.query(sql, values)) as { rows: Row[] }).rows,
-      };
+      return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T', client: tx as object };
+    case 'sqlite':
+      return { key: tx, knownOpen: true };
   }
+}
+
+/** @internal It must be thrown and not returned as a rejection, which a synchronous transaction cannot await. */
+export class SynchronousRefusal extends TrilhaError {}
+
+/** @internal Refuses an outer client or a pool, whose statements would commit on their own. */
+export function connectionOf(transaction: object): Connection {
+  if (isQueryFunction(transaction)) {
+    return {
+      key: transaction,
+      knownOpen: false,
+      dialect: 'unknown',
+      query: async (sql, values) => rowsOf(await transaction(sql, values)),
+      execute: (sql) => start(() => transaction(sql, [])),
+    };
+  }
+  const tx = transaction as Required<Shapes>;
+  const connection = { ...stateOf(tx), ...queriesOf(tx), dialect: dialectOf(tx) };
+  if (connection.dialect === 'sqlite' && isSynchronous(tx) && !synchronousTransactions.has(connection.key)) {
+    const message =
+      "a synchronous SQLite driver's own transaction cannot await: pass the tx of a running transaction(db, work)";
+    throw new SynchronousRefusal({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message });
+  }
+  return connection;
 }
 
 const busyClients = new WeakSet<object>();
@@ -226,12 +308,8 @@ const PRISMA_LEVELS = {
   serializable: 'Serializable',
 };
 
-/** @internal Runs `work` in a new top-level transaction of the library that `database` belongs to. */
-export function begin(
-  database: object,
-  work: Work,
-  { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
-): Promise<unknown> {
+/** @internal Refuses what begin() cannot do. */
+export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions): void {
   const db = database as Required<Shapes>;
   const library = libraryOf(db);
   if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
@@ -244,12 +322,22 @@ export function begin(
     typeorm: (db.queryRunner ?? db).isTransactionActive,
     drizzle: db.rollback,
     pg: false,
+    sqlite: synchronousTransactions.has(db),
   };
   if (nested[library])
     throw invalidArgument(
       "transaction() takes the outer client; to nest, use the ORM's own nested transaction or SAVEPOINT",
     );
-  switch (library) {
+}
+
+/** @internal Runs `work` in a new top-level transaction of the asynchronous library that `database` belongs to. */
+export function begin(
+  database: object,
+  work: Work,
+  { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
+): Promise<unknown> {
+  const db = database as Required<Shapes>;
+  switch (libraryOf(db)) {
     case 'prisma':
       return db.$transaction(work, {
         isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],
@@ -262,7 +350,7 @@ export function begin(
       return isolationLevel === undefined ? db.transaction(work) : db.transaction(isolationLevel.toUpperCase(), work);
     case 'drizzle':
       return db.transaction(work, isolationLevel && { isolationLevel });
-    case 'pg':
+    default:
       return pgTransaction(db, work, isolationLevel);
   }
 }

@@ -4,12 +4,14 @@ import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
-import type { QueryFunction, TransactionOf, Values } from './database.js';
-import { UUID, quoteSchema, textValue } from './outbox.js';
+import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
+import { UUID, textValue } from './outbox.js';
+import { inboxStatements } from './statements.js';
 import { type WatchedTransactionOptions, statement, transaction, withoutData } from './transaction.js';
+import { warnIgnored, warnProcess } from './warnings.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
-  /** The PostgreSQL schema that has the inbox. installOutbox() creates one beside every outbox. */
+  /** The PostgreSQL schema that has the inbox; on SQLite its tables' prefix. installOutbox() creates one beside every outbox. */
   schema: string;
   /** The receiver's name. Each consumer handles a message once. */
   consumer: string;
@@ -46,7 +48,17 @@ const OPTIONS: OptionNames<InboxOptions> = {
   maxWaitMs: true,
   onAfterCommitError: true,
 };
-const KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
+const MEMBERS: OptionNames<InboxMessage> = {
+  message_id: true,
+  tenant_id: true,
+  payload_sha256: true,
+  body: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  aggregate_sequence: true,
+  previous_sequence: true,
+};
+const RESULT_OPTIONS = { bytesMax: Infinity, warn: (text: string): void => warnProcess('payload.value_lost', text) };
 
 const URL_NAMESPACE = Buffer.from('6ba7b8119dad11d180b400c04fd430c8', 'hex');
 
@@ -69,16 +81,24 @@ function parseResult(stored: string | null): unknown {
   }
 }
 
+/** An envelope has more members than an inbox needs. */
+function warnOfIgnoredMembers(message: InboxMessage): void {
+  if (message.payload_sha256 && message.body !== undefined)
+    warnIgnored(warnProcess, 'the inbox', 'body', 'payload_sha256 is given too, and is not compared with it');
+  if ('message_type' in message) return;
+  for (const name of Object.keys(message).filter((each) => !Object.hasOwn(MEMBERS, each)))
+    warnIgnored(warnProcess, 'the inbox', name, `it knows ${Object.keys(MEMBERS).join(', ')}`);
+}
+
 /** Records each message in the transaction of its effect, so that the effect happens once. */
 export class Inbox<D extends object> {
   readonly #db: D;
   readonly #consumer: string;
   readonly #ordered: boolean;
   readonly #transaction: WatchedTransactionOptions;
-  readonly #accept: string;
-  readonly #finish: string;
+  readonly #sql: ReturnType<typeof inboxStatements>;
 
-  /** `db` is a pg Pool, a PrismaClient, a TypeORM DataSource or a Drizzle database. */
+  /** `db` is a client that transaction() takes. */
   constructor(db: D, options: InboxOptions) {
     refuseUnknownOptions('Inbox', options, OPTIONS);
     const { schema, consumer, ordered = false, ...rest } = options;
@@ -87,12 +107,7 @@ export class Inbox<D extends object> {
     this.#consumer = consumer;
     this.#ordered = ordered;
     this.#transaction = rest;
-    const accept = ordered
-      ? `inbox_accept_ordered(${KEY}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)`
-      : `inbox_accept(${KEY})`;
-    this.#accept = `SELECT a.outcome, a.result FROM ${quoteSchema(schema)}.${accept} a`;
-    // Prisma cannot read a column of type void.
-    this.#finish = `SELECT 'done' AS done FROM ${quoteSchema(schema)}.inbox_finish(${KEY})`;
+    this.#sql = inboxStatements(schema, ordered);
   }
 
   /** In a transaction of its own: accepts the message, runs the effect if it is new, and stores the result for duplicates. */
@@ -107,15 +122,14 @@ export class Inbox<D extends object> {
     effect: () => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
     const values = this.#values(message);
-    const { outcome, result: stored } = await statement('the inbox', tx, this.#accept, values);
+    const { outcome, result: stored } = await statement('the inbox', tx, this.#sql.accept, { values });
+    if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     const result = await effect();
     if (result !== undefined) {
-      await statement('the inbox', tx, this.#finish, [
-        ...values.slice(0, 3),
-        snapshotPayload(result, () => "the effect's result", { bytesMax: Infinity }).json,
-      ]);
+      const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
+      await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
     }
     return { outcome, result };
   }
@@ -148,6 +162,7 @@ export class Inbox<D extends object> {
       message?.payload_sha256 ??
       (message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex'));
     if (digest === undefined) throw invalidArgument('a message for the inbox needs payload_sha256 or body');
+    warnOfIgnoredMembers(message);
     const key = [
       textValue('tenant_id', message.tenant_id ?? 'default'),
       this.#consumer,

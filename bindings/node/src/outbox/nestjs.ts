@@ -4,7 +4,7 @@ import { completionOf } from '../completion.js';
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { declaring } from '../nestjs/decorators.js';
-import { handlersOfClasses, handlersOfValues, ofKind } from '../nestjs/discovery.js';
+import { handlersOfClasses, handlersOfValues, ofKind, providersOf } from '../nestjs/discovery.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
 import {
   type InstallOutboxOptions,
@@ -15,14 +15,17 @@ import {
   outboxUrl,
 } from '../relay.js';
 import type { RunningDelivery } from '../running-delivery.js';
+import { sqliteFileOf } from '../sqlite-lock.js';
 import { within } from '../timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
+import { warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
 import { withoutData } from './transaction.js';
+import { warnIgnored } from './warnings.js';
 
 export * from './index.js';
 
 export interface OutboxModuleOptions extends OutboxOptions {
-  /** The database that has the outbox. Default: the bus's store. */
+  /** The database that has the outbox, which is the one that your ORM writes to. Default: the bus's store. */
   url?: string;
   /** Create or upgrade the outbox at startup, and add these routes. Default: it must exist. */
   install?: Pick<InstallOutboxOptions, 'routes'>;
@@ -35,6 +38,7 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
   schema: true,
   origin: true,
   tenant_id: true,
+  busDestination: true,
   url: true,
   install: true,
   relay: true,
@@ -74,25 +78,37 @@ function locationOf(options: OutboxModuleOptions): Pick<OutboxLocation, 'url'> {
   return Object.hasOwn(options, 'url') ? { url: options.url } : {};
 }
 
-function attach(outbox: Outbox, options: OutboxModuleOptions, { session, declared }: EventBusService): void {
+/** A relay's own url applies when the module has none. */
+function urlOf(options: OutboxModuleOptions, { session }: EventBusService): string {
+  const { url } = (options.relay || {}) as RelayOptions;
+  return outboxUrl(session, { ...(url ? { url } : {}), ...locationOf(options) });
+}
+
+function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusService): void {
+  const { session, declared } = bus;
+  const url = urlOf(options, bus);
   declared.outboxSchemas.add(options.schema);
-  const unreachable = options.relay !== false && /^sqlite:/.test(outboxUrl(session, locationOf(options)));
-  outbox.testNow = () => {
-    if (unreachable) {
-      const problem = `enqueue() writes to PostgreSQL, but the relay of ${options.schema} reads the bus's SQLite store and never gets these messages`;
-      session.warnOnce(
-        'outbox.database_differs',
-        `${problem}: give OutboxModule a url, or testBusOptions() an outboxUrl`,
-      );
+  outbox.attach(bus, { url, busDestination: (options.relay || undefined)?.busDestination });
+  outbox.testNow = () => session.test.now?.();
+  for (const part of ['install', 'relay'] as const) {
+    for (const name of ['url', 'schema'] as const) {
+      const inner = (options[part] as OutboxLocation | undefined)?.[name];
+      if (inner !== undefined && name in options && inner !== options[name])
+        warnIgnored(session.warnOnce.bind(session), 'OutboxModule', `${part}.${name}`, `its own ${name} applies`);
     }
-    return session.test.now?.();
+  }
+  if (options.relay === false) return;
+  const file = sqliteFileOf(url);
+  outbox.checkDialect = (dialect) => {
+    if ((dialect === 'sqlite') !== (file !== undefined))
+      warnOfOtherDatabase(session, options.schema, file, dialect === 'sqlite' ? 'SQLite' : 'PostgreSQL');
   };
 }
 
 async function createOutbox(options: OutboxModuleOptions, bus: EventBusService): Promise<Outbox> {
   refuseUnknownOptions('OutboxModule', options, OPTIONS);
-  const { schema, origin, tenant_id, install } = options;
-  const outbox = new Outbox({ schema, origin, tenant_id });
+  const { schema, origin, tenant_id, busDestination, install } = options;
+  const outbox = new Outbox({ schema, origin, tenant_id, busDestination });
   if (EventBusService.isOpened(bus)) attach(outbox, options, bus);
   if (install) await bus.installOutbox({ ...install, ...locationOf(options), schema });
   return outbox;
@@ -124,6 +140,7 @@ class RelayStarter implements OnApplicationBootstrap {
 
   async onApplicationBootstrap(): Promise<void> {
     const { relay } = this.options;
+    await within(ROUTE_CHECK_WAIT_MS, this.#checkClients());
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     const timeoutsMs = { ...relay?.timeoutsMs };
@@ -133,7 +150,7 @@ class RelayStarter implements OnApplicationBootstrap {
       handlers.set(destination, withoutDataInErrors(handler));
       if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
     }
-    if (handlers.size === 0 && relay?.busDestination === undefined) {
+    if (handlers.size === 0 && (relay?.busDestination ?? this.options.busDestination) === undefined) {
       throw invalidArgument(
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
@@ -146,6 +163,14 @@ class RelayStarter implements OnApplicationBootstrap {
     });
     // An outbox that is unreachable must not delay the start.
     if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
+  }
+
+  /** An instance that neither installs nor relays needs no url. */
+  async #checkClients(): Promise<void> {
+    const { options, bus } = this;
+    if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install)) return;
+    const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
+    await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
   }
 
   #decoratedHandlers(): [string, OutboxHandler, number | undefined][] {

@@ -6,19 +6,33 @@ import { type PublishedPayloadOf, withToJson } from '../dto.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
-import type { Relay, RelayOptions } from '../relay.js';
+import { type Relay, type RelayOptions, outboxUrl } from '../relay.js';
+import { Session } from '../session.js';
 import { activeTrace } from '../tracing.js';
-import type { QueryFunction, Row, Values } from './database.js';
+import {
+  type Connection,
+  type QueryFunction,
+  type Row,
+  SynchronousRefusal,
+  type Values,
+  connectionOf,
+} from './database.js';
 import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
+import type { Call } from './dialects.js';
+import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
+import { type Statement, UUIDS, outboxStatements } from './statements.js';
 import { statement, wakeAfterCommit } from './transaction.js';
+import { type Warn, warnIgnored, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
-  /** The PostgreSQL schema that has the outbox. */
+  /** The PostgreSQL schema that has the outbox; on SQLite its tables' prefix. */
   schema: string;
   /** The producer's name, for messages that have no `origin`. */
   origin?: string;
   /** The tenant of messages that have no `tenant_id`. Default: in a handler that of its event or message, otherwise 'default'. */
   tenant_id?: string;
+  /** The destination whose messages the relay publishes on the bus, usually 'bus'. publish() needs one. */
+  busDestination?: string;
 }
 
 export interface OutboxMessage<T extends string = string, V extends string = string> {
@@ -49,7 +63,7 @@ export interface Enqueued {
   aggregate_sequence: bigint;
 }
 
-const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true };
+const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true, busDestination: true };
 /** In the order of outbox_enqueue's parameters. */
 const MEMBERS: OptionNames<OutboxMessage> = {
   tenant_id: true,
@@ -67,15 +81,9 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
-const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
+const KEY_CHARACTERS_MAX = 255;
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-
-/** @internal */
-export function quoteSchema(schema: unknown): string {
-  if (typeof schema === 'string' && /^[a-z_][a-z0-9_]{0,62}$/.test(schema)) return `"${schema}"`;
-  throw invalidArgument('schema must be the name of the outbox: lower-case letters, digits and underscores');
-}
 
 /** @internal Checks what the driver would convert silently, or PostgreSQL would quote in its error. */
 export function textValue(name: string, value: unknown): string | null {
@@ -90,9 +98,10 @@ export function textValue(name: string, value: unknown): string | null {
   return value;
 }
 
-function payloadOf(message: OutboxMessage, version: string): string {
+function payloadOf(message: OutboxMessage, version: string, warn: Warn): string {
+  const options = { warn: (text: string): void => warn('payload.value_lost', text) };
   try {
-    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`).json;
+    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`, options).json;
   } catch (error) {
     // The code with which the database refuses a payload that is only slightly too large.
     if ((error as TrilhaError).code !== 'PAYLOAD_TOO_LARGE') throw error;
@@ -103,37 +112,73 @@ function payloadOf(message: OutboxMessage, version: string): string {
   }
 }
 
-/** Enqueues messages in PostgreSQL transactions of any driver. It has no connection of its own. */
+/** Enqueues messages in the PostgreSQL or SQLite transactions of any driver. It has no connection of its own. */
 export class Outbox {
-  /** @internal OutboxModule checks its settings here, for each message, and returns the time of a test's clock. */
-  testNow: (() => Date | undefined) | undefined;
   readonly #options: OutboxOptions;
-  readonly #sql: Record<'enqueue' | 'enqueueDelayed' | 'cancelDelayed', string>;
+  readonly #sql: ReturnType<typeof outboxStatements>;
   readonly #relays = new Set<Relay>();
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
+  readonly #warn: Warn = (name, message) =>
+    this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
+  #events: EventChecker | undefined;
+  /** A delayed message with a key was enqueued for a tenant other than 'default'. */
+  #hasTenantKeys = false;
+  /** @internal OutboxModule's: the time of a test's clock. */
+  testNow: (() => Date | undefined) | undefined;
+  /** @internal OutboxModule's: compares each transaction's database with the relay's. */
+  checkDialect: ((dialect: 'postgres' | 'sqlite') => void) | undefined;
 
   constructor(options: OutboxOptions) {
     refuseUnknownOptions('Outbox', options, OPTIONS);
     this.#options = { ...options };
-    const casts = NAMES.map(
-      (name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`,
+    this.#sql = outboxStatements(options.schema, NAMES);
+  }
+
+  /**
+   * Names the bus that validates the events of publish() and logs this outbox's warnings. `url` is the outbox's database.
+   *
+   * OutboxModule and startRelay() call it for you.
+   */
+  attach(bus: EventBus, options: Pick<RelayOptions, 'url' | 'busDestination'> = {}): this {
+    refuseUnknownOptions('attach', options, { url: true, busDestination: true });
+    if (!(bus?.session instanceof Session)) throw invalidArgument('attach takes an open bus');
+    const location = { url: outboxUrl(bus.session, options), schema: this.#options.schema };
+    this.#events = new EventChecker(
+      bus.session,
+      location,
+      options.busDestination ?? this.#options.busDestination ?? 'bus',
     );
-    const schema = quoteSchema(options.schema);
-    const due = "coalesce($14::text::timestamptz, pg_catalog.clock_timestamp() + $15::text::int8 * interval '1 ms')";
-    // Each placeholder appears once and in order, because a query function may replace them by position.
-    const delayed = [...casts.map((cast, i) => `${NAMES[i]} => ${cast}`), `due_at => ${due}`, 'delay_key => $16::text'];
-    // Columns of one word, which no plugin converts to camel case.
-    this.#sql = {
-      enqueue: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM ${schema}.outbox_enqueue(${casts.join(', ')}) e`,
-      enqueueDelayed: `SELECT e.message_id::text AS id, (extract(epoch FROM e.due_at) * 1000)::text AS due, e.replaced::text AS replaced FROM ${schema}.outbox_enqueue_delayed(${delayed.join(', ')}) e`,
-      cancelDelayed: `SELECT ${schema}.outbox_cancel_delayed($1::text, $2::text)::text AS cancelled`,
+    return this;
+  }
+
+  /**
+   * Publishes an event if an open transaction commits. It is validated now, and a failure aborts the transaction.
+   *
+   * It travels as a message, so its type needs a route to `busDestination`. Events of one aggregate keep their order; the
+   * default aggregate is the correlation id. The outbox keeps the unredacted payload until the message is purged.
+   */
+  publish<T extends string, V extends string = '1.0.0'>(
+    tx: QueryFunction | object,
+    event: OutboxEvent<T, V>,
+  ): Promise<EnqueuedEvent>;
+  publish(tx: QueryFunction | object, event: OutboxEvent, extra?: unknown): Promise<EnqueuedEvent> {
+    const checkedValues = async (): Promise<Values> => {
+      if (extra !== undefined) throw invalidArgument('publish takes a transaction and an event, and no options');
+      if (this.#events === undefined) throw invalidArgument('publish needs a bus: call outbox.attach(bus) first');
+      const values = this.#values(messageOf(event), this.testNow?.());
+      await this.#events.check(Object.fromEntries(NAMES.map((name, i) => [name, values[i]])));
+      return values;
     };
+    return this.#run('publish', tx, this.#sql.enqueue, NAMES.length, checkedValues, (row) =>
+      withToJson({ event_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
+    );
   }
 
   /**
    * Adds a message to an open transaction: that of pg, Prisma, TypeORM or Drizzle, or any other through a query function.
    *
-   * Every failure aborts that transaction, so no row commits without its message.
+   * Every failure aborts that transaction, so no row commits without its message. Only with a query function on
+   * SQLite must you roll back yourself.
    */
   enqueue<T extends string, V extends string = '1.0.0'>(
     tx: QueryFunction | object,
@@ -142,6 +187,8 @@ export class Outbox {
   enqueue(tx: QueryFunction | object, message: OutboxMessage, extra?: unknown): Promise<Enqueued> {
     const values = (): Values => {
       refuseDelay(extra);
+      for (const name of typeof extra === 'object' ? Object.keys(extra ?? {}) : [])
+        warnIgnored(this.#warn, 'enqueue', name, 'it takes no third argument');
       return this.#values(message, this.testNow?.());
     };
     return this.#run('enqueue', tx, this.#sql.enqueue, NAMES.length, values, (row) =>
@@ -161,6 +208,7 @@ export class Outbox {
     const values = (): Values => {
       const now = this.testNow?.();
       const due = dueValues(delay, now);
+      if (delay.key) this.#noteTenantOfKey(message?.tenant_id);
       const dueOnTestClock = now && new Date(now.getTime() + Number(due[1]));
       return [...this.#values(message as OutboxMessage, dueOnTestClock), ...due, textValue('key', delay.key)];
     };
@@ -180,14 +228,42 @@ export class Outbox {
   cancelDelayed(tx: QueryFunction | object, key: string, options: { tenant_id?: string } = {}): Promise<boolean> {
     const values = (): Values => {
       refuseUnknownOptions('cancelDelayed', options, { tenant_id: true });
-      return [textValue('tenant_id', this.#tenant(options.tenant_id)), textValue('key', key)];
+      const both = [textValue('tenant_id', this.#tenant(options.tenant_id)), textValue('key', key)];
+      if (both.every((text) => text && [...text].length <= KEY_CHARACTERS_MAX)) return both;
+      const message = `cancelDelayed failed: tenant_id and delay_key must have 1 to ${KEY_CHARACTERS_MAX} characters`;
+      throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message });
     };
-    return this.#run('cancelDelayed', tx, this.#sql.cancelDelayed, 2, values, (row) => row.cancelled === 'true');
+    return this.#run('cancelDelayed', tx, this.#sql.cancelDelayed, 2, values, ({ cancelled }) => {
+      if (cancelled !== 'true' && this.#hasTenantKeys && !options.tenant_id && this.#tenant(undefined) === 'default') {
+        const problem =
+          "cancelDelayed() found nothing in the tenant 'default', and this outbox has keys of other tenants";
+        this.#warn('outbox.tenant_implicit', `${problem}: pass { tenant_id }`);
+      }
+      return cancelled === 'true';
+    });
+  }
+
+  /** A key belongs to its tenant, and cancelling in all tenants would hit other customers' messages. */
+  #noteTenantOfKey(given: string | undefined): void {
+    if (this.#tenant(given) === 'default') return;
+    this.#hasTenantKeys = true;
+    if (given ?? this.#options.tenant_id) return;
+    this.#warn(
+      'outbox.tenant_implicit',
+      "a delayed message with a key inherited its handler's tenant, so a request can cancel or replace it only with that tenant_id: name it in both calls",
+    );
   }
 
   /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */
   startRelay(bus: EventBus, options: Omit<RelayOptions, 'schema'>): Relay {
-    const relay = bus.startRelay({ ...options, schema: this.#options.schema });
+    const { schema } = this.#options;
+    const busDestination = options?.busDestination ?? this.#options.busDestination;
+    const relay = bus.startRelay({ ...options, schema, busDestination });
+    // A test's mock has no session.
+    if (bus.session instanceof Session && (busDestination !== undefined || this.#events?.session.closing !== false))
+      this.attach(bus, { url: outboxUrl(bus.session, options ?? {}), busDestination });
+    if (((options as RelayOptions)?.schema ?? schema) !== schema)
+      warnIgnored(this.#warn, "an outbox's relay", 'schema', `it delivers the outbox ${schema}`);
     const forget = (): void => void this.#relays.delete(relay);
     this.#relays.add(relay);
     relay.done.then(forget, forget);
@@ -198,26 +274,34 @@ export class Outbox {
   #run<R>(
     what: string,
     tx: object,
-    sql: string,
+    sql: Statement,
     count: number,
-    valuesOf: () => Values,
+    valuesOf: () => Values | Promise<Values>,
     resultOf: (row: Row) => R,
   ): Promise<R> {
-    let watched: boolean;
+    let connection: Connection;
     try {
-      watched = wakeAfterCommit(tx, this.#wake);
+      connection = connectionOf(tx);
     } catch (error) {
+      if (error instanceof SynchronousRefusal) throw error;
       return Promise.reject(error);
     }
-    let values: Values;
-    let refusal: TrilhaError | undefined;
+    const { dialect } = connection;
+    const watched = wakeAfterCommit(connection, this.#wake);
+    const refused = (error: unknown): Call => ({
+      values: Array.from({ length: count }, () => null),
+      refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
+    });
+    let call: Call | Promise<Call>;
     try {
-      values = valuesOf();
+      const given = valuesOf();
+      call = Array.isArray(given) ? { values: given } : given.then((values) => ({ values }), refused);
     } catch (error) {
-      values = Array.from({ length: count }, () => null);
-      refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
+      call = refused(error);
     }
-    const result = statement(what, tx, sql, values, refusal).then(resultOf);
+    const result = statement(what, tx, sql, call)
+      .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
+      .then(resultOf);
     if (watched) result.catch(() => undefined); // transaction() reports it
     return result;
   }
@@ -245,7 +329,7 @@ export class Outbox {
       causation_id: message.causation_id ?? parent?.event_id,
       traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
       occurred_at: occurredAt instanceof Date ? (occurredAt.toJSON() ?? '') : occurredAt,
-      payload: payloadOf(message, version),
+      payload: payloadOf(message, version, this.#warn),
     };
     return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));
   }

@@ -8,13 +8,16 @@ import {
   type Row,
   type TransactionOf,
   type TransactionOptions,
-  type Values,
   begin,
+  checkBegin,
   connectionOf,
-  notInTransaction,
+  dialectOf,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
-import { STANDBYS, StandbyWait } from './standby.js';
+import { type Call, inDialect } from './dialects.js';
+import { beginOnSqlite } from './sqlite-transaction.js';
+import { StandbyWait } from './standby.js';
+import type { Statement } from './statements.js';
 
 export interface WatchedTransactionOptions extends TransactionOptions {
   /** Receives what an afterCommit() callback throws. Default: a process warning. */
@@ -38,12 +41,6 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
   onAfterCommitError: true,
 };
 
-// Both settings are local to the transaction, and ROLLBACK TO restores them, whoever made the savepoint.
-const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
-const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true) = 'on'";
-const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
-const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
-
 const watches = new WeakMap<object, Watch>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
 const ignore = (): void => undefined;
@@ -60,26 +57,6 @@ function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
     });
   watch.pending = pending;
   return result;
-}
-
-async function queryRow(
-  what: string,
-  connection: Connection,
-  open: boolean,
-  sql: string,
-  values: Values,
-): Promise<Row> {
-  let rows: Row[];
-  try {
-    // Both statements are queued at once, so that the caller's COMMIT cannot come between them.
-    rows = open
-      ? await connection.query(sql, values)
-      : (await Promise.all([connection.query(MARK_OPEN, []), connection.query(sql + IF_OPEN, values)]))[1];
-  } catch (error) {
-    throw error instanceof TrilhaError ? error : databaseError(what, error);
-  }
-  if (rows.length === 0) throw notInTransaction('this connection');
-  return rows[0];
 }
 
 type PrismaWatches = Map<string | undefined, { watch: Watch; connection: Connection }>;
@@ -131,27 +108,34 @@ function enlistInPrisma<T>(
   return result;
 }
 
-/**
- * @internal Runs a SELECT without WHERE that returns one row, in the caller's open transaction.
- *
- * With `refusal`, the statement must be one that fails. It aborts the transaction, and `refusal` is the error.
- */
-export function statement(what: string, tx: object, sql: string, values: Values, refusal?: TrilhaError): Promise<Row> {
+/** The queues of transactions that nobody watches, while a statement of theirs waits for its values. */
+const queues = new WeakMap<object, Watch>();
+
+/** @internal Runs a statement in the caller's open transaction, in call order. A promise of `call` must not reject. */
+export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
+  const run = (current: Connection, ready: Call): Promise<Row> =>
+    inDialect(what, current, (dialect) =>
+      dialect.run(current, current.knownOpen || watch !== undefined, sql, ready),
+    ).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
   const step = (): Promise<Row> =>
-    queryRow(what, connection, connection.knownOpen || watch !== undefined, sql, values).catch((error) =>
-      Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (refusal ?? error)),
-    );
+    'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
   if (watch !== undefined) return enlist(watch, step);
-  return connection.prisma === undefined
-    ? step()
-    : enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
+  if (connection.prisma !== undefined)
+    return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
+  if ('values' in call && queues.get(connection.key)?.pending === undefined) return step();
+  const queue = queues.get(connection.key) ?? newWatch();
+  queues.set(connection.key, queue);
+  // The transaction may end meanwhile.
+  return enlist(queue, () =>
+    Promise.resolve(call).then((ready) => run({ ...connectionOf(tx), knownOpen: false }, ready)),
+  );
 }
 
-/** @internal Returns false if transaction() did not begin `tx`. Otherwise `wake` runs after the commit. */
-export function wakeAfterCommit(tx: object, wake: () => void): boolean {
-  return watches.get(connectionOf(tx).key)?.wakes.add(wake) !== undefined;
+/** @internal Returns false if transaction() did not begin it. Otherwise `wake` runs after the commit. */
+export function wakeAfterCommit(connection: Connection, wake: () => void): boolean {
+  return watches.get(connection.key)?.wakes.add(wake) !== undefined;
 }
 
 /**
@@ -170,7 +154,7 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   const entry = { run: callback, previous: 0 };
   const number = watch.callbacks.push(entry);
   await enlist(watch, async () => {
-    entry.previous = Number((await queryRow('afterCommit', connection, true, ADD_CALLBACK, [String(number)])).mark);
+    entry.previous = await inDialect('afterCommit', connection, (dialect) => dialect.addCallback(connection, number));
   });
 }
 
@@ -180,9 +164,10 @@ async function checkBeforeCommit(
   watch: Watch,
   standby?: StandbyWait,
 ): Promise<(() => unknown)[]> {
-  let row: Row;
+  const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
+  let last: number;
   try {
-    row = await queryRow('the commit', connection, true, `${LAST_CALLBACK}, ${STANDBYS}`, []);
+    last = await inDialect('the commit', connection, (dialect) => dialect.beforeCommit(connection, marked, standby));
   } catch (error) {
     const { code, kind, message, sqlstate } = error as TrilhaError;
     if (code !== 'TRANSACTION_ABORTED' || watch.failure === undefined) throw error;
@@ -191,13 +176,8 @@ async function checkBeforeCommit(
       { cause: watch.failure },
     );
   }
-  if (row.standbys) await standby?.start(connection);
   const survivors = [];
-  for (
-    let entry = watch.callbacks[Number(row.mark) - 1];
-    entry !== undefined;
-    entry = watch.callbacks[entry.previous - 1]
-  )
+  for (let entry = watch.callbacks[last - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1])
     survivors.push(entry.run);
   return survivors.reverse();
 }
@@ -208,7 +188,8 @@ function warn(error: unknown): void {
 }
 
 /**
- * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database.
+ * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database,
+ * or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
  *
  * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
@@ -220,10 +201,11 @@ export async function transaction<D extends object, R>(
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
+  checkBegin(db, options);
   const watch = newWatch();
   const standby = new StandbyWait();
   let callbacks: (() => unknown)[] = [];
-  const committed = await begin(
+  const committed = await (dialectOf(db) === 'sqlite' ? beginOnSqlite : begin)(
     db,
     async (tx) => {
       const connection = connectionOf(tx);
@@ -280,7 +262,9 @@ export function atomicHandler<D extends object, E>(
         db,
         async (tx) => {
           await effect(tx, evento, delivery);
-          await delivery.confirm((sql, values) => statement('moving the cursor', tx as object, sql, values));
+          await delivery.confirm((sql, values) =>
+            statement('moving the cursor', tx as object, { postgres: sql }, { values }),
+          );
         },
         options,
       ),

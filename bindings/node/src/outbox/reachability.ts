@@ -1,0 +1,55 @@
+// Finds out at the start whether the application's database clients can write to its outbox.
+import type { Session } from '../session.js';
+import { sqliteFileOf } from '../sqlite-lock.js';
+import { type Shapes, dialectOf, queriesOf } from './database.js';
+import { fileOf } from './sqlite-transaction.js';
+
+const HAS_OUTBOX = `SELECT 'yes' AS found FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
+  WHERE n.nspname = $1::text AND p.proname = 'outbox_enqueue'`;
+
+/** Stricter than for a transaction, since `value` is any provider: a repository, a mock, or a proxy that throws. */
+function isClient(value: unknown): value is object {
+  try {
+    const db = value as Shapes & { isInitialized?: unknown; $client?: unknown };
+    const kind = db._activeProvider ?? (db.isInitialized === true ? db.options?.type : undefined);
+    if (typeof kind === 'string') return /postgres|sqlite/.test(kind);
+    const isPool = typeof db.totalCount === 'number' && typeof db.connect === 'function';
+    const isDrizzle = typeof db.session === 'object' && db.$client !== undefined;
+    return isPool || isDrizzle;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns where the client writes instead, or undefined if it reaches the outbox. */
+async function elsewhere(db: object, outboxFile: string | undefined, schema: string): Promise<string | undefined> {
+  if (dialectOf(db) === 'sqlite') {
+    const file = await fileOf(db);
+    return file === outboxFile ? undefined : file || 'a database in memory';
+  }
+  if (outboxFile !== undefined) return 'PostgreSQL';
+  return (await queriesOf(db).query(HAS_OUTBOX, [schema])).length > 0 ? undefined : 'a database without that outbox';
+}
+
+/** @internal */
+export function warnOfOtherDatabase(session: Session, schema: string, file: string | undefined, other: string): void {
+  session.warnOnce(
+    'outbox.database_differs',
+    `the outbox ${schema} is in ${file ?? 'PostgreSQL'}, but the application's transactions write to ${other}: ` +
+      "make the application's database the bus's store, the url of OutboxModule, or the outboxUrl of testBusOptions()",
+  );
+}
+
+/** @internal Only a warning: the client that enqueues may be no provider. */
+export async function warnIfUnreachable(
+  session: Session,
+  url: string,
+  schema: string,
+  providers: unknown[],
+): Promise<void> {
+  const file = sqliteFileOf(url);
+  const clients = [...new Set(providers)].filter(isClient);
+  const others = await Promise.all(clients.map((db) => elsewhere(db, file, schema).catch(() => undefined)));
+  if (others.length > 0 && !others.includes(undefined))
+    warnOfOtherDatabase(session, schema, file, [...new Set(others)].join(' and '));
+}

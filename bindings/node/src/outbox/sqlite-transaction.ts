@@ -1,0 +1,155 @@
+// Begins the transactions of transaction() on SQLite.
+//
+// They run one at a time for each file: drivers share one connection between callers, or block the event loop while they
+// wait for the lock. Each takes the write lock first, or a relay's commit between its read and its write would fail it.
+import { TrilhaError } from '../errors.js';
+import { holdingWriteLock, refuseDeadlock, sqliteFileOf } from '../sqlite-lock.js';
+import { now, sleep, within } from '../timers.js';
+import {
+  type Shapes,
+  type TransactionOptions,
+  type Work,
+  begin,
+  connectionOf,
+  dataSourceOf,
+  isSynchronous,
+  libraryOf,
+  queriesOf,
+  synchronousTransactions,
+} from './database.js';
+import { databaseError } from './database-errors.js';
+
+const LOCK_WAIT_MS = 30_000;
+const RETRY_MS = 2;
+/** Takes the write lock without naming a table. At most it returns one free page to the file system. */
+const TAKE_WRITE_LOCK = 'PRAGMA main.incremental_vacuum(1)';
+
+const files = new WeakMap<object, Promise<string>>();
+/** For each file: settles when its last queued transaction has ended. */
+const queues = new Map<string, Promise<true>>();
+
+/** @internal The real path of an outer client's database; '' if it is in memory. */
+export function fileOf(db: object): Promise<string> {
+  const file =
+    files.get(db) ??
+    queriesOf(db)
+      .query('PRAGMA database_list', [])
+      .then(
+        ([main]) => (main.file ? (sqliteFileOf(`sqlite:${main.file}`) as string) : ''),
+        (error) => {
+          files.delete(db);
+          throw databaseError('the transaction', error);
+        },
+      );
+  files.set(db, file);
+  return file;
+}
+
+function busyError(): TrilhaError {
+  const message =
+    'timed out waiting for another SQLite transaction of this process: keep transactions short, and do not await one inside another';
+  return new TrilhaError({ code: 'STORE_BUSY', kind: 'timeout', retriable: true, message });
+}
+
+/** The transaction method of a synchronous driver commits when its callback returns, without awaiting the result. */
+async function beginSynchronous(db: Required<Shapes>, work: Work): Promise<unknown> {
+  const { execute } = queriesOf(db);
+  const tx: object =
+    libraryOf(db) === 'drizzle'
+      ? db.transaction((own: object) => own)
+      : { prepare: db.prepare.bind(db), exec: db.exec.bind(db) };
+  await execute('BEGIN IMMEDIATE');
+  try {
+    synchronousTransactions.add((tx as Shapes).session ?? tx);
+    const result = await work(tx);
+    await execute('COMMIT');
+    return result;
+  } catch (error) {
+    await execute('ROLLBACK').catch(() => undefined); // some errors end the transaction themselves
+    throw error;
+  } finally {
+    synchronousTransactions.delete((tx as Shapes).session ?? tx);
+  }
+}
+
+interface LibsqlClient {
+  transaction(mode: 'deferred'): Promise<{ executeMultiple(sql: string): Promise<void>; close(): void }>;
+}
+
+/**
+ * libsql does not reset a statement that found the file locked, and its pooled connection then fails every COMMIT.
+ * So Drizzle's session gets a client that takes the lock with executeMultiple(), which leaves no statement behind.
+ */
+function beginWithLibsql(session: { client: LibsqlClient }, work: Work): Promise<unknown> {
+  const client: LibsqlClient = {
+    async transaction() {
+      const tx = await session.client.transaction('deferred');
+      try {
+        await tx.executeMultiple(TAKE_WRITE_LOCK);
+        return tx;
+      } catch (error) {
+        tx.close();
+        throw error;
+      }
+    },
+  };
+  return (Object.create(session, { client: { value: client } }) as Required<Shapes>).transaction(work);
+}
+
+/** TypeORM has one connection, and turns a second caller's transaction, even that of save(), into a savepoint. */
+async function beginAlone(db: Shapes, work: Work, options: TransactionOptions, deadline: number): Promise<unknown> {
+  const runner = dataSourceOf(db)?.createQueryRunner?.();
+  for (; runner?.isTransactionActive; await sleep(RETRY_MS)) if (now() >= deadline) throw busyError();
+  const locked: Work = async (tx) => {
+    await connectionOf(tx).execute(TAKE_WRITE_LOCK);
+    try {
+      return await work(tx);
+    } finally {
+      for (const end = now() + LOCK_WAIT_MS; (runner?.transactionDepth ?? 0) > 1 && now() < end;) await sleep(RETRY_MS);
+    }
+  };
+  return begin(db, locked, { ...options, isolationLevel: undefined });
+}
+
+/** A driver without a busy timeout fails at once while a relay writes. `work` never runs twice. */
+async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions, deadline: number): Promise<unknown> {
+  let begun = false;
+  const noted: Work = (tx) => {
+    begun = true;
+    return work(tx);
+  };
+  for (; ; await sleep(RETRY_MS)) {
+    try {
+      if (isSynchronous(db)) return await beginSynchronous(db as Required<Shapes>, noted);
+      if (libraryOf(db) === 'drizzle' && 'executeMultiple' in Object(db.session?.client))
+        return await beginWithLibsql(db.session as { client: LibsqlClient }, noted);
+      return await beginAlone(db, noted, options, deadline);
+    } catch (error) {
+      if (begun || error instanceof TrilhaError) throw error;
+      const failure = databaseError('the transaction', error);
+      if (failure.code !== 'STORE_BUSY') throw error;
+      if (now() >= deadline) throw failure;
+    }
+  }
+}
+
+/** @internal Every transaction of SQLite is serializable, whatever level is asked for. */
+export async function beginOnSqlite(db: object, work: Work, options: TransactionOptions): Promise<unknown> {
+  const file = await fileOf(db);
+  refuseDeadlock(file, 'a second transaction', 'pass the open tx on, as in inbox.accept(tx, …)');
+  const waitMs = options.maxWaitMs ?? LOCK_WAIT_MS;
+  const deadline = now() + waitMs;
+  const earlier = queues.get(file);
+  const result = (async (): Promise<unknown> => {
+    if (earlier !== undefined && !(await within(waitMs, earlier))) throw busyError();
+    return beginWhenFree(db, (tx) => holdingWriteLock(file, () => work(tx)), options, deadline);
+  })();
+  // A turn of the event loop in between, or a queue of synchronous transactions would starve all other work.
+  const ended: Promise<true> = Promise.allSettled([earlier, result]).then(async () => {
+    if (queues.get(file) === ended) queues.delete(file);
+    else await sleep(0);
+    return true as const;
+  });
+  queues.set(file, ended);
+  return result;
+}

@@ -1,0 +1,88 @@
+// The SQL of the outbox and the inbox. Both forms of a statement take the same values, each once and in order, because
+// a query function may replace placeholders by position. Results are text, in columns of one word, which no plugin renames.
+//
+// SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
+import { invalidArgument } from '../errors.js';
+
+/** @internal */
+export interface Statement {
+  /** A SELECT without WHERE that returns one row. */
+  postgres: string;
+  /** Returns at most one row. Absent: only PostgreSQL can do it. */
+  sqlite?: string;
+  /** Runs after `sqlite`. */
+  sqliteCleanup?: string;
+  /** Set once a query function has turned out to run on SQLite. */
+  seenOnSqlite?: boolean;
+}
+
+/** @internal */
+export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
+
+function checkSchema(schema: unknown): void {
+  if (typeof schema !== 'string' || !/^[a-z_][a-z0-9_]{0,62}$/.test(schema))
+    throw invalidArgument('schema must be the name of the outbox: lower-case letters, digits and underscores');
+}
+
+/** @internal `names` are the parameters of outbox_enqueue. A delayed message adds its due time, delay and key. */
+export function outboxStatements(
+  schema: string,
+  names: string[],
+): Record<'enqueue' | 'enqueueDelayed' | 'cancelDelayed', Statement> {
+  checkSchema(schema);
+  const casts = names.map(
+    (name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`,
+  );
+  const due = "coalesce($14::text::timestamptz, pg_catalog.clock_timestamp() + $15::text::int8 * interval '1 ms')";
+  const delayed = [...casts.map((cast, i) => `${names[i]} => ${cast}`), `due_at => ${due}`, 'delay_key => $16::text'];
+  const view = `${schema}_outbox_enqueue`;
+  const marks = names.map(() => '?').join(', ');
+  const enqueued = (column: string): string =>
+    `(SELECT CAST(m.${column} AS TEXT) FROM ${schema}_outbox_aggregate a CROSS JOIN ${schema}_outbox_message m
+      WHERE a.tenant_id = ${view}.tenant_id AND a.aggregate_type = ${view}.aggregate_type AND a.aggregate_key = ${view}.aggregate_key
+        AND m.aggregate_id = a.aggregate_id AND m.aggregate_sequence = a.last_sequence)`;
+  const newest = (value: string): string =>
+    `(SELECT CAST(${value} AS TEXT) FROM ${schema}_outbox_delayed d ORDER BY d.id DESC LIMIT 1)`;
+  return {
+    enqueue: {
+      postgres: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM "${schema}".outbox_enqueue(${casts.join(', ')}) e`,
+      sqlite: `INSERT INTO ${view} (${names.join(', ')}) VALUES (${marks})
+        RETURNING ${enqueued('message_id')} AS id, ${enqueued('aggregate_sequence')} AS sequence`,
+    },
+    enqueueDelayed: {
+      postgres: `SELECT e.message_id::text AS id, (extract(epoch FROM e.due_at) * 1000)::text AS due, e.replaced::text AS replaced FROM "${schema}".outbox_enqueue_delayed(${delayed.join(', ')}) e`,
+      sqlite: `INSERT INTO ${view}_delayed (${names.join(', ')}, due_at, delay_ms, delay_key) VALUES (${marks}, ?, CAST(? AS INTEGER), ?)
+        RETURNING ${newest('d.message_id')} AS id, ${newest('d.due_us / 1000')} AS due, ${newest("iif(d.replacements > 0, 'true', 'false')")} AS replaced`,
+    },
+    cancelDelayed: {
+      postgres: `SELECT "${schema}".outbox_cancel_delayed($1::text, $2::text)::text AS cancelled`,
+      sqlite: `DELETE FROM ${schema}_outbox_delayed WHERE tenant_id = ? AND delay_key = ? RETURNING 'true' AS cancelled`,
+    },
+  };
+}
+
+/** @internal */
+export function inboxStatements(schema: string, ordered: boolean): Record<'accept' | 'finish', Statement> {
+  checkSchema(schema);
+  const key = '$1::text, $2::text, $3::text::uuid, $4::text';
+  const [postgres, sqlite] = ordered
+    ? [
+        `inbox_accept_ordered(${key}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)`,
+        // Unlike a CAST, json_extract() does not turn other text into a number.
+        "inbox_accept_ordered VALUES (?, ?, ?, ?, ?, ?, json_extract(?, '$'), json_extract(?, '$'))",
+      ]
+    : [`inbox_accept(${key})`, 'inbox_accept VALUES (?, ?, ?, ?)'];
+  const answer = `${schema}_inbox_answer`;
+  return {
+    accept: {
+      postgres: `SELECT a.outcome, a.result FROM "${schema}".${postgres} a`,
+      sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
+      sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
+    },
+    finish: {
+      // Prisma cannot read a column of type void.
+      postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${key})`,
+      sqlite: `INSERT INTO ${schema}_inbox_finish VALUES (?, ?, ?, ?) RETURNING 'done' AS done`,
+    },
+  };
+}

@@ -1,0 +1,174 @@
+// Events in the application's transaction, routes, and the warnings of trilha/outbox. tests/orm has the ORMs.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { type TestContext, test } from 'node:test';
+import Database from 'libsql';
+import { Pool } from 'pg';
+import type { InstallOutboxOptions, TrilhaError } from 'trilha';
+import { Inbox, Outbox, type OutboxEvent, afterCommit, transaction } from 'trilha/outbox';
+import { waitForOutbox } from 'trilha/testing';
+import { PATIENCE_MS, freshBus, onPostgres, publish, settled, until } from './fixture.js';
+
+const event = { tipo: 'a', origem: 'shop', payload: { n: 1, secret: 's' } };
+const message = (type: string) => ({ message_type: type, aggregate_type: 'o', aggregate_key: 'k', payload: { n: 1 } });
+
+async function openShop(t: TestContext, routes: InstallOutboxOptions['routes']) {
+  const { bus, store, logged } = await freshBus(t);
+  await bus.installOutbox({ schema: 'shop', routes });
+  const db = onPostgres
+    ? new Pool({ connectionString: store }).on('error', () => undefined)
+    : new Database(store.slice('sqlite:'.length), { timeout: PATIENCE_MS });
+  t.after(() => (db instanceof Pool ? db.end() : db.close()));
+  return {
+    bus,
+    store,
+    db,
+    outbox: new Outbox({ schema: 'shop', origin: 'shop' }).attach(bus),
+    run: <R>(work: (tx: object) => Promise<R>) => transaction(db, work),
+    warnings: (name: string) => logged.flatMap((each) => (each.name === name ? [each.message] : [])).join('\n'),
+  };
+}
+
+test('an event is published with its own members if the transaction commits, and not otherwise', async (t) => {
+  const { bus, outbox, run } = await openShop(t, { a: 'bus' });
+  outbox.startRelay(bus, { busDestination: 'bus' });
+  await assert.rejects(
+    run((tx) => outbox.publish(tx, event).then(() => assert.fail('undone'))),
+    /undone/,
+  );
+  const members = {
+    event_id: randomUUID(),
+    correlacao_id: randomUUID(),
+    causation_id: randomUUID(),
+    versao_schema: '1.0.0',
+    timestamp: '2026-01-02T03:04:05.06Z',
+    tenant_id: 'acme',
+    company_id: 'north',
+    aggregate_type: 'order',
+    aggregate_key: '7',
+  };
+  await run(async (tx) => void outbox.publish(tx, { ...event, ...members }));
+  const { event_id } = await run((tx) => outbox.publish(tx, event));
+  await waitForOutbox(bus, PATIENCE_MS);
+  const full = { ...(await bus.getEvent(members.event_id)) };
+  assert.deepEqual(full, { ...full, ...event, ...members, payload: { n: 1 } });
+  assert.deepEqual([(await bus.getEvent(event_id))?.correlacao_id, (await bus.replay(0)).length], [event_id, 2]);
+});
+
+test('an event that the bus would refuse or never get aborts the transaction', async (t) => {
+  const { bus, outbox, run } = await openShop(t, { a: 'bus', b: 'mail' });
+  const refusals: [object, RegExp | ((error: TrilhaError) => boolean)][] = [
+    [{ payload: { n: '2' } }, (error) => error.payloadErrors?.[0].instancePath === '/n'],
+    [{ versao_schema: '9.0.0' }, (error) => error.code === 'EVENT_TYPE_NOT_FOUND'],
+    [{ tipo: 'b' }, /no route takes b to the bus/],
+    [{ aggregate_key: 'k' }, /both aggregate_type and aggregate_key/],
+    [{ aggregate_sequence: 1 }, /no option 'aggregate_sequence'/],
+  ];
+  for (const [wrong, expected] of refusals) {
+    const caught = run((tx) => assert.rejects(outbox.publish(tx, { ...event, ...wrong } as OutboxEvent), expected));
+    await assert.rejects(caught, { code: 'TRANSACTION_ABORTED' });
+  }
+  await bus.installOutbox({ schema: 'shop', routes: { '*': 'bus' } });
+  await run((tx) => outbox.publish(tx, { ...event, tipo: 'b' }));
+  await assert.rejects(
+    run((tx) => new Outbox({ schema: 'shop' }).publish(tx, event)),
+    /attach\(bus\)/,
+  );
+});
+
+test('a destination without a route stops no other, and begins when its route exists', async (t) => {
+  const { bus, outbox, run, warnings } = await openShop(t, { a: 'mail' });
+  const seen: string[] = [];
+  const note = ({ destination, attempt }: { destination: string; attempt: number }) => seen.push(destination + attempt);
+  await run((tx) => outbox.enqueue(tx, message('a')));
+  const relays = [
+    outbox.startRelay(bus, { handlers: { mail: note, sms: note }, busDestination: 'bus' }),
+    outbox.startRelay(bus, { handlers: { fax: note } }),
+    outbox.startRelay(bus, { handlers: { never: note } }),
+  ];
+  await until(
+    () => seen.length === 1 && ['sms', 'fax'].every((name) => warnings('relay.route_missing').includes(name)),
+  );
+  assert.equal((await bus.health(PATIENCE_MS)).status, 'up');
+  await bus.installOutbox({ schema: 'shop', routes: { a: ['sms', 'fax', 'bus'] } });
+  await run((tx) => outbox.enqueue(tx, message('a')));
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual([seen.sort(), (await bus.replay(0)).length], [['fax1', 'mail1', 'mail1', 'sms1'], 1]);
+  await Promise.all(relays.flatMap((relay) => [relay.stop(), relay.done]));
+
+  await run((tx) => outbox.enqueue(tx, message('a')));
+  const once = outbox.startRelay(bus, { handlers: { never: note, mail: note }, once: true });
+  await assert.rejects(once.done, { code: 'DESTINATION_UNKNOWN' });
+  assert.equal(seen[4], 'mail1');
+});
+
+test("the next release's start names the route that it no longer declares", async (t) => {
+  const { store, warnings } = await openShop(t, { 'order.*': 'mail' });
+  const { bus, logged } = await freshBus(t, { store });
+  await bus.installOutbox({ schema: 'shop', routes: { 'order.placed': 'mail', 'order.shipped': 'sms' } });
+  const named = logged.filter(({ name }) => name === 'outbox.route_undeclared');
+  assert.deepEqual([warnings('outbox.route_undeclared'), named.length], ['', 1]);
+  assert.match(named[0].message, /trilha outbox route --remove 'order\.\*' mail --schema shop/);
+});
+
+test("a reminder that inherited its handler's tenant warns, and is cancelled with that tenant", async (t) => {
+  const { bus, outbox, run, warnings } = await openShop(t, { b: 'mail' });
+  bus.subscribe('a', 'c', () => run((tx) => outbox.enqueueDelayed(tx, message('b'), { delayMs: 1e9, key: 'r' })));
+  await bus.publish({ ...event, tenant_id: 'acme' });
+  await settled(bus);
+  assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r')), false);
+  assert.match(warnings('outbox.tenant_implicit'), /inherited its handler's tenant.*\n.*pass \{ tenant_id \}/);
+  assert.equal(await run((tx) => outbox.cancelDelayed(tx, 'r', { tenant_id: 'acme' })), true);
+  await assert.rejects(
+    run((tx) => outbox.cancelDelayed(tx, undefined as never)),
+    { code: 'MESSAGE_REFUSED' },
+  );
+});
+
+test('what a call ignores is reported', async (t) => {
+  const { bus, db, outbox, run, warnings } = await openShop(t, { a: 'mail', b: [] });
+  // @ts-expect-error plain JavaScript can pass it
+  await bus.publish(event, { tx: db });
+  // @ts-expect-error the same
+  await run((tx) => outbox.enqueue(tx, { ...message('a'), payload: { error: new Error() } }, { priority: 1 }));
+  // @ts-expect-error the same
+  await outbox.startRelay(bus, { schema: 'other', handlers: { mail: () => undefined } }).stop();
+  assert.match(
+    warnings('call.member_unknown'),
+    /'b' has no destination.*\n.*outbox\.publish.*\n.*"priority".*\n.*"schema"/,
+  );
+  assert.match(warnings('payload.value_lost'), /a@1\.0\.0/);
+
+  const emitted = t.mock.method(process, 'emitWarning', () => undefined);
+  const received = { message_id: 'a', body: '', payload_sha256: '0'.repeat(64), tenantId: 'acme' };
+  await new Inbox(db, { schema: 'shop', consumer: 'c' }).process(received, () => ({ error: new Error() }));
+  assert.match(emitted.mock.calls.map((call) => call.arguments[0]).join(), /"body".*"tenantId".*effect's result/);
+});
+
+if (!onPostgres) {
+  test("a write that would wait for its own transaction fails, but not another file's or a later one", async (t) => {
+    const { bus, run } = await openShop(t, {});
+    const { bus: other } = await freshBus(t);
+    await run(async (tx) => {
+      for (const call of [() => publish(bus, 'a', 1), () => bus.installOutbox(), () => bus.reprocessDeadLetters('c')])
+        await assert.rejects(call, { code: 'TRANSACTION_DEADLOCK' });
+      await publish(other, 'a', 2);
+      await afterCommit(tx, () => publish(bus, 'a', 3));
+    });
+    assert.deepEqual(
+      (await bus.replay(0)).map(({ payload }) => payload),
+      [{ n: 3 }],
+    );
+  });
+
+  test("in a driver's own transaction an enqueue throws, and a waiting publish is explained", async (t) => {
+    const { bus, db, outbox, warnings } = await openShop(t, { a: 'mail' });
+    assert.ok(!(db instanceof Pool));
+    db.exec('BEGIN IMMEDIATE');
+    assert.throws(() => outbox.enqueue(db, message('a')), /cannot await/);
+    const published = publish(bus, 'a', 1);
+    await until(() => warnings('publish.blocked'));
+    db.exec('COMMIT');
+    await published;
+  });
+}

@@ -1,0 +1,116 @@
+// The libraries on SQLite. better-sqlite3's prebuilt addon needs Node 22, so on Node 20 libsql provides its API.
+import { createRequire } from 'node:module';
+import { PrismaBetterSqlite3 } from '@prisma/adapter-better-sqlite3';
+import { PrismaLibSql } from '@prisma/adapter-libsql';
+import { sql } from 'drizzle-orm';
+import { drizzle as drizzleSynchronous } from 'drizzle-orm/better-sqlite3';
+import { drizzle } from 'drizzle-orm/libsql';
+import { knex } from 'knex';
+import { CompiledQuery, Kysely, SqliteDialect } from 'kysely';
+import type Libsql from 'libsql';
+import type { TransactionOf } from 'trilha/outbox';
+import { DataSource } from 'typeorm';
+import { PrismaClient } from '../generated-sqlite/client.js';
+import type { QueryLibrary } from './query-functions.js';
+
+type Work = (tx: object) => Promise<unknown>;
+
+export interface SqliteLibrary<Tx = object> {
+  db: object;
+  read(tx: Tx): unknown;
+  insert(tx: Tx, note: string): unknown;
+  run(tx: Tx, statement: string): unknown;
+  /** Absent if the library's own transaction cannot await. */
+  own?: (work: Work) => Promise<unknown>;
+  close(): unknown;
+}
+
+const load = createRequire(__filename);
+const isNewNode = Number.parseInt(process.versions.node) >= 22;
+const Driver = load(isNewNode ? 'better-sqlite3' : 'libsql') as typeof Libsql;
+const INSERT = 'INSERT INTO effect (note) VALUES (?)';
+const READ = 'SELECT count(*) FROM effect';
+
+export const connect = (file: string): Libsql.Database => new Driver(file, { timeout: 60_000 });
+
+const library = <D extends object>(db: D, calls: Omit<SqliteLibrary<TransactionOf<D>>, 'db'>): SqliteLibrary =>
+  ({ ...calls, db }) as SqliteLibrary;
+
+function prisma(adapter: PrismaLibSql | PrismaBetterSqlite3): SqliteLibrary {
+  const db = new PrismaClient({ adapter, transactionOptions: { maxWait: 60_000, timeout: 60_000 } });
+  return library(db, {
+    read: (tx) => tx.effect.count(),
+    insert: (tx, note) => tx.effect.create({ data: { note } }),
+    run: (tx, statement) => tx.$executeRawUnsafe(statement),
+    own: (work) => db.$transaction(work),
+    close: () => db.$disconnect(),
+  });
+}
+
+const driver = (db: Libsql.Database): SqliteLibrary =>
+  library(db, {
+    read: (tx) => tx.prepare(READ).all(),
+    insert: (tx, note) => tx.prepare(INSERT).run(note),
+    run: (tx, statement) => tx.exec(statement),
+    close: () => db.close(),
+  });
+
+export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | Promise<SqliteLibrary>> = {
+  'Prisma with libsql': (file) => prisma(new PrismaLibSql({ url: `file:${file}` })),
+  async TypeORM(database) {
+    const db = await new DataSource({ type: 'better-sqlite3', database, driver: Driver }).initialize();
+    return library(db, {
+      read: (tx) => tx.query(READ),
+      insert: (tx, note) => tx.query(INSERT, [note]),
+      run: (tx, statement) => tx.query(statement),
+      own: (work) => db.transaction(work),
+      close: () => db.destroy(),
+    });
+  },
+  'Drizzle with libsql'(file) {
+    const db = drizzle(`file:${file}`);
+    return library(db, {
+      read: (tx) => tx.all(READ),
+      insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
+      run: (tx, statement) => tx.run(statement),
+      own: (work) => db.transaction(work),
+      close: () => db.$client.close(),
+    });
+  },
+  'synchronous Drizzle'(file) {
+    const client = connect(file);
+    return library(drizzleSynchronous({ client }), {
+      read: (tx) => tx.all(READ),
+      insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
+      run: (tx, statement) => tx.run(statement),
+      close: () => client.close(),
+    });
+  },
+  'a synchronous driver': (file) => driver(connect(file)),
+  ...(isNewNode && {
+    'Prisma with better-sqlite3': (file) => prisma(new PrismaBetterSqlite3({ url: `file:${file}` })),
+    'node:sqlite': (file) => driver(new (load('node:sqlite').DatabaseSync)(file)),
+  }),
+};
+
+export const SQLITE_QUERY_LIBRARIES: Record<string, (file: string) => QueryLibrary> = {
+  Knex(filename) {
+    const db = knex({ client: 'better-sqlite3', connection: { filename }, useNullAsDefault: true });
+    db.client.driver = Driver;
+    return {
+      transaction: (work) =>
+        db.transaction((trx) => work((sql, values) => trx.raw(sql.replace(/\$\d+/g, '?'), values), trx)),
+      outer: (sql, values) => db.raw(sql.replace(/\$\d+/g, '?'), values),
+      close: () => db.destroy(),
+    };
+  },
+  Kysely(file) {
+    const db = new Kysely({ dialect: new SqliteDialect({ database: connect(file) }) });
+    return {
+      transaction: (work) =>
+        db.transaction().execute((trx) => work((sql, values) => trx.executeQuery(CompiledQuery.raw(sql, values)), trx)),
+      outer: (sql, values) => db.executeQuery(CompiledQuery.raw(sql, values)),
+      close: () => db.destroy(),
+    };
+  },
+};

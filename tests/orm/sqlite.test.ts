@@ -1,0 +1,260 @@
+// The outbox and the inbox with the real ORMs on one SQLite file, which the bus shares. orm.test.ts imports it.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { resolve } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { type EventBus, type TrilhaError, openBus } from 'trilha';
+import { EventBusModule } from 'trilha/nestjs';
+import { Inbox, Outbox, type OutboxMessage, OutboxModule, afterCommit, transaction } from 'trilha/outbox/nestjs';
+import { testBusOptions, waitForOutbox } from 'trilha/testing';
+import { SQLITE_LIBRARIES, SQLITE_QUERY_LIBRARIES, type SqliteLibrary, connect } from './sqlite-libraries.js';
+
+type Run = (work: (tx: object) => Promise<unknown>) => Promise<unknown>;
+
+const SECRET = 'cpf-529.982.247-25';
+const message = (key: string, more: Partial<OutboxMessage> = {}): OutboxMessage => ({
+  message_type: 'kept',
+  aggregate_type: 'order',
+  aggregate_key: key,
+  payload: { SECRET, text: "it's $1 ? - ç 😀" },
+  ...more,
+});
+const safeError = (code: string) => (error: unknown) => {
+  assert.equal((error as TrilhaError).code, code, String(error));
+  return !inspect(error, { depth: null, showHidden: true }).includes(SECRET);
+};
+
+/** Two copies of SQLite in one process do not see each other's locks, so each library has its own file. */
+async function openShop(): Promise<{ file: string; bus: EventBus; outbox: Outbox }> {
+  const file = resolve(`${randomUUID()}.db`);
+  const setup = connect(file);
+  setup.exec('CREATE TABLE effect (id INTEGER PRIMARY KEY, note TEXT)');
+  setup.close();
+  const schema = { type: 'object', properties: { n: { type: 'integer', 'x-redacao': 'manter' } } };
+  const types = [{ tipo: 'counted', versao: '1.0.0', schema }];
+  const bus = await openBus({
+    store: `sqlite:${file}`,
+    migrate: true,
+    unsafeNoFsync: true,
+    types,
+    logger: () => undefined,
+  });
+  await bus.installOutbox({ schema: 'shop', routes: { kept: 'nobody', counted: ['bus', 'stock'] } });
+  return { file, bus, outbox: new Outbox({ schema: 'shop', origin: 'shop' }).attach(bus) };
+}
+
+/** The business rows and the messages that were committed under a key, as another process sees them. */
+function stored(file: string, key: string): number[] {
+  const counts = `SELECT count(*), (SELECT count(*) FROM shop_outbox_message WHERE aggregate_key = '${key}') FROM effect WHERE note = '${key}'`;
+  return execFileSync('sqlite3', ['-cmd', '.timeout 60000', file, counts], { encoding: 'utf8' }).split('|').map(Number);
+}
+
+async function enqueuesAndDelays(outbox: Outbox, file: string, run: Run, insert: SqliteLibrary['insert']) {
+  const key = randomUUID();
+  const work = async (tx: object) => {
+    await insert(tx, key);
+    const [first, second] = await Promise.all([
+      outbox.enqueue(tx, message(key)),
+      outbox.enqueue(tx, message(key, { message_id: key })),
+    ]);
+    assert.deepEqual([first.aggregate_sequence, second.aggregate_sequence, second.message_id], [1n, 2n, key]);
+    const soon = await outbox.enqueueDelayed(tx, message(key), { delayMs: 86_400_000, key });
+    assert.ok(!soon.replaced && Math.abs(soon.due_at.getTime() - Date.now() - 86_400_000) < 600_000);
+    const late = await outbox.enqueueDelayed(tx, message(key), { dueAt: '2100-01-01T00:00:00.5-03:00', key });
+    assert.deepEqual([late.replaced, late.due_at.toJSON()], [true, '2100-01-01T03:00:00.500Z']);
+  };
+  await assert.rejects(
+    run((tx) => work(tx).then(() => assert.fail('undone'))),
+    /undone/,
+  );
+  assert.deepEqual(stored(file, key), [0, 0]);
+  await run(work);
+  assert.deepEqual(stored(file, key), [1, 2]);
+  await run(async (tx) =>
+    assert.deepEqual([await outbox.cancelDelayed(tx, key), await outbox.cancelDelayed(tx, key)], [true, false]),
+  );
+  for (const [code, wrong] of Object.entries({
+    NO_ROUTE: { message_type: 'unrouted' },
+    MESSAGE_ID_TAKEN: { message_id: key },
+    MESSAGE_REFUSED: { version: SECRET },
+    ARGUMENT_INVALID: { correlation_id: SECRET },
+  }))
+    await assert.rejects(
+      run((tx) => outbox.enqueue(tx, message(key, wrong))),
+      safeError(code),
+    );
+  await assert.rejects(
+    run((tx) => new Outbox({ schema: 'none' }).enqueue(tx, message(key))),
+    /installOutbox/,
+  );
+}
+
+for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
+  describe(`SQLite: ${name}`, () => {
+    let lib: SqliteLibrary, file: string, bus: EventBus, outbox: Outbox;
+    before(async () => {
+      ({ file, bus, outbox } = await openShop());
+      lib = await open(file);
+    });
+    after(async () => {
+      await bus.close();
+      await lib.close();
+    });
+    const watched: Run = (work) => transaction(lib.db, work, { isolationLevel: 'read committed' });
+
+    test('messages commit and roll back with their row, in both kinds of transaction', async () => {
+      await enqueuesAndDelays(outbox, file, watched, (tx, key) => lib.insert(tx, key));
+      if (lib.own) await enqueuesAndDelays(outbox, file, lib.own, (tx, key) => lib.insert(tx, key));
+    });
+
+    test('a failure that is caught or not awaited commits no row', async () => {
+      const key = randomUUID();
+      const work = (awaits: boolean) => async (tx: object) => {
+        await lib.insert(tx, key);
+        const failed = outbox.enqueue(tx, message(key, { message_type: 'unrouted' })).catch(() => undefined);
+        if (awaits) await failed;
+      };
+      for (const awaits of [true, false]) await assert.rejects(watched(work(awaits)), safeError('TRANSACTION_ABORTED'));
+      if (lib.own) await assert.rejects(lib.own(work(true)));
+      await watched(async (tx) => void outbox.enqueue(tx, message(key)));
+      assert.deepEqual(stored(file, key), [0, 1]);
+    });
+
+    test('an undone savepoint takes back its failure and its callbacks', async () => {
+      const seen: string[] = [];
+      for (let i = 0; i < 2; i++)
+        await watched(async (tx) => {
+          await afterCommit(tx, () => seen.push('first'));
+          await lib.run(tx, 'SAVEPOINT s');
+          await afterCommit(tx, () => seen.push('undone'));
+          await assert.rejects(outbox.enqueue(tx, message('k', { message_type: 'unrouted' })));
+          await lib.run(tx, 'ROLLBACK TO s');
+          await afterCommit(tx, () => watched(async () => seen.push('last')));
+        });
+      assert.deepEqual(seen, ['first', 'last', 'first', 'last']);
+    });
+
+    test('the outer client, a finished transaction and a deadlock are refused', async () => {
+      let finished!: object;
+      await watched(async (tx) => {
+        finished = tx;
+        await assert.rejects(async () => outbox.enqueue(lib.db, message('k')), safeError('NOT_IN_TRANSACTION'));
+        await assert.rejects(
+          watched(() => sleep(0)),
+          safeError('TRANSACTION_DEADLOCK'),
+        );
+        await assert.rejects(bus.publish({ tipo: 'counted', origem: 'shop', payload: {} }), /use outbox\.publish/);
+      });
+      await assert.rejects(async () => outbox.enqueue(finished, message('k')), safeError('NOT_IN_TRANSACTION'));
+    });
+
+    test("a transaction waits for another process's write lock", async () => {
+      const key = randomUUID();
+      const holder = spawn('sqlite3', [
+        file,
+        '.timeout 60000',
+        'BEGIN IMMEDIATE',
+        '.shell echo held; sleep 0.3',
+        'COMMIT',
+      ]);
+      const ended = once(holder, 'close');
+      await once(holder.stdout, 'data');
+      await watched((tx) => outbox.enqueue(tx, message(key)));
+      await ended;
+      assert.deepEqual(stored(file, key), [0, 1]);
+    });
+
+    test('the inbox tells a new message from a duplicate, a conflict and an early one', async () => {
+      const inbox = new Inbox(lib.db, { schema: 'shop', consumer: 'c', ordered: true });
+      const first = {
+        message_id: 'a',
+        body: '{}',
+        aggregate_type: 'o',
+        aggregate_key: 'k',
+        aggregate_sequence: 1n,
+        previous_sequence: 0n,
+      };
+      const all = [
+        first,
+        first,
+        { ...first, body: '' },
+        { ...first, message_id: 'b', aggregate_sequence: 3n, previous_sequence: 2n },
+      ];
+      assert.deepEqual(await Promise.all(all.map((each, i) => inbox.process(each, () => ({ i })))), [
+        { outcome: 'new', result: { i: 0 } },
+        { outcome: 'duplicate', result: { i: 0 } },
+        { outcome: 'conflict' },
+        { outcome: 'held' },
+      ]);
+    });
+
+    test('concurrent transactions that read first succeed beside a relay, and roll back alone', async () => {
+      const key = randomUUID();
+      const stock = new Inbox(lib.db, { schema: 'shop', consumer: 'stock', ordered: true }).handler((tx) =>
+        lib.insert(tx, key),
+      );
+      const relay = outbox.startRelay(bus, { busDestination: 'bus', handlers: { stock }, maxAttempts: 1 });
+      const place = (n: number) =>
+        watched(async (tx) => {
+          await lib.read(tx);
+          await sleep(1);
+          await outbox.publish(tx, {
+            tipo: 'counted',
+            origem: 'shop',
+            aggregate_type: 'o',
+            aggregate_key: key,
+            payload: { n },
+          });
+          if (n % 2 === 1) throw new Error('undone');
+        }).catch((error: Error) => assert.equal(error.message, 'undone'));
+      for (let n = 0; n < 100; n += 4) await Promise.all([n, n + 1, n + 2, n + 3].map(place));
+      await waitForOutbox(bus, 60_000);
+      await relay.stop();
+      assert.deepEqual(
+        (await bus.replay(0)).map(({ payload }) => payload.n),
+        Array.from({ length: 50 }, (_, i) => 2 * i),
+      );
+      assert.deepEqual(stored(file, key), [50, 50]);
+    });
+
+    if (!/driver|node:/.test(name))
+      test('OutboxModule warns at the start if this client cannot reach the outbox', async () => {
+        const logged: string[] = [];
+        for (const store of [`sqlite:${file}`, undefined]) {
+          @Module({
+            imports: [
+              EventBusModule.forRoot(testBusOptions({ store, logger: (each) => logged.push(each.message) })),
+              OutboxModule.register({ schema: 'shop', install: {}, relay: false }),
+            ],
+            providers: [{ provide: 'db', useValue: lib.db }],
+          })
+          class AppModule {}
+          await (await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false })).close();
+          assert.equal(logged.join().includes(`transactions write to ${file}`), store === undefined);
+        }
+      });
+  });
+
+for (const [name, open] of Object.entries(SQLITE_QUERY_LIBRARIES))
+  test(`SQLite: ${name} enqueues and accepts through the same query function as on PostgreSQL`, async (t) => {
+    const { file, bus, outbox } = await openShop();
+    const lib = open(file);
+    t.after(() => Promise.all([bus.close(), lib.close()]));
+    const insert = (tx: object, key: string) => (tx as typeof lib.outer)('INSERT INTO effect (note) VALUES (?)', [key]);
+    await enqueuesAndDelays(outbox, file, (work) => lib.transaction(work), insert);
+    await assert.rejects(outbox.enqueue(lib.outer, message('k')), safeError('NOT_IN_TRANSACTION'));
+    const inbox = new Inbox(lib, { schema: 'shop', consumer: 'c' });
+    for (const outcome of ['new', 'duplicate']) {
+      const accepted = lib.transaction((query) =>
+        inbox.accept(query, { message_id: 'a', body: '' }, async () => (await insert(query, 'k'), 7)),
+      );
+      assert.deepEqual(await accepted, { outcome, result: 7 });
+    }
+    assert.deepEqual(stored(file, 'k'), [1, 0]);
+  });
