@@ -7,6 +7,10 @@ demo_queries = custom_target('demo_queries', output : ['demo_queries.c', 'demo_q
   input : files('../../../sql/sqlite/queries/demo.sql'),
   command : [tool_embed_sql, 'queries', 'demo', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+starter_files = custom_target('starter_files', output : ['starter_files.c', 'starter_files.h'],
+  input : files('log/starter/order.placed.yaml', 'log/starter/orders.module.ts.txt'),
+  command : [tool_embed_file, 'trilha_starter', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 error_page = custom_target('error_page', output : ['error_codes_page.c', 'error_codes_page.h'],
   input : files('../../../docs/reference/error-codes.md'),
   command : [tool_embed_file, 'trilha_error_page', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -96,6 +100,7 @@ lib_cli = static_library('trilha_cli',
     'log/schema_files.c',
     'log/schema_validate.c',
     'log/scripts.c',
+    'log/starter.c',
     'log/show.c',
     'log/type_filter.c',
     'subject/grants.c',
@@ -163,6 +168,6 @@ lib_cli = static_library('trilha_cli',
     'service/supervisor.c',
     'service/transports.c',
     'service/worker_part.c',
-  ), demo_types, error_page, demo_queries,
+  ), demo_types, error_page, demo_queries, starter_files,
   include_directories : [include_public, include_modules], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_yaml, dep_typefile, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_modules], dependencies : [dep_base])

@@ -5,6 +5,7 @@
 #include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
 #include "cli/log/scripts.h"
+#include "cli/log/starter.h"
 
 trilha_cli_words trilha_cli_migration_words(const char *what) {
   static const struct {
@@ -49,6 +50,7 @@ static int print_sql(trilha_cli *cli) {
 static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_options options = trilha_cli_options(cli);
   trilha_error error = {0};
+  if (trilha_cli_has(args, "nestjs")) return trilha_cli_write_starter(cli, args);
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
   options.lock_timeout_ms = trilha_cli_migration_wait_ms(args);
@@ -79,6 +81,9 @@ static const trilha_cli_option init_options[] = {
      NULL,
      {"also create a key, the demanda.* types and three sample events, for development",
       "criar também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolvimento"}},
+    {"nestjs", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"instead write a keyring, a first type and a module into a NestJS application",
+      "em vez disso, escrever um chaveiro, um primeiro tipo e um módulo em uma aplicação NestJS"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -98,7 +103,8 @@ const trilha_cli_verb trilha_cli_verb_init =
              "recorded, and reports its repairs on standard error; --verbose shows each statement. The script of "
              "--print-sql skips the migrations that a database already has. The files of --write-sql have no "
              "transaction control, and are numbered after those in the folder.\n"
-             "--dev writes the keyring trilha.keyring unless one is given. Running it again changes nothing.",
+             "--dev writes the keyring trilha.keyring unless one is given. Running it again changes nothing.\n"
+             "--nestjs overwrites no file, and leaves the store to the application's first start.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = init_options,

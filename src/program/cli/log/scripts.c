@@ -79,8 +79,7 @@ static trilha_status read_folder(migration_folder *f, trilha_error *error) {
   return trilha_buffer_check(&f->entries, error);
 }
 
-/* Creates the folders on the way too. A file that could not be written whole is removed. */
-static trilha_status create_file(char *path, const char *text, trilha_error *error) {
+trilha_status trilha_cli_create_file(char *path, const char *text, trilha_error *error) {
   for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
     *slash = '\0';
     if (mkdir(path, 0777) != 0 && errno != EEXIST)
@@ -128,7 +127,7 @@ static trilha_status add_file(void *user, const char *migration, const char *sql
   add_name(&path, f, migration);
   trilha_buffer_add_string(&path, f->name_at + strlen(NAME));
   trilha_status status = trilha_buffer_check(&path, error);
-  if (status == TRILHA_OK && !f->cli->dry_run) status = create_file(path.data, sql, error);
+  if (status == TRILHA_OK && !f->cli->dry_run) status = trilha_cli_create_file(path.data, sql, error);
   if (status != TRILHA_OK) return status;
   print_file(f->cli, migration, trilha_buffer_text(&path));
   f->written++;

@@ -31,5 +31,7 @@ unsigned trilha_cli_migration_wait_ms(const trilha_cli_args *args);
 bool trilha_cli_wants_scripts(const trilha_cli_args *args);
 /* Prints or writes the migrations of the log or of the outbox in --schema. Returns the exit status. */
 int trilha_cli_run_scripts(trilha_cli *cli, const trilha_cli_args *args, bool outbox);
+/* Creates a new file, and the folders on the way. A file that could not be written whole is removed. */
+trilha_status trilha_cli_create_file(char *path, const char *text, trilha_error *error);
 
 #endif

@@ -1,0 +1,56 @@
+/* cli/log/starter: a keyring, a first type and a module for a NestJS application. README.md shows the same module. */
+#include "cli/log/starter.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/log/scripts.h"
+#include "redaction/redaction.h"
+#include "starter_files.h"
+
+#define SAY_ALONE \
+  "--nestjs only writes files, and cannot be combined with --%s", "--nestjs só escreve arquivos, e não aceita --%s"
+#define SAY_NO_APPLICATION                                                \
+  "there is no package.json here: run this in your application's folder", \
+      "não há package.json aqui: execute na pasta da sua aplicação"
+#define LINES_TO_PASTE "  import { OrdersModule } from './orders.module.js';\n  imports: [OrdersModule],\n\n"
+#define SAY_NEXT                                                                                         \
+  "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE "Add trilha.keyring and trilha.db* to .gitignore.\n", \
+      "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"
+
+/* `content` NULL: a keyring with a new key. */
+static trilha_status write_missing(trilha_cli *cli, const char *name, const char *content, trilha_error *error) {
+  if (access(name, F_OK) == 0) {
+    trilha_cli_tell(cli, "%s: already there\n", "%s: já existe\n", name);
+    return TRILHA_OK;
+  }
+  if (cli->dry_run) {
+    trilha_cli_tell(cli, "%s: would be created\n", "%s: seria criado\n", name);
+    return TRILHA_OK;
+  }
+  char path[64];
+  snprintf(path, sizeof path, "%s", name);
+  const trilha_status status = content == NULL ? trilha_keyring_add(trilha_text_of(name), TRILHA_TEXT("k1"), error)
+                                               : trilha_cli_create_file(path, content, error);
+  if (status == TRILHA_OK) trilha_cli_tell(cli, "%s: created\n", "%s: criado\n", name);
+  return status;
+}
+
+int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
+  for (size_t i = 0; i < args->given_count; i++) {
+    const trilha_cli_option *option = args->given[i].option;
+    const bool is_for_store =
+        trilha_cli_own_option(cli->verb, option->name) != NULL || trilha_cli_shared_bit(option) != 0;
+    if (is_for_store && strcmp(option->name, "nestjs") != 0 && strcmp(option->name, "dry-run") != 0)
+      return trilha_cli_usage(cli, SAY_ALONE, option->name);
+  }
+  if (access("package.json", F_OK) != 0) return trilha_cli_usage(cli, SAY_NO_APPLICATION);
+  trilha_error error = {0};
+  if (write_missing(cli, "trilha.keyring", NULL, &error) != TRILHA_OK ||
+      write_missing(cli, "types/order.placed.yaml", trilha_starter_files[0].data, &error) != TRILHA_OK ||
+      write_missing(cli, "src/orders.module.ts", trilha_starter_files[1].data, &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  if (!cli->dry_run) trilha_cli_tell(cli, SAY_NEXT);
+  return TRILHA_EXIT_OK;
+}

@@ -1,0 +1,154 @@
+# orm: the READMEs' steps for NestJS and their settings for bundlers, as printed, in a new application.
+"""Arguments: the program, and the addon. The application's other packages are the pinned ones of this folder."""
+import contextlib
+import functools
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+import uuid
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tests/support"))
+import postgres
+import tap
+
+MODULES = ROOT / "tests/orm/node_modules"
+PACKAGE = ROOT / "bindings/node"
+SCRATCH = tempfile.TemporaryDirectory()
+ENV = {name: value for name, value in os.environ.items() if not name.startswith(("TRILHA_", "DATABASE_URL"))}
+STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+DEPLOY = (PACKAGE / "README.md").read_text(encoding="utf-8")
+COMPILER = {"module": "nodenext", "target": "es2023", "strict": True, "isolatedModules": True, "skipLibCheck": True, "outDir": "dist",
+            "emitDecoratorMetadata": True, "experimentalDecorators": True, "typeRoots": [str(MODULES / "@types")], "types": ["node"]}
+MAIN = """
+import { Injectable, Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { Outbox } from 'trilha/outbox/nestjs';
+%s
+@Injectable() class Feature { constructor(readonly outbox: Outbox) {} }
+@Module({ providers: [Feature] }) class FeatureModule {}
+@Module({ %s }) class AppModule {}
+@Module({ imports: [AppModule, FeatureModule] }) class RootModule {}
+void NestFactory.create(RootModule).then(async (app) => {
+  await app.enableShutdownHooks().listen(0, '127.0.0.1');
+  console.log('listening at', await app.getUrl());
+});
+"""
+
+
+def printed(beginning: str, page: str = STEPS) -> str:
+    return re.findall(f"`({re.escape(beginning)}[^`]*)`", page)[0]
+
+
+def shell(command: str, folder: Path, status: int = 0) -> str:
+    done = subprocess.run(command, shell=True, cwd=folder, env=ENV, capture_output=True, text=True, check=False)
+    assert done.returncode == status, (command, done.stdout, done.stderr)
+    return done.stdout + done.stderr
+
+
+@functools.cache
+def application() -> Path:
+    if len(sys.argv) < 3 or not (MODULES / "@nestjs/typeorm").exists():
+        tap.skip("the addon or the ORMs are missing: run tools/install-tools orm")
+    ENV.update(PATH=shell("tools/install-node --find", ROOT).strip() + ":" + ENV["PATH"], npm_config_offline="true", no_proxy="*")
+    app = Path(SCRATCH.name)
+    subprocess.run([PACKAGE / "scripts/pack", sys.argv[2], app / "trilha-node.tgz", sys.argv[1]], env=ENV, check=True)
+    (app / "package.json").write_text('{"type": "module"}')
+    (app / "tsconfig.json").write_text(json.dumps({"compilerOptions": COMPILER, "include": ["src"]}))
+    shell("npm install --no-audit --no-fund --cache=npm-cache ./trilha-node.tgz", app)
+    for name in {each.split("/")[0] for each in printed("npm install").split()[3:]}:
+        (app / "node_modules" / name).symlink_to(MODULES / name)
+    if shell("node --version", app).startswith("v20."):
+        # better-sqlite3 would have to be compiled for Node 20, so libsql provides its API.
+        (app / "driver.cjs").write_text(f"require.cache[require.resolve('better-sqlite3')] = {{ loaded: true, exports: require('{MODULES}/libsql') }};")
+        ENV["NODE_OPTIONS"] = f"--require={app}/driver.cjs"
+    shell(printed("npx trilha init") + " --dry-run", app)
+    assert not (app / "trilha.keyring").exists() and not (app / "src").exists()
+    to_paste = re.findall(r"^  (import.*)", shell(printed("npx trilha init"), app), re.M)
+    (app / "src/main.ts").write_text(MAIN % tuple(to_paste))
+    shell(str(PACKAGE / "node_modules/.bin/tsc"), app)
+    return app
+
+
+def place_an_order(script: str, **variables: str) -> None:
+    app = application()
+    log = app / "log"
+    with log.open("w") as out, subprocess.Popen(["node", script], cwd=app, env=ENV | variables, stdout=out, stderr=out) as node:
+        def wait_for(pattern: str) -> str:
+            deadline = time.monotonic() + 180
+            while not (found := re.findall(pattern + "\n", log.read_text())):
+                assert node.poll() is None and time.monotonic() < deadline, log.read_text()
+                time.sleep(0.05)
+            return found[0]
+
+        try:
+            request = printed("curl").replace("localhost:3000", wait_for("listening at (.*)"))
+            assert "PAYLOAD_INVALID" in shell(request.replace("000001", "7"), app)
+            assert "event_id" in shell(request, app)
+            wait_for(printed("mailed"))
+            wait_for(printed("billed"))
+        finally:
+            node.terminate()
+    assert not re.search(r"\[(outbox|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
+
+
+@contextlib.contextmanager
+def database() -> Iterator[str]:
+    server, name = os.environ.get("TRILHA_TEST_POSTGRES_URL"), f"readme_{uuid.uuid4().hex}"
+    if not server:
+        tap.skip("there is no PostgreSQL server")
+    postgres.query(server, f"CREATE DATABASE {name} TEMPLATE template0")
+    try:
+        yield urllib.parse.urlsplit(server)._replace(path=name).geturl()
+    finally:
+        postgres.query(server, f"DROP DATABASE {name} WITH (FORCE)")
+
+
+def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
+    app = application()
+    assert f"```ts\n{(app / 'src/orders.module.ts').read_text()}```" in STEPS
+    key = (app / "trilha.keyring").read_bytes()
+    assert shell(printed("npx trilha init"), app).count("already there") == 3
+    assert (app / "trilha.keyring").read_bytes() == key
+    assert "combined with --store" in shell(printed("npx trilha init") + " --store sqlite:a.db", app, 2)
+    assert "no package.json" in shell("../node_modules/.bin/trilha init --nestjs", app / "src", 2)
+    portuguese = (ROOT / "LEIA-ME.md").read_text(encoding="utf-8")
+    assert all(printed(word, portuguese) == printed(word) for word in ("make node", "npx", "curl", "mailed", "billed"))
+
+
+def test_the_steps_work_on_sqlite() -> None:
+    place_an_order("dist/main.js")
+
+
+def test_the_steps_work_on_postgresql() -> None:
+    with database() as url:
+        place_an_order("dist/main.js", DATABASE_URL=url)
+
+
+def test_the_bundle_of_esbuild_works() -> None:
+    shell(f"{MODULES}/.bin/esbuild dist/main.js {printed('--bundle', DEPLOY)} {printed('--format', DEPLOY)} --outfile=esbuild.js", application())
+    place_an_order("esbuild.js")
+
+
+def test_the_bundle_of_webpack_works() -> None:
+    (application() / "build.cjs").write_text(f"""
+        require('{MODULES}/webpack')({{ entry: './dist/main.js', mode: 'none', output: {{ filename: 'webpack.cjs' }}, {printed('target:', DEPLOY)} }},
+          (error, stats) => {{ if (error || stats.hasErrors()) throw error ?? stats.toString(); }});""")
+    shell("node build.cjs", application())
+    place_an_order("dist/webpack.cjs")
+
+
+def test_a_bundle_with_the_package_inside_advises_the_printed_settings() -> None:
+    (application() / "open.cjs").write_text("require('trilha').openBus().catch((error) => console.log(error.message));")
+    said = shell(f"{MODULES}/.bin/esbuild open.cjs --bundle --platform=node --outfile=whole.cjs && node whole.cjs", application())
+    assert printed("--bundle", DEPLOY).split()[-1] in said and printed("target:", DEPLOY).split(", ", 1)[1] in said, said
+
+
+tap.run(globals())
