@@ -36,15 +36,16 @@ typedef struct trilha_relay_options {
   unsigned lanes;         /**< most lanes that one worker has in flight for one destination; default: 16, and up to
                              TRILHA_RELAY_LANES_MAX while a backlog is delivered at once */
   unsigned run;           /**< most messages of a lane under one lease; default 16 */
-  unsigned tenant_quota;  /**< most lanes of one tenant in flight for one destination; default: 8, and half of the lanes
-                             while those are more by default */
+  unsigned tenant_quota;  /**< most lanes of one tenant in flight for one destination, counting all workers; default:
+                             half of each worker's own lanes, and at least 8 */
   unsigned timeout_ms;    /**< of one send; default 10,000 */
   unsigned margin_ms;     /**< by which a lease outlives a send at least; default 5,000 */
   unsigned
       lease_ms; /**< default 30,000; must exceed timeout_ms + margin_ms; renewed before a send that would not fit */
   unsigned backoff_ms;     /**< the first pause is at most this, each later one at most twice as much; default 1,000 */
   unsigned backoff_max_ms; /**< default 300,000. Pauses are uniform from 0 (full jitter) */
-  unsigned attempts_max;   /**< then the message is dead-lettered; default 10 */
+  unsigned attempts_max;   /**< then the message is dead-lettered; default: 10 if a backoff is set, otherwise as many as
+                              fit in a day */
   unsigned scan_ms; /**< longest sleep, and so the worst latency of an idle relay; default 1,000, on SQLite 100. The
                        sleep grows with the time that nothing was due: an eighth of it, from 1 ms up to this */
   int64_t inbox_retention_ms; /**< how long consumers keep their inbox; 0: not checked. Must be at least attempts_max
@@ -66,6 +67,12 @@ typedef struct trilha_relay trilha_relay;
 /** Checks the options: USAGE (WINDOW_INVALID) says which windows do not fit, with their numbers. Opens nothing yet. */
 TRILHA_API trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay **ret_relay,
                                           trilha_error *error) TRILHA_MUST_USE;
+/** Limits the requests in flight to one destination. It counts the lanes of all workers, in every process, so give each
+ * relay the same limit. 0 removes it. Call it before trilha_relay_run().
+ *
+ * Returns USAGE (RELAY_OPTIONS) if the relay has no transport to that destination. */
+TRILHA_API trilha_status trilha_relay_set_max_in_flight(trilha_relay *relay, trilha_text destination, unsigned lanes,
+                                                        trilha_error *error) TRILHA_MUST_USE;
 /** Runs until trilha_relay_stop(), a drain (trilha_outbox_worker_drain()), `once`, or an error that does not pass by
  * itself. A database that is away is waited for. */
 TRILHA_API trilha_status trilha_relay_run(trilha_relay *relay, trilha_error *error) TRILHA_MUST_USE;

@@ -583,6 +583,10 @@ BEGIN
     UPDATE "billing".outbox_breaker b SET lanes = b.lanes - 1, failures = b.failures - 1, version = b.version + 1
     WHERE b.destination IN (SELECT o.destination FROM "billing".outbox_breaker o
         WHERE o.destination = coalesce(NEW.destination, o.destination) AND o.opened_at IS NULL AND o.lanes > 0 FOR UPDATE SKIP LOCKED);
+    UPDATE "billing".outbox_tenant_breaker b SET lanes = b.lanes - 1, failures = b.failures - 1, changed_at = b.changed_at + interval '1 us'
+    WHERE (b.destination, b.tenant_id) IN (SELECT o.destination, o.tenant_id FROM "billing".outbox_tenant_breaker o
+        WHERE o.destination = ANY (ARRAY(SELECT coalesce(NEW.destination, d.destination) FROM "billing".outbox_destination d)) AND o.state = 'failing' AND o.lanes > 0
+            AND o.tenant_id = (SELECT a.tenant_id FROM "billing".outbox_aggregate a WHERE a.aggregate_id = NEW.aggregate_id) FOR UPDATE SKIP LOCKED);
     RETURN NULL;
 END
 $$;
@@ -631,6 +635,90 @@ CREATE FUNCTION billing.outbox_breakers() RETURNS TABLE(destination text, versio
         b.retry_at, coalesce(b.requested, false), b.error_code, b.error_text, clock_timestamp()
     FROM "billing".outbox_destination d LEFT JOIN "billing".outbox_breaker b ON b.destination = d.destination ORDER BY d.name
 $$;
+CREATE FUNCTION billing.outbox_breakers_read(p_destination smallint, p_tenants text[]) RETURNS TABLE(item bigint, version bigint, state text, failing_since timestamp with time zone, failures bigint, lanes bigint, opened_at timestamp with time zone, probes bigint, probe_at timestamp with time zone, retry_at timestamp with time zone, throttled_until timestamp with time zone, slow_until timestamp with time zone, read_at timestamp with time zone)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+BEGIN
+    RETURN QUERY SELECT 0::bigint, coalesce(b.version, 0),
+        CASE WHEN b.failing_since IS NULL THEN 'passing' WHEN b.opened_at IS NULL THEN 'failing' WHEN b.probe_at IS NULL OR h.destination IS NULL THEN 'open' ELSE 'held' END,
+        b.failing_since, coalesce(b.failures, 0), coalesce(b.lanes, 0), b.opened_at, coalesce(b.probes, 0), b.probe_at, b.retry_at, NULL::timestamptz,
+        NULL::timestamptz, clock_timestamp()
+    FROM (SELECT) one LEFT JOIN "billing".outbox_breaker b ON b.destination = p_destination
+    LEFT JOIN "billing".outbox_breaker_hold h ON h.destination = p_destination AND h.failing_since = b.failing_since
+    UNION ALL
+    SELECT u.item, "billing".outbox_to_us(t.changed_at), t.state, t.failing_since, t.failures, t.lanes, t.opened_at, 0, t.probe_at, t.retry_at, t.throttled_until,
+        t.slow_until, clock_timestamp()
+    FROM unnest(p_tenants) WITH ORDINALITY u (tenant, item)
+    CROSS JOIN LATERAL (SELECT o.* FROM "billing".outbox_tenant_breaker o WHERE o.destination = p_destination AND o.tenant_id = u.tenant OFFSET 0) t;
+END
+$$;
+CREATE FUNCTION billing.outbox_breakers_write(p_destination smallint, p_rows jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $_$
+DECLARE
+    r record;
+    current_version bigint;
+    stored_version bigint;
+    lanes_changed bigint;
+    revived bigint := 0;
+BEGIN
+    INSERT INTO "billing".outbox_breaker (destination, version) VALUES (p_destination, 0) ON CONFLICT DO NOTHING;
+    SELECT b.version INTO current_version FROM "billing".outbox_breaker b WHERE b.destination = p_destination FOR UPDATE;
+    FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, version bigint) ORDER BY x.tenant COLLATE "C" LOOP
+        SELECT "billing".outbox_to_us(b.changed_at) INTO stored_version FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = r.tenant FOR UPDATE;
+        IF r.version <> (CASE WHEN r.tenant IS NULL THEN current_version ELSE coalesce(stored_version, 0) END) THEN RETURN NULL; END IF;
+    END LOOP;
+    FOR r IN SELECT * FROM jsonb_to_recordset(p_rows) x (tenant text, state text, failing_since timestamptz, failures bigint, lanes bigint, opened_at timestamptz,
+        probes bigint, probe_at timestamptz, retry_at timestamptz, throttled_until timestamptz, slow_until timestamptz, code text, cause text,
+        revive_since timestamptz, wake boolean) LOOP
+        IF r.tenant IS NULL THEN
+            UPDATE "billing".outbox_breaker b SET version = b.version + 1, failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at,
+                probes = r.probes, probe_at = r.probe_at, retry_at = r.retry_at, requested = false,
+                error_code = CASE WHEN r.state <> 'passing' THEN coalesce(r.code, b.error_code) END,
+                error_text = CASE WHEN r.state <> 'passing' THEN coalesce(r.cause, b.error_text) END
+            WHERE b.destination = p_destination;
+            DELETE FROM "billing".outbox_breaker_hold h WHERE h.destination = p_destination;
+            IF r.state = 'held' THEN INSERT INTO "billing".outbox_breaker_hold (destination, failing_since) VALUES (p_destination, r.failing_since); END IF;
+        ELSIF r.state = 'passing' AND r.throttled_until IS NULL THEN
+            DELETE FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = r.tenant;
+        ELSE
+            INSERT INTO "billing".outbox_tenant_breaker AS b (destination, tenant_id, changed_at, state, failing_since, failures, lanes, opened_at, probe_at, retry_at,
+                throttled_until, slow_until, error_code)
+            VALUES (p_destination, r.tenant, clock_timestamp(), r.state, r.failing_since, r.failures, r.lanes, r.opened_at, r.probe_at, r.retry_at,
+                r.throttled_until, r.slow_until, r.code)
+            ON CONFLICT (destination, tenant_id) DO UPDATE SET changed_at = greatest(EXCLUDED.changed_at, b.changed_at + interval '1 us'), state = r.state,
+                failing_since = r.failing_since, failures = r.failures, lanes = r.lanes, opened_at = r.opened_at, probe_at = r.probe_at, retry_at = r.retry_at,
+                throttled_until = r.throttled_until, slow_until = r.slow_until, error_code = coalesce(r.code, b.error_code);
+        END IF;
+        -- Both are planned for their values, so that one tenant's change reads only that tenant's lanes.
+        IF r.revive_since IS NOT NULL THEN
+            EXECUTE $q$UPDATE "billing".outbox_lane l SET state = 'R', attempts = greatest(l.attempts - 1, 0), due_at = clock_timestamp(), failed_at = greatest(l.failed_at, $4)
+                WHERE l.ctid = ANY (ARRAY(SELECT o.ctid FROM "billing".outbox_lane o
+                    WHERE o.destination = $1 AND ($2 IS NULL OR o.tenant_id = $2) AND o.state = 'X' AND o.error_code = $3 AND o.failed_at >= $4 - interval '1 s'
+                        AND (o.failed_at >= $4 OR (SELECT count(*) FROM "billing".outbox_attempt a
+                            WHERE a.aggregate_id = o.aggregate_id AND a.aggregate_sequence = o.head_sequence AND a.destination = $1) = 1)
+                    FOR UPDATE SKIP LOCKED))$q$ USING p_destination, r.tenant, r.code, r.revive_since;
+            GET DIAGNOSTICS lanes_changed = ROW_COUNT;
+            revived := revived + lanes_changed;
+        END IF;
+        IF r.wake THEN
+            EXECUTE $q$UPDATE "billing".outbox_lane l SET due_at = least(l.failed_at, $3) WHERE l.ctid = ANY (ARRAY(SELECT o.ctid FROM "billing".outbox_lane o
+                WHERE o.destination = $1 AND ($2 IS NULL OR o.tenant_id = $2) AND o.state = 'R' AND o.due_at > $3 AND o.due_at < '9999-12-31 00:00:00+00'
+                    AND o.failed_at IS NOT NULL AND (o.spared OR o.attempts = 0) FOR UPDATE SKIP LOCKED))$q$ USING p_destination, r.tenant, clock_timestamp();
+        END IF;
+    END LOOP;
+    RETURN revived;
+END
+$_$;
 CREATE FUNCTION billing.outbox_cancel_delayed(tenant_id text, delay_key text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -646,6 +734,18 @@ BEGIN
 END
 $$;
 CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[] DEFAULT NULL::text[], p_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_leased_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_failed_before timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+    RETURN QUERY SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since,
+        c.leased_since, c.taken, c.more, c.place
+    FROM "billing".outbox_claim(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
+        NULL, NULL, NULL, NULL, NULL) c;
+END
+$$;
+CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -680,15 +780,26 @@ DECLARE
     failing boolean;
     held boolean;
     next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at INTO held, failing, next_probe FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
+    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    INTO held, failing, next_probe, open_since FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
     IF held OR next_probe IS NOT NULL THEN
-        PERFORM FROM "billing".outbox_breaker b WHERE b.destination = p_destination AND NOT b.dispatch_held AND b.probe_at <= clock_timestamp() FOR UPDATE SKIP LOCKED;
-        gate := FOUND::int;
-        left_over := 1;
-        p_quota := p_quota * gate; -- a worker of version 0.1.0 expects a row for each tenant that it named
+        gate := "billing".outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, gate);
+        IF gate = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
+            left_over := 1;
+            p_quota := 0;
+        END IF;
     END IF;
-    WHILE left_over > 0 AND visits < 2 * p_limit LOOP
+    IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
+        left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 32 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
@@ -720,9 +831,31 @@ BEGIN
         visits := visits + 1;
         begun := clock_timestamp();
         lease_end := begun + p_lease_ms * interval '1 ms';
-        SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM "billing".outbox_lane l
-        WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
-        share := least(left_over, greatest(p_quota - in_flight, 0));
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM "billing".outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
+            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
+                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
+            INTO watched, passed_by FROM (SELECT) one LEFT JOIN "billing".outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
+            LEFT JOIN "billing".outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            IF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more := false;
+                since := NULL;
+                leased_since := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
         SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM "billing".outbox_lane l
@@ -734,9 +867,12 @@ BEGIN
             RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
                 attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
                     ELSE l.attempts END,
+                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
                 lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
-                l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid;
+                l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
+                l.failing_since, l.expired_leases::bigint, watched, NULL::timestamptz, NULL::boolean, l.error_code;
+            probe_end := lease_end;
         END IF;
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
@@ -747,9 +883,11 @@ BEGIN
         leased_since := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;
     END LOOP;
-    IF gate IS NOT NULL THEN -- no other probe until this one is settled or its lease ends
-        UPDATE "billing".outbox_breaker b SET probe_at = lease_end, requested = false, version = b.version + 1
-        WHERE b.destination = p_destination AND left_over = 0;
+    IF gate = 1 AND probe_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, probe_end); END IF;
+    IF any_state OR (visits = 0 AND left_over = 0) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
+            AND EXISTS (SELECT FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
     END IF;
     tenant_id := t;
     due_at := pg_postmaster_start_time();
@@ -757,6 +895,129 @@ BEGIN
     leased_since := NULL;
     taken := gate;
     more := failing;
+    outage_since := open_since;
+    RETURN NEXT;
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started timestamp with time zone) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    seen record;
+BEGIN
+    SELECT b.dispatch_held, b.version, b.probe_at, b.retry_at, h.probed_at INTO seen
+    FROM "billing".outbox_breaker b LEFT JOIN "billing".outbox_breaker_hold h ON h.destination = b.destination AND h.failing_since = b.failing_since
+    WHERE b.destination = p_destination;
+    IF seen.dispatch_held THEN RETURN 0; END IF;
+    IF seen.probe_at IS NULL OR (p_started IS NOT NULL AND seen.probed_at IS NULL) THEN RETURN NULL; END IF;
+    PERFORM FROM "billing".outbox_breaker b WHERE b.destination = p_destination AND b.version = seen.version AND NOT b.dispatch_held
+        AND (b.probe_at <= clock_timestamp() OR (seen.probed_at < p_started AND (b.retry_at > clock_timestamp()) IS NOT TRUE)) FOR UPDATE SKIP LOCKED;
+    RETURN FOUND::int;
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
+    LANGUAGE sql
+    AS $$
+    UPDATE "billing".outbox_breaker b SET probe_at = p_lease_end, requested = false, version = b.version + 1 WHERE b.destination = p_destination;
+    UPDATE "billing".outbox_breaker_hold h SET probed_at = clock_timestamp() WHERE h.destination = p_destination
+$$;
+CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    begun timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock('"billing".outbox_lane'::regclass::oid::int, p_destination::int);
+    IF p_max_in_flight IS NULL THEN RETURN NULL; END IF;
+    begun := clock_timestamp();
+    RETURN (SELECT greatest(0, least(p_max_in_flight - count(*), CASE WHEN p_throttled THEN (p_max_in_flight + 1) / 2 - count(b.tenant_id) END))
+        FROM "billing".outbox_lane l LEFT JOIN "billing".outbox_tenant_breaker b
+            ON p_throttled AND b.destination = l.destination AND b.tenant_id = l.tenant_id AND b.throttled_until > begun
+        WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at > begun);
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_throttled(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    gate constant bigint := "billing".outbox_claim_gate(p_destination, p_started);
+    left_over bigint := gate; -- NULL: no limit
+    g record;
+    breaker text;
+    begun timestamptz;
+    lease_end timestamptz;
+    share bigint;
+    untried bigint;
+    rows_at tid[];
+BEGIN
+    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
+        left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, true));
+    END IF;
+    PERFORM FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND left_over IS DISTINCT FROM 0
+        AND b.tenant_id = ANY (ARRAY(SELECT e ->> 'tenant' FROM jsonb_array_elements(p_grants) e)) ORDER BY b.tenant_id FOR UPDATE;
+    FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
+        EXIT WHEN left_over = 0;
+        begun := clock_timestamp();
+        UPDATE "billing".outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
+        WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND "billing".outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
+        g.probe := FOUND; -- unless another worker came first
+        IF NOT g.probe THEN
+            UPDATE "billing".outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
+        END IF;
+        CONTINUE WHEN NOT FOUND OR EXISTS (SELECT FROM "billing".outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = g.tenant);
+        share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM "billing".outbox_lane l
+            WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
+        CONTINUE WHEN share <= 0;
+        untried := share - (g.probe AND share > 1)::int;
+        rows_at := '{}';
+        IF NOT g.newest_first THEN
+            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM "billing".outbox_lane l
+                    WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at LIMIT 1024) o
+                WHERE o.failed_at IS NULL LIMIT untried);
+        END IF;
+        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM "billing".outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at DESC LIMIT 1024) o
+            WHERE o.failed_at IS NULL AND o.row_at <> ALL (rows_at) LIMIT untried - cardinality(rows_at));
+        rows_at := rows_at || ARRAY(SELECT l.ctid FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun AND l.ctid <> ALL (rows_at)
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
+        -- A place can have been reused since it was read, so each row is checked again under its lock.
+        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM "billing".outbox_lane l
+                WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
+            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state <> 'X' AND o.due_at <= begun);
+        IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
+            rows_at := ARRAY(SELECT l.ctid FROM "billing".outbox_lane l
+                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
+                    AND l.failed_at < coalesce(p_failed_before, 'infinity') ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
+        END IF;
+        CONTINUE WHEN rows_at = '{}';
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
+            attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
+                ELSE l.attempts END,
+            expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
+            lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
+        WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
+            l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
+            l.failing_since, l.expired_leases::bigint, true, NULL::timestamptz, NULL::boolean, l.error_code;
+        left_over := left_over - cardinality(rows_at);
+    END LOOP;
+    IF gate = 1 AND lease_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, lease_end); END IF;
+    SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO more, outage_since
+    FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
+    tenant_id := '';
+    due_at := pg_postmaster_start_time();
+    taken := gate;
+    any_throttled := true;
     RETURN NEXT;
 END
 $$;
@@ -797,6 +1058,7 @@ BEGIN
     UPDATE "billing".outbox_aggregate a SET awake = 0 WHERE a.awake <> 0 AND NOT a.lane_keys;
     UPDATE "billing".outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
     UPDATE "billing".outbox_breaker b SET probe_at = least(b.probe_at, clock_timestamp()), retry_at = NULL, version = b.version + 1 WHERE b.probe_at IS NOT NULL;
+    DELETE FROM "billing".outbox_tenant_breaker;
     INSERT INTO "billing".outbox_restore_step (id, action, identity, unsettled, user_name, reason)
     VALUES ((SELECT max(s.id) + 1 FROM "billing".outbox_restore_step s), 'detached', "billing".outbox_restore_identity(), outbox_copy_detach.unsettled, p_user, p_reason);
 END
@@ -1113,6 +1375,8 @@ BEGIN
     DELETE FROM "billing".outbox_handler h WHERE h.destination = d;
     DELETE FROM "billing".outbox_pause p WHERE p.destination = d;
     DELETE FROM "billing".outbox_breaker b WHERE b.destination = d;
+    DELETE FROM "billing".outbox_tenant_breaker b WHERE b.destination = d;
+    DELETE FROM "billing".outbox_tenant_pause p WHERE p.destination = d;
     INSERT INTO "billing".outbox_breaker (destination, version, dispatch_held) SELECT d, 0, s.dispatch_held FROM "billing".outbox_state s FOR SHARE;
     UPDATE "billing".outbox_destination t SET name = p_name WHERE t.destination = d;
     RETURN d;
@@ -2366,11 +2630,16 @@ CREATE FUNCTION billing.outbox_probe(p_destination text, p_user text, p_reason t
     AS $$
 DECLARE
     d smallint := "billing".outbox_destination_number(p_destination);
+    failing boolean;
 BEGIN
     UPDATE "billing".outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
         version = b.version + 1
     WHERE b.destination = d AND b.failing_since IS NOT NULL;
-    IF NOT FOUND THEN RETURN false; END IF;
+    failing := FOUND;
+    UPDATE "billing".outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
+    WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM "billing".outbox_tenant_breaker o
+        WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));
+    IF NOT (failing OR FOUND) THEN RETURN false; END IF;
     INSERT INTO "billing".outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
     PERFORM "billing".outbox_lanes_wake(d);
     RETURN true;
@@ -3251,6 +3520,16 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_breakers()', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_breaker_store(smallint, bigint, timestamptz, bigint, bigint, timestamptz, bigint, timestamptz, timestamptz, boolean, text, text, timestamptz, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breaker_probe(text)', 'operator', 'EXECUTE', ''),
+    ('table', 'outbox_tenant_breaker', '', 'SELECT', ''),
+    ('table', 'outbox_breaker_hold', '', 'SELECT', ''),
+    ('table', 'outbox_tenant_pause', '', 'SELECT', ''),
+    ('function', 'outbox_claim_gate(smallint, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_claim_probed(smallint, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'outbox_claim_room(smallint, bigint, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_claim_throttled(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_breakers_write(smallint, jsonb)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_duty', '', 'SELECT', ''),
     ('function', 'outbox_grant(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_revoke(text, text)', '', 'EXECUTE', ''),
@@ -3287,6 +3566,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_fetch(smallint, bigint[], bigint[], bigint, bigint, text[], text[], text[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_renew(smallint, text, timestamptz, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
@@ -3917,6 +4197,9 @@ BEGIN
             WHEN x.place = ANY (idle) THEN 0 -- idle and not parked: more was committed meanwhile
             ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
         lease_owner = NULL,
+        failing_since = coalesce(CASE WHEN p_nexts[x.place] = o.head_sequence AND o.attempts > coalesce(o.expired_leases, 0) THEN o.failing_since END,
+            CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() END),
+        spared = CASE WHEN p_drained[x.place] = 2 THEN true END,
         -- A head that failed before and is only given back keeps its cause.
         error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,
         error_text = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_text ELSE p_errors[x.place] END,
@@ -4149,6 +4432,34 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamp with time zone, p_failed_before timestamp with time zone) RETURNS TABLE(tenant_id text, version bigint, state text, failing_since timestamp with time zone, slow boolean, probe_due boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'on'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+BEGIN
+    RETURN QUERY SELECT x.tenant_id, "billing".outbox_to_us(x.changed_at), x.state, x.failing_since, x.slow, x.probe_due
+    FROM (VALUES (true), (false)) k (recovering) CROSS JOIN LATERAL (
+        SELECT t.* FROM (SELECT b.tenant_id, b.changed_at, b.state, b.failing_since, b.served_at, b.slow_until IS NOT NULL AS slow,
+                (b.probe_at > begun) IS NOT TRUE OR b.changed_at < p_started AS probe_due
+            FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun AND (b.state = 'passing') = k.recovering
+                AND (b.retry_at > begun) IS NOT TRUE AND (p_with_slow OR b.slow_until IS NULL) ORDER BY b.served_at OFFSET 0) t
+        WHERE (t.state <> 'held' OR t.probe_due)
+            AND NOT EXISTS (SELECT FROM "billing".outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = t.tenant_id OFFSET 0)
+            AND EXISTS (SELECT FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
+                AND l.due_at <= CASE WHEN t.probe_due AND t.state IN ('open', 'held') THEN '9999-12-30 00:00:00+00' ELSE begun END
+                AND (l.due_at <= begun OR (l.state = 'R' AND l.failed_at IS NOT NULL)) AND (l.failed_at >= p_failed_before) IS NOT TRUE OFFSET 0)
+        LIMIT p_limit) x
+    ORDER BY x.served_at;
+END
+$$;
 CREATE FUNCTION billing.outbox_to_us(p_at timestamp with time zone) RETURNS bigint
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4376,6 +4687,11 @@ CREATE TABLE billing.outbox_breaker (
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY billing.outbox_breaker ALTER COLUMN error_text SET STATISTICS 0;
+CREATE TABLE billing.outbox_breaker_hold (
+    destination smallint NOT NULL,
+    failing_since timestamp with time zone NOT NULL,
+    probed_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE UNLOGGED TABLE billing.outbox_deferred_counter (
     aggregate_id bigint NOT NULL,
     tenant_id text NOT NULL COLLATE pg_catalog."C",
@@ -4468,7 +4784,10 @@ CREATE TABLE billing.outbox_lane (
     lease_token bigint DEFAULT 0 NOT NULL,
     error_code text,
     error_text text,
-    failed_at timestamp with time zone
+    failed_at timestamp with time zone,
+    failing_since timestamp with time zone,
+    spared boolean,
+    expired_leases integer
 )
 WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000', autovacuum_vacuum_cost_delay='0');
 ALTER TABLE ONLY billing.outbox_lane ALTER COLUMN error_text SET STATISTICS 0;
@@ -4846,6 +5165,31 @@ CREATE TABLE billing.outbox_subject_search (
     reason text NOT NULL,
     CONSTRAINT outbox_subject_search_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
+CREATE TABLE billing.outbox_tenant_breaker (
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    changed_at timestamp with time zone NOT NULL,
+    state text NOT NULL,
+    failing_since timestamp with time zone,
+    failures bigint NOT NULL,
+    lanes bigint NOT NULL,
+    opened_at timestamp with time zone,
+    probe_at timestamp with time zone,
+    retry_at timestamp with time zone,
+    throttled_until timestamp with time zone,
+    slow_until timestamp with time zone,
+    served_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    error_code text,
+    CONSTRAINT outbox_tenant_breaker_state_known CHECK ((state = ANY (ARRAY['passing'::text, 'failing'::text, 'open'::text, 'held'::text])))
+)
+WITH (fillfactor='50');
+CREATE TABLE billing.outbox_tenant_pause (
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    paused_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    user_name text NOT NULL,
+    reason text NOT NULL
+);
 CREATE TABLE billing.outbox_total (
     id smallint NOT NULL,
     sent bigint NOT NULL,
@@ -4914,6 +5258,8 @@ ALTER TABLE ONLY billing.outbox_answer
     ADD CONSTRAINT outbox_answer_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination);
 ALTER TABLE ONLY billing.outbox_attempt
     ADD CONSTRAINT outbox_attempt_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination, attempt);
+ALTER TABLE ONLY billing.outbox_breaker_hold
+    ADD CONSTRAINT outbox_breaker_hold_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_breaker
     ADD CONSTRAINT outbox_breaker_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_deferred_counter
@@ -4986,6 +5332,10 @@ ALTER TABLE ONLY billing.outbox_subject_erasure
     ADD CONSTRAINT outbox_subject_erasure_pkey PRIMARY KEY (subject_id);
 ALTER TABLE ONLY billing.outbox_subject_search
     ADD CONSTRAINT outbox_subject_search_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY billing.outbox_tenant_breaker
+    ADD CONSTRAINT outbox_tenant_breaker_pkey PRIMARY KEY (destination, tenant_id);
+ALTER TABLE ONLY billing.outbox_tenant_pause
+    ADD CONSTRAINT outbox_tenant_pause_pkey PRIMARY KEY (destination, tenant_id);
 ALTER TABLE ONLY billing.outbox_total
     ADD CONSTRAINT outbox_total_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_upkeep
@@ -5011,6 +5361,7 @@ CREATE INDEX outbox_receipt_message ON billing.outbox_receipt USING btree (messa
 CREATE UNIQUE INDEX outbox_receipt_once ON billing.outbox_receipt USING btree (aggregate_id, aggregate_sequence, destination, revision, fact) WHERE (fact = ANY (ARRAY['Received'::text, 'Applied'::text]));
 CREATE INDEX outbox_revision_message ON billing.outbox_revision USING btree (message_id);
 CREATE INDEX outbox_service_change_key ON billing.outbox_service_change USING btree (credential, destination, tenant_id, company_id, operation, id);
+CREATE INDEX outbox_tenant_breaker_throttled ON billing.outbox_tenant_breaker USING btree (destination, throttled_until);
 CREATE INDEX outbox_upkeep_purges ON billing.outbox_upkeep USING btree (action, older_than) WHERE (older_than IS NOT NULL);
 CREATE TRIGGER inbox_message_purged AFTER DELETE ON billing.inbox_message REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.inbox_mark_purged();
 CREATE TRIGGER inbox_repeat_sequence BEFORE INSERT ON billing.inbox_repeat FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();

@@ -265,6 +265,12 @@ BEGIN
     WHERE destination = NEW.destination;
 END;
 
+CREATE TABLE billing_outbox_breaker_hold (
+    destination      INTEGER NOT NULL PRIMARY KEY,
+    failing_since_us INTEGER NOT NULL, -- the row applies while outbox_breaker has the same time
+    probed_us        INTEGER NOT NULL
+) STRICT;
+
 CREATE VIEW billing_outbox_conflict AS
 SELECT c.*, EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
     AND r.aggregate_sequence = c.head AND r.step = c.step) AS renumbered
@@ -381,6 +387,11 @@ CREATE TABLE billing_outbox_destination (
     CONSTRAINT outbox_destination_range CHECK (destination BETWEEN 0 AND 62),
     CONSTRAINT outbox_destination_name_form CHECK (name GLOB '[a-z]*' AND name NOT GLOB '*[^a-z0-9-]*' AND length(name) <= 63)
 ) STRICT;
+
+CREATE TRIGGER billing_outbox_destination_forgets_tenants AFTER UPDATE OF name ON billing_outbox_destination BEGIN
+    DELETE FROM billing_outbox_tenant_breaker WHERE destination = OLD.destination;
+    DELETE FROM billing_outbox_tenant_pause WHERE destination = OLD.destination;
+END;
 
 CREATE TRIGGER billing_outbox_destination_taken_over AFTER UPDATE OF name ON billing_outbox_destination BEGIN
     INSERT INTO billing_outbox_former_destination VALUES (OLD.destination, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 + 999, OLD.name);
@@ -686,10 +697,12 @@ CREATE TABLE billing_outbox_lane (
     lease_token   INTEGER NOT NULL DEFAULT 0,
     error_code    TEXT,
     error_text    TEXT,
-    failed_us     INTEGER,
+    failed_us     INTEGER, failing_since_us INTEGER, spared INTEGER, expired_leases INTEGER,
     CONSTRAINT outbox_lane_pkey PRIMARY KEY (destination, aggregate_id),
     CONSTRAINT outbox_lane_state_known CHECK (state IN ('R', 'L', 'X'))
 ) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_lane_dead ON billing_outbox_lane (destination, failed_us) WHERE state = 'X';
 
 CREATE INDEX billing_outbox_lane_due ON billing_outbox_lane (destination, tenant_id, due_us) WHERE state <> 'X';
 
@@ -836,6 +849,12 @@ END;
 CREATE TRIGGER billing_outbox_operation_forgets_lane AFTER INSERT ON billing_outbox_operation WHEN NEW.action <> 'trilha.outbox-message.revealed' BEGIN
     UPDATE billing_outbox_breaker SET lanes = lanes - 1, failures = failures - 1, version = version + 1
     WHERE destination = coalesce(NEW.destination, destination) AND opened_us IS NULL AND lanes > 0;
+END;
+
+CREATE TRIGGER billing_outbox_operation_forgets_tenant_lane AFTER INSERT ON billing_outbox_operation WHEN NEW.action <> 'trilha.outbox-message.revealed' BEGIN
+    UPDATE billing_outbox_tenant_breaker SET lanes = lanes - 1, failures = failures - 1, changed_us = changed_us + 1
+    WHERE destination IN (SELECT coalesce(NEW.destination, d.destination) FROM billing_outbox_destination d) AND state = 'failing' AND lanes > 0
+        AND tenant_id = (SELECT a.tenant_id FROM billing_outbox_aggregate a WHERE a.aggregate_id = NEW.aggregate_id);
 END;
 
 CREATE TRIGGER billing_outbox_operation_no_delete BEFORE DELETE ON billing_outbox_operation BEGIN
@@ -1139,6 +1158,36 @@ BEGIN SELECT RAISE(ABORT, 'outbox_subject_search is insert-only: DELETE refused'
 
 CREATE TRIGGER billing_outbox_subject_search_no_update BEFORE UPDATE ON billing_outbox_subject_search
 BEGIN SELECT RAISE(ABORT, 'outbox_subject_search is insert-only: UPDATE refused'); END;
+
+CREATE TABLE billing_outbox_tenant_breaker (
+    destination        INTEGER NOT NULL,
+    tenant_id          TEXT    NOT NULL,
+    changed_us         INTEGER NOT NULL, -- rises with every change, so it is also the row's version
+    state              TEXT    NOT NULL,
+    failing_since_us   INTEGER,          -- the first failure since a message of the tenant was accepted
+    failures           INTEGER NOT NULL, -- since then
+    lanes              INTEGER NOT NULL, -- that have failed since then
+    opened_us          INTEGER,
+    probe_us           INTEGER,          -- when the next probe is due
+    retry_us           INTEGER,          -- the receiver asked for no request before it
+    throttled_until_us INTEGER,          -- until then its sends are paid from the workers' budgets
+    slow_until_us      INTEGER,          -- set by a slow failure, and cleared by the first result after it
+    served_us          INTEGER NOT NULL, -- its last turn among the throttled tenants
+    error_code         TEXT,
+    CONSTRAINT outbox_tenant_breaker_pkey PRIMARY KEY (destination, tenant_id),
+    CONSTRAINT outbox_tenant_breaker_state_known CHECK (state IN ('passing', 'failing', 'open', 'held'))
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_tenant_breaker_throttled ON billing_outbox_tenant_breaker (destination, throttled_until_us);
+
+CREATE TABLE billing_outbox_tenant_pause (
+    destination INTEGER NOT NULL,
+    tenant_id   TEXT    NOT NULL,
+    paused_us   INTEGER NOT NULL,
+    user_name   TEXT    NOT NULL,
+    reason      TEXT    NOT NULL,
+    CONSTRAINT outbox_tenant_pause_pkey PRIMARY KEY (destination, tenant_id)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE billing_outbox_total (
     id           INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),

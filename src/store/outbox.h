@@ -8,6 +8,7 @@
 #define TRILHA_STORE_OUTBOX_H
 
 #include "base/sql.h"
+#include "store/breaker.h"
 #include "store/store.h"
 #include "trilha/outbox.h"
 #include "trilha/relay.h"
@@ -27,10 +28,14 @@ typedef struct trilha_lane_lease {
   int64_t head_sequence;
   int64_t attempts; /* failures of the head so far, leases that ran out included */
   int64_t token;
-  int64_t until_us;  /* the database's time; with the rest it addresses the lane */
-  int64_t place;     /* the adapter's own: where to look for it first */
-  int64_t failed_us; /* when the head last failed; 0: never */
-  int64_t server_us; /* the adapter's own: identifies the run of the server that granted it */
+  int64_t until_us;         /* the database's time; with the rest it addresses the lane */
+  int64_t place;            /* the adapter's own: where to look for it first */
+  int64_t failed_us;        /* when the head last failed; 0: never */
+  int64_t server_us;        /* the adapter's own: identifies the run of the server that granted it */
+  int64_t failing_since_us; /* when the head used its first attempt */
+  int64_t expired_leases;   /* in a row */
+  trilha_text error_code;   /* of its last failure */
+  bool has_breaker;         /* its tenant has one */
 } trilha_lane_lease;
 
 /* From where on a tenant's lanes are looked at, as a claim before told it; INT64_MIN: from the first. */
@@ -49,9 +54,11 @@ typedef void (*trilha_tenant_looked)(void *user, const trilha_tenant_look *look)
 
 /* What the outbox's state and the destination's breaker allowed a claim. */
 typedef struct trilha_claim_gate {
-  bool shut;    /* nothing */
-  bool probe;   /* one lane */
-  bool failing; /* a send has failed since the destination last accepted a message */
+  bool shut;               /* nothing */
+  bool probe;              /* one lane */
+  bool failing;            /* a send has failed since the destination last accepted a message */
+  bool any_throttled;      /* a throttled tenant has lanes */
+  int64_t outage_since_us; /* the first failure of the destination's outage; 0: there is none */
 } trilha_claim_gate;
 
 /* A destination's circuit breaker: the columns of outbox_breaker. A time of 0 is NULL. */
@@ -66,19 +73,11 @@ typedef trilha_status (*trilha_stored_breaker_visit)(void *user, trilha_text des
 /* Copies both texts, cut at a character boundary. */
 void trilha_stored_breaker_set_error(trilha_stored_breaker *breaker, trilha_text code, trilha_text text);
 
-typedef struct trilha_breaker_change {
-  trilha_stored_breaker state; /* with the version that was read */
-  int64_t revive_since_us;     /* heads that died of state.code since then get that attempt back; 0: none */
-  enum { TRILHA_WAKE_NONE, TRILHA_WAKE_ONE, TRILHA_WAKE_ALL } wake; /* ends the backoff of the destination's lanes */
-  bool stored;     /* out: false if another worker changed the breaker; then nothing was done */
-  int64_t revived; /* out */
-} trilha_breaker_change;
-
 typedef struct trilha_claim {
   trilha_text destination;
   trilha_text owner;    /* for operators to see */
   trilha_text after;    /* the tenant behind which the round goes on; "" at its beginning */
-  int64_t lanes, quota; /* most lanes, and most of one tenant, those in flight included */
+  int64_t lanes, quota; /* most lanes, and most of one tenant, all workers' leases included; a quota of 0: none */
   int64_t lease_ms;
   int64_t failed_before_us; /* lanes whose head failed then or later, by the database's clock, are passed by; 0: none */
   /* Tenants that are known, in the order of this round: those behind `after`, then the others; both by bytes. Others
@@ -88,6 +87,15 @@ typedef struct trilha_claim {
   trilha_tenant_looked looked; /* NULL: nobody wants to know */
   void *user;
   trilha_claim_gate *ret_gate; /* may be NULL */
+  int64_t max_in_flight;       /* of the destination, all workers' leases included; 0: no limit */
+  int64_t started_us;          /* a worker that started after the last probe may probe at once */
+  int64_t share;               /* most lanes of a tenant that is not in `shares`; 0: no limit */
+  const trilha_tenant_share *shares;
+  size_t share_count;
+  /* With grants, the claim takes lanes of these tenants. Without, it takes those of tenants that are not throttled. */
+  const trilha_throttled_tenant *grants;
+  size_t grant_count;
+  int64_t probe_ms; /* between two probes of a tenant */
 } trilha_claim;
 
 typedef struct trilha_outbox_row { /* one message of a leased lane */
@@ -240,8 +248,17 @@ typedef struct trilha_outbox_operations {
   /* Every destination, by name. */
   trilha_status (*breakers)(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
                             trilha_error *err);
-  trilha_status (*breaker_store)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_change *change,
+  /* Fills in the breakers whose tenant_id is set, and the destination's. */
+  trilha_status (*breakers_read)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_set *set,
                                  trilha_error *err);
+  /* As settle, and stores the changed breakers in the same transaction. `count` is not 0. */
+  trilha_status (*settle_with_breakers)(trilha_outbox_store *store, trilha_text destination,
+                                        trilha_lane_outcome *outcomes, size_t count, trilha_breaker_set *set,
+                                        trilha_error *err);
+  /* Lists up to twice claim->lanes tenants, those that have waited longest first. Their names live in the arena. */
+  trilha_status (*throttled_tenants)(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
+                                     trilha_arena *arena, trilha_throttled_tenant *tenants, size_t *ret_count,
+                                     trilha_error *err);
 
   /* Hints between processes that something may be due (docs/adr/0028-a-hint-after-the-commit.md). All three are NULL
    * where a store has none. */

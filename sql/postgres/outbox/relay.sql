@@ -1,9 +1,25 @@
 -- name: claim
--- $1 destination, $2 owner, $3 after, $4 lanes, $5 quota, $6 lease in ms; arrays: $7 known tenants, $8 and $9 their floors; $10 failed before, or NULL.
+-- $1 destination, $2 owner, $3 quota, $4 lease in ms, $5 failed before, $6 the worker's start, $7 most in flight, $8 after, $9 lanes;
+-- arrays: $10 known tenants, $11 and $12 their floors; $13 share; arrays: $14 tenants with another share, $15 theirs.
 /* acknowledges nothing */
-SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since, c.leased_since, c.taken, c.more, c.place
-FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::text[], $8::timestamptz[],
-    $9::timestamptz[], $10::timestamptz) c;
+SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since, c.leased_since, c.taken, c.more, c.place,
+    c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $8::text, $9::int8, $3::int8, $4::int8, $10::text[], $11::timestamptz[],
+    $12::timestamptz[], $5::timestamptz, $6::timestamptz, $7::int8, $13::int8, $14::text[], $15::int8[]) c;
+
+-- name: claim_throttled
+-- $1 to $7 as in claim, $8 the grants, $9 ms between two probes.
+/* acknowledges nothing */
+SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since, c.leased_since, c.taken, c.more, c.place,
+    c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+FROM {{p}}outbox_claim_throttled({{p}}outbox_destination_number($1::text), $2::text, $8::jsonb, $3::int8, $4::int8, $5::timestamptz, $6::timestamptz,
+    $7::int8, $9::int8) c;
+
+-- name: throttled_tenants
+-- $1 destination, $2 limit, $3 with slow ones, $4 the worker's start, $5 failed before.
+/* acknowledges nothing */
+SELECT t.tenant_id, t.version, t.state, t.failing_since, t.slow, t.probe_due
+FROM {{p}}outbox_throttled_tenants({{p}}outbox_destination_number($1::text), $2::int8, $3::bool, $4::timestamptz, $5::timestamptz) t;
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
@@ -35,6 +51,13 @@ SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3:
 SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
     $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
 
+-- name: settle_with_breakers
+-- As settle, with the changed breakers in $14. No row: another worker has changed one of them, and nothing was settled.
+/* acknowledges nothing */
+SELECT s.settled, w.revived FROM {{p}}outbox_breakers_write({{p}}outbox_destination_number($1::text), $14::jsonb) w (revived)
+CROSS JOIN LATERAL (SELECT o.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[],
+    $6::int8[], $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) o WHERE w.revived IS NOT NULL OFFSET 0) s;
+
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.
 /* acknowledges nothing */
@@ -50,7 +73,8 @@ SELECT b.destination, b.version, b.failing_since, b.failures, b.lanes, b.opened_
     b.error_text, b.read_at
 FROM {{p}}outbox_breakers() b;
 
--- name: breaker_store
--- $1 destination, $2 the version that was read, $3 to $12 the state, $13 revive since, $14 wake.
-SELECT {{p}}outbox_breaker_store({{p}}outbox_destination_number($1::text), $2::int8, $3::timestamptz, $4::int8, $5::int8, $6::timestamptz, $7::int8,
-    $8::timestamptz, $9::timestamptz, $10::bool, $11::text, $12::text, $13::timestamptz, $14::bool);
+-- name: breakers_read
+-- $1 destination, $2 tenants.
+/* acknowledges nothing */
+SELECT b.item, b.version, b.state, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.throttled_until, b.slow_until, b.read_at
+FROM {{p}}outbox_breakers_read({{p}}outbox_destination_number($1::text), $2::text[]) b;

@@ -13,18 +13,85 @@ SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE d
 
 -- name: due
 -- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0. Index: outbox_lane_due: what is blocked is not in the range.
-SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
 ORDER BY l.due_us LIMIT ?4 + 0;
+
+-- name: oldest_untried
+-- As due, for the lanes that were never tried among the first 1,024 that are due.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
+    WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us LIMIT 1024) l
+CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
+
+-- name: newest_untried
+-- As due, for the lanes that were never tried among the last 1,024 that are due.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
+    WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us DESC LIMIT 1024) l
+CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
+
+-- name: next_in_backoff
+-- As due, for the failed lanes that are not due yet.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.state <> 'L' AND l.due_us > ?3 AND l.due_us < 253402214400000000
+    AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5)
+ORDER BY l.due_us LIMIT ?4 + 0;
+
+-- name: room_in_flight
+-- ?1 destination, ?2 its limit, ?3 now_us, ?4 for throttled tenants, which get half of it. Index: outbox_lane_leased.
+SELECT min(?2 - count(*), iif(?4, (?2 + 1) / 2 - count(b.tenant_id), ?2)) FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased
+LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = ?1 AND b.tenant_id = l.tenant_id AND b.throttled_until_us > ?3
+WHERE l.destination = ?1 AND l.state = 'L' AND l.due_us > ?3;
+
+-- name: tenant_state
+-- ?1 destination, ?2 tenant, ?3 now_us. Whether it is paused, and whether it is throttled; NULL: it has no breaker.
+SELECT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause WHERE destination = ?1 AND tenant_id = ?2),
+    (SELECT coalesce(throttled_until_us, 0) > ?3 FROM {{p}}outbox_tenant_breaker WHERE destination = ?1 AND tenant_id = ?2);
+
+-- name: any_throttled
+-- ?1 destination, ?3 now_us. Whether a throttled tenant has a lane. Indexes: outbox_tenant_breaker_throttled, outbox_lane_due.
+SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = ?1 AND b.throttled_until_us > ?3
+    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = ?1 AND l.tenant_id = b.tenant_id AND l.state <> 'X') LIMIT 1;
+
+-- name: throttled_tenants
+-- ?1 destination's name, ?2 limit, ?3 with slow ones, ?4 the worker's start, ?5 failed before or 0, ?6 now_us. See outbox_throttled_tenants on PostgreSQL.
+WITH throttled AS NOT MATERIALIZED (SELECT b.*, coalesce(b.probe_us, 0) <= ?6 OR b.changed_us < ?4 AS probe_due FROM {{p}}outbox_tenant_breaker b
+    WHERE b.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND b.throttled_until_us > ?6 AND coalesce(b.retry_us, 0) <= ?6
+        AND (?3 OR b.slow_until_us IS NULL) ORDER BY b.served_us LIMIT -1 OFFSET 0),
+sendable AS NOT MATERIALIZED (SELECT t.* FROM throttled t WHERE (t.state <> 'held' OR t.probe_due)
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = t.destination AND p.tenant_id = t.tenant_id)
+    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
+        AND l.due_us <= iif(t.probe_due AND t.state IN ('open', 'held'), 253402214399999999, ?6)
+        AND (l.due_us <= ?6 OR (l.state = 'R' AND l.failed_us IS NOT NULL)) AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)))
+SELECT x.tenant_id, x.changed_us, x.state, x.failing_since_us, x.slow_until_us IS NOT NULL, x.probe_due
+FROM (SELECT * FROM (SELECT * FROM sendable WHERE state = 'passing' LIMIT ?2) UNION ALL SELECT * FROM (SELECT * FROM sendable WHERE state <> 'passing' LIMIT ?2)) x
+ORDER BY x.served_us;
+
+-- name: tenant_probed
+-- ?1 destination, ?2 tenant, ?3 now_us, ?4 the version that was read, ?5 ms until the next probe. No row: another worker came first.
+UPDATE {{p}}outbox_tenant_breaker SET served_us = ?3, probe_us = ?3 + ?5 * 1000, changed_us = max(?3, changed_us + 1)
+WHERE destination = ?1 AND tenant_id = ?2 AND changed_us = ?4;
+
+-- name: tenant_served
+-- ?1 destination, ?2 tenant, ?3 now_us. No row: it gives only probes, or has no breaker any more.
+UPDATE {{p}}outbox_tenant_breaker SET served_us = ?3 WHERE destination = ?1 AND tenant_id = ?2 AND state <> 'held';
 
 -- name: fence
 -- ?1 now_us. A larger fencing token. It is at least the time, so that a restored file does not give out a token again. One row.
 UPDATE {{p}}outbox_fencing SET token = max(token + 1, ?1) WHERE id = 1 RETURNING token;
 
 -- name: lease
--- ?1 destination, ?2 aggregate, ?3 owner, ?4 token, ?5 end of the lease, ?6 attempts.
-UPDATE {{p}}outbox_lane SET state = 'L', attempts = ?6, lease_owner = ?3, lease_token = ?4, due_us = ?5
+-- ?1 destination, ?2 aggregate, ?3 owner, ?4 token, ?5 end of the lease, ?6 attempts, ?7 expired leases.
+UPDATE {{p}}outbox_lane SET state = 'L', attempts = ?6, expired_leases = ?7, lease_owner = ?3, lease_token = ?4, due_us = ?5
 WHERE destination = ?1 AND aggregate_id = ?2;
 
 -- name: fetch
@@ -80,7 +147,8 @@ DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2 AND le
 UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 THEN attempts ELSE 0 END + ?6, head_sequence = ?5, due_us = ?7,
     lease_owner = NULL, error_code = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_code ELSE ?8 END,
     error_text = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_text ELSE ?9 END,
-    failed_us = CASE WHEN ?10 IS NOT NULL THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END
+    failed_us = CASE WHEN ?10 IS NOT NULL THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END,
+    failing_since_us = coalesce(iif(head_sequence = ?5 AND attempts > expired_leases, failing_since_us, NULL), ?10), spared = ?10 AND NOT ?6
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: attempt_add
@@ -96,35 +164,76 @@ WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND (?4 IS NU
 ORDER BY m.aggregate_sequence LIMIT 1;
 
 -- name: gate
--- ?1 destination. Whether dispatch is held or the destination paused, whether the destination is failing, and when its next probe is due.
-SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p), b.failing_since_us IS NOT NULL, b.probe_us
+-- ?1 destination. Whether dispatch is held or the destination paused; its breaker; whether any tenant has a breaker or is paused.
+SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p), b.failing_since_us, b.opened_us, b.probe_us, b.retry_us,
+    iif(b.probe_us, (SELECT h.probed_us FROM {{p}}outbox_breaker_hold h WHERE h.destination = ?1 AND h.failing_since_us = b.failing_since_us), NULL),
+    EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker WHERE destination = ?1) OR EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause WHERE destination = ?1)
 FROM {{p}}outbox_state s LEFT JOIN {{p}}outbox_breaker b ON b.destination = ?1 WHERE s.id = 1;
 
 -- name: probe_taken
--- ?1 destination, ?2 end of the probe's lease. No other probe until this one is settled or its lease ends.
-UPDATE {{p}}outbox_breaker SET probe_us = ?2, requested = 0, version = version + 1 WHERE destination = ?1;
+-- ?1 destination, ?4 end of the probe's lease. No other probe until this one is settled or its lease ends.
+UPDATE {{p}}outbox_breaker SET probe_us = ?4, requested = 0, version = version + 1 WHERE destination = ?1;
+
+-- name: hold_probed
+-- ?1 destination, ?3 now_us.
+UPDATE {{p}}outbox_breaker_hold SET probed_us = ?3 WHERE destination = ?1;
 
 -- name: breakers
 SELECT d.name, b.version, b.failing_since_us, b.failures, b.lanes, b.opened_us, b.probes, b.probe_us, b.retry_us, b.requested, b.error_code, b.error_text
 FROM {{p}}outbox_destination d LEFT JOIN {{p}}outbox_breaker b ON b.destination = d.destination ORDER BY d.name;
 
--- name: breaker_store
--- ?1 destination, ?2 the version that was read, then the table's columns; a time of 0 is NULL. No row: somebody else changed it.
-INSERT INTO {{p}}outbox_breaker VALUES (?1, ?2 + 1, nullif(?3, 0), ?4, ?5, nullif(?6, 0), ?7, nullif(?8, 0), nullif(?9, 0), ?10, ?11, ?12)
-ON CONFLICT (destination) DO UPDATE SET version = ?2 + 1, failing_since_us = nullif(?3, 0), failures = ?4, lanes = ?5, opened_us = nullif(?6, 0), probes = ?7,
-    probe_us = nullif(?8, 0), retry_us = nullif(?9, 0), requested = ?10, error_code = ?11, error_text = ?12
-WHERE version = ?2;
+-- name: breaker_read
+-- ?1 destination, ?2 tenant, or NULL for the destination's own breaker. Index: the primary keys.
+SELECT b.version, CASE WHEN b.failing_since_us IS NULL THEN 'passing' WHEN b.opened_us IS NULL THEN 'failing'
+        WHEN b.probe_us IS NULL OR h.destination IS NULL THEN 'open' ELSE 'held' END,
+    b.failing_since_us, b.failures, b.lanes, b.opened_us, b.probes, b.probe_us, b.retry_us, NULL, NULL
+FROM {{p}}outbox_breaker b LEFT JOIN {{p}}outbox_breaker_hold h ON h.destination = ?1 AND h.failing_since_us = b.failing_since_us
+WHERE ?2 IS NULL AND b.destination = ?1
+UNION ALL
+SELECT changed_us, state, failing_since_us, failures, lanes, opened_us, 0, probe_us, retry_us, throttled_until_us, slow_until_us
+FROM {{p}}outbox_tenant_breaker WHERE destination = ?1 AND tenant_id = ?2;
+
+-- name: breaker_write
+-- This and the following statements take: ?1 destination, ?2 tenant, ?3 state, ?4 code, ?5 cause, ?6 failures, ?7 lanes, ?8 probes, and the times ?9 now,
+-- ?10 failing since, ?11 opened, ?12 probe, ?13 retry, ?14 throttled until, ?15 slow until, ?16 revive since. Index: the primary key.
+INSERT INTO {{p}}outbox_breaker VALUES (?1, 1, ?10, ?6, ?7, ?11, ?8, ?12, ?13, 0, iif(?10, ?4, NULL), iif(?10, ?5, NULL))
+ON CONFLICT (destination) DO UPDATE SET version = version + 1, failing_since_us = ?10, failures = ?6, lanes = ?7, opened_us = ?11, probes = ?8, probe_us = ?12,
+    retry_us = ?13, requested = 0, error_code = iif(?10, coalesce(?4, error_code), NULL), error_text = iif(?10, coalesce(?5, error_text), NULL);
+
+-- name: hold_write
+-- Index: the primary key.
+INSERT OR REPLACE INTO {{p}}outbox_breaker_hold VALUES (?1, ?10, ?9);
+
+-- name: hold_delete
+-- Index: the primary key.
+DELETE FROM {{p}}outbox_breaker_hold WHERE destination = ?1;
+
+-- name: tenant_breaker_write
+-- Index: the primary key.
+INSERT INTO {{p}}outbox_tenant_breaker (destination, tenant_id, changed_us, state, failing_since_us, failures, lanes, opened_us, probe_us, retry_us,
+    throttled_until_us, slow_until_us, served_us, error_code)
+VALUES (?1, ?2, ?9, ?3, ?10, ?6, ?7, ?11, ?12, ?13, ?14, ?15, ?9, ?4)
+ON CONFLICT (destination, tenant_id) DO UPDATE SET changed_us = max(?9, changed_us + 1), state = ?3, failing_since_us = ?10, failures = ?6, lanes = ?7,
+    opened_us = ?11, probe_us = ?12, retry_us = ?13, throttled_until_us = ?14, slow_until_us = ?15, error_code = coalesce(?4, error_code);
+
+-- name: tenant_breaker_delete
+-- Index: the primary key.
+DELETE FROM {{p}}outbox_tenant_breaker WHERE destination = ?1 AND tenant_id = ?2;
 
 -- name: breaker_revive
--- ?1 destination, ?2 now_us. Heads that died of ?3 since ?4 get that attempt back. Reads the destination's lanes.
-UPDATE {{p}}outbox_lane SET state = 'R', attempts = max(attempts - 1, 0), due_us = ?2
-WHERE destination = ?1 AND state = 'X' AND error_code = ?3 AND failed_us >= ?4;
-
--- name: lane_wake
--- ?1 destination, ?2 now_us. Ends the backoff of the lane that is due next. Index: outbox_lane_soonest.
-UPDATE {{p}}outbox_lane SET due_us = ?2 WHERE destination = ?1 AND aggregate_id = (SELECT aggregate_id FROM {{p}}outbox_lane
-    WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?2 AND due_us < 253402214400000000 ORDER BY due_us LIMIT 1);
+-- See outbox_breakers_write on PostgreSQL. Index: outbox_lane_dead.
+UPDATE {{p}}outbox_lane AS l INDEXED BY {{p}}outbox_lane_dead SET state = 'R', attempts = max(attempts - 1, 0), due_us = ?9, failed_us = max(failed_us, ?16)
+WHERE destination = ?1 AND (?2 IS NULL OR tenant_id = ?2) AND state = 'X' AND error_code = ?4 AND failed_us >= ?16 - 1000000
+    AND (failed_us >= ?16 OR (SELECT count(*) FROM {{p}}outbox_attempt a
+        WHERE a.aggregate_id = l.aggregate_id AND a.aggregate_sequence = l.head_sequence AND a.destination = ?1) = 1);
 
 -- name: lanes_wake
--- ?1 destination, ?2 now_us. Ends the backoff of its lanes. Index: outbox_lane_soonest.
-UPDATE {{p}}outbox_lane SET due_us = ?2 WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?2 AND due_us < 253402214400000000;
+-- Ends the backoff of the destination's spared lanes. Index: outbox_lane_soonest.
+UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_soonest SET due_us = min(failed_us, ?9)
+WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?9 AND due_us < 253402214400000000 AND failed_us IS NOT NULL AND (spared OR attempts = 0);
+
+-- name: tenant_lanes_wake
+-- The same for one tenant. Index: outbox_lane_due.
+UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_due SET due_us = min(failed_us, ?9)
+WHERE destination = ?1 AND tenant_id = ?2 AND state <> 'X' AND state <> 'L' AND due_us > ?9 AND due_us < 253402214400000000 AND failed_us IS NOT NULL
+    AND (spared OR attempts = 0);

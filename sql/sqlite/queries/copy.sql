@@ -61,5 +61,6 @@ DELETE FROM {{p}}outbox_message WHERE NOT ?1;
 DELETE FROM {{p}}outbox_purge_queue WHERE NOT ?1;
 INSERT INTO {{p}}outbox_purge_queue SELECT 'aggregate', last_created_us, aggregate_id, 0 FROM {{p}}outbox_aggregate WHERE NOT ?1;
 DELETE FROM {{p}}outbox_worker WHERE NOT ?1;
+DELETE FROM {{p}}outbox_tenant_breaker WHERE NOT ?1;
 UPDATE {{p}}outbox_revision SET payload = NULL WHERE NOT ?1 AND payload IS NOT NULL;
 UPDATE {{p}}outbox_breaker SET probe_us = min(probe_us, ?20), retry_us = NULL, version = version + 1 WHERE NOT ?1 AND probe_us IS NOT NULL;

@@ -192,11 +192,16 @@ DELETE FROM {{p}}outbox_pause WHERE NOT ?2 AND destination = (SELECT d.destinati
 -- Needs the write transaction. Index: the primary keys, and outbox_lane_soonest to end the lanes' backoff.
 UPDATE {{p}}outbox_breaker SET probe_us = CASE WHEN probe_us IS NOT NULL THEN ?20 END, retry_us = NULL, requested = 1, version = version + 1
 WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND failing_since_us IS NOT NULL;
-INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason) SELECT ?20, 'trilha.outbox-destination.probed', ?1, ?2, ?3 WHERE changes() = 1;
+UPDATE {{p}}outbox_tenant_breaker SET probe_us = ?20, retry_us = NULL, changed_us = changed_us + 1
+WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND state <> 'passing';
+INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason) SELECT ?20, 'trilha.outbox-destination.probed', ?1, ?2, ?3 FROM {{p}}outbox_destination d
+WHERE d.name = ?1 AND (EXISTS (SELECT 1 FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.failing_since_us IS NOT NULL)
+    OR EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d.destination AND b.state <> 'passing'));
 SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
 UPDATE {{p}}outbox_lane SET due_us = ?20
-WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d JOIN {{p}}outbox_breaker b ON b.destination = d.destination
-        WHERE d.name = ?1 AND b.failing_since_us IS NOT NULL)
+WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d
+    WHERE d.name = ?1 AND (EXISTS (SELECT 1 FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.failing_since_us IS NOT NULL)
+    OR EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d.destination AND b.state <> 'passing')))
     AND state <> 'X' AND state <> 'L' AND due_us > ?20 AND due_us < 253402214400000000;
 
 -- name: blocked

@@ -113,6 +113,7 @@ void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status) {
   free(first->batch);
   first->batch = NULL;
   for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&others)) {
+    lane->begun_ns = first->begun_ns;
     lane->alone = status != TRILHA_OK;
     if (lane->alone)
       trilha_relay_put(&lane->round->waiting, lane);

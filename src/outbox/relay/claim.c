@@ -55,6 +55,7 @@ void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_relay_group *group = lane->group;
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
+  trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
   round->open--;
   if (--group->open > 0) return;
   trilha_relay_window_judge(round, group);
@@ -144,36 +145,64 @@ static void note_first_lease(trilha_relay *relay, const trilha_lane_lease *first
   atomic_compare_exchange_strong(&relay->first_lease_us, &none, begun_us);
 }
 
-/* A lane that never failed is the best probe: it passes if only the failed messages are at fault. */
-static bool prefers_untried(const trilha_relay_round *round) {
-  return (round->gate.shut || round->gate.probe) && round->gate.failing && !round->probes_any;
+trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes) {
+  trilha_relay *relay = round->worker->relay;
+  return (trilha_claim){.destination = round->transport->destination,
+                        .owner = trilha_text_of(relay->owner),
+                        .after = trilha_text_of(round->after),
+                        .lanes = lanes,
+                        .quota = relay->quota_grows ? 0 : relay->options.tenant_quota,
+                        .lease_ms = relay->options.lease_ms,
+                        .failed_before_us = atomic_load(&relay->first_lease_us),
+                        .ret_gate = &round->gate,
+                        .max_in_flight = round->max_in_flight,
+                        .started_us = round->worker->started_us};
 }
 
-static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group, size_t lanes, trilha_error *err) {
+static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group, const trilha_claim *asked,
+                           trilha_error *err) {
   const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
   trilha_deadline end = trilha_deadline_in_ms(o->lease_ms);
   trilha_text after = {0};
-  trilha_claim asked = {.destination = round->transport->destination,
-                        .owner = trilha_text_of(round->worker->relay->owner),
-                        .after = trilha_text_of(round->after),
-                        .lanes = (int64_t)lanes,
-                        .quota = trilha_relay_quota(round),
-                        .lease_ms = o->lease_ms,
-                        .failed_before_us = atomic_load(&round->worker->relay->first_lease_us),
-                        .ret_gate = &round->gate};
-  group->untried_only = prefers_untried(round);
-  if (group->untried_only) asked.failed_before_us = 1;
-  trilha_relay_floors_give(&round->floors, &asked);
-  note_quota(round->worker->relay, (unsigned)asked.quota);
   group->begun_ns = trilha_clock_monotonic_ns();
-  trilha_status status = store->op->claim(store, &asked, &group->arena, group->leases, &group->count, &after, err);
+  trilha_status status = store->op->claim(store, asked, &group->arena, group->leases, &group->count, &after, err);
   if (status != TRILHA_OK) return status;
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
-  follow(round, group->count, after);
+  if (asked->grant_count == 0) follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)
-    group->lanes[i] = (trilha_sending){
-        .round = round, .group = group, .lease = &group->leases[i], .lease_end = end, .probe = round->gate.probe};
+    group->lanes[i] = (trilha_sending){.round = round,
+                                       .group = group,
+                                       .lease = &group->leases[i],
+                                       .lease_end = end,
+                                       .probe = round->gate.probe,
+                                       .outage_since_us = round->gate.outage_since_us};
+  return TRILHA_OK;
+}
+
+static const trilha_throttled_tenant *grant_of(const trilha_claim *asked, trilha_text tenant) {
+  for (size_t i = 0; i < asked->grant_count; i++)
+    if (trilha_text_equal(asked->grants[i].tenant_id, tenant)) return &asked->grants[i];
+  return NULL;
+}
+
+/* Enters the group's lanes in the worker's budget: all of them, or none. */
+static trilha_status charge(trilha_relay_round *round, trilha_relay_group *group, const trilha_claim *asked,
+                            trilha_error *err) {
+  const int64_t now_ms = group->begun_ns / 1000000;
+  for (size_t i = 0; i < group->count; i++) {
+    trilha_sending *lane = &group->lanes[i];
+    const trilha_throttled_tenant *grant = grant_of(asked, lane->lease->tenant_id);
+    if (grant != NULL && trilha_breaker_is_outage(grant->state)) {
+      lane->outage_since_us = grant->failing_since_us;
+      lane->probe |= grant->state == TRILHA_BREAKER_HELD;
+    }
+    if (trilha_budget_take(&round->budget, lane->lease->tenant_id, grant, lane->lease->failed_us != 0, now_ms,
+                           &lane->ticket))
+      continue;
+    while (i-- > 0) trilha_budget_return(&round->budget, &group->lanes[i].ticket, TRILHA_LANE_UNUSED, now_ms);
+    return trilha_error_no_memory(err);
+  }
   return TRILHA_OK;
 }
 
@@ -193,8 +222,6 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
   group->run = run_for(round, group->count);
   if (TRILHA_FAULT("relay.claim.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.claim.after");
-  const trilha_status status = trilha_relay_note_refusals(round, group->lanes, group->count, err);
-  if (status != TRILHA_OK) return status;
   return store->op->fetch(store, round->transport->destination, group->leases, group->count, (int64_t)group->run,
                           TRILHA_RELAY_RUN_BYTES_MAX, &group->arena, keep_message, &r, err);
 }
@@ -206,12 +233,14 @@ static void enter(trilha_sending *lane) {
   lane->outcome = (trilha_lane_outcome){
       .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .drained = lane->count < lane->group->run};
   lane->round->open++;
-  if (lane->lease->attempts >= o->attempts_max) {
+  const bool counts_attempts = lane->round->worker->relay->policy.attempts_max != 0;
+  const int64_t used = counts_attempts ? lane->lease->attempts : lane->lease->expired_leases;
+  if (used >= o->attempts_max) {
     trilha_error_set(
         &lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
         "no attempt is left after %lld of %lld: the last attempt's lease expired, or the limit was lowered",
-        (long long)lane->lease->attempts, (long long)o->attempts_max);
-    trilha_relay_fail(lane, TRILHA_TIMEOUT, lane->lease->attempts);
+        (long long)used, (long long)o->attempts_max);
+    trilha_relay_fail(lane, TRILHA_CONFLICT, used);
     trilha_relay_finish(lane);
   } else if (lane->count == 0) {
     trilha_relay_finish(lane);
@@ -239,10 +268,9 @@ static void plan_after_nothing(trilha_relay_round *round, int64_t now) {
     round->claim_by = trilha_deadline_earlier(round->claim_by, trilha_relay_floors_next(&round->floors));
 }
 
-static void plan_next(trilha_relay_round *round, size_t lanes, bool untried_only) {
+static void plan_next(trilha_relay_round *round, size_t lanes) {
   int64_t now = trilha_clock_monotonic_ns();
   if (lanes > 0) round->busy_ns = now;
-  if (lanes > 0 || round->gate.shut) round->probes_any = false;
   round->dry = false;
   round->claim_by = trilha_deadline_in_ms(0);
   if (round->gate.shut)
@@ -250,10 +278,7 @@ static void plan_next(trilha_relay_round *round, size_t lanes, bool untried_only
   else if (!came_round(round))
     return;
   round->barren = false;
-  if (untried_only && !round->gate.shut)
-    round->probes_any = round->floors.all_first = true; /* at once, and from before the lanes that were passed by */
-  else
-    plan_after_nothing(round, now);
+  plan_after_nothing(round, now);
 }
 
 static size_t room_in(trilha_relay_round *round) {
@@ -272,28 +297,56 @@ static size_t room_in(trilha_relay_round *round) {
   return room < most ? room : most;
 }
 
-trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
-  if (!trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
-  size_t lanes = room_in(round);
-  if (lanes == 0) return TRILHA_OK;
-  trilha_relay_group *group = make_group(round, lanes);
+trilha_lanes trilha_relay_lanes(trilha_relay_round *round) {
+  const trilha_relay *relay = round->worker->relay;
+  const trilha_transport *transport = round->transport;
+  int64_t concurrency = relay->lanes_grow ? TRILHA_RELAY_LANES_FIRST : relay->options.lanes;
+  if (transport->begin == NULL && transport->at_once < concurrency) concurrency = transport->at_once;
+  if (round->max_in_flight != 0 && round->max_in_flight < concurrency) concurrency = round->max_in_flight;
+  return (trilha_lanes){.window = (int64_t)round->window,
+                        .free = (int64_t)room_in(round),
+                        .share = trilha_relay_quota(round),
+                        .concurrency = concurrency,
+                        .destination_out = round->gate.outage_since_us != 0};
+}
+
+trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *claim, size_t *ret_count,
+                                 trilha_error *err) {
+  trilha_relay_group *group = make_group(round, (size_t)claim->lanes);
   if (group == NULL) return trilha_error_no_memory(err);
-  trilha_status status = lease(round, group, lanes, err);
-  bool untried_only = group->untried_only;
+  trilha_status status = lease(round, group, claim, err);
   if (status == TRILHA_OK) status = fill(round, group, err);
+  if (status == TRILHA_OK) status = charge(round, group, claim, err);
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
   if (status != TRILHA_OK) round->worker->outage.with_lanes = group->count > 0;
   if (status != TRILHA_OK || group->count == 0) {
     free_group(group); /* the leases of what could not be read run out */
     trilha_relay_forget_spare(round);
-    if (status != TRILHA_OK) return status;
-    plan_next(round, 0, untried_only);
-    return trilha_relay_resume(round, err);
+    return status;
   }
   size_t count = group->count;
-  group->open = count;
+  group->open = *ret_count = count;
   group->window = round->window;
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
-  plan_next(round, count, untried_only);
-  return trilha_relay_resume(round, err);
+  return TRILHA_OK;
+}
+
+void trilha_relay_claim_soon(trilha_relay_round *round) {
+  round->claim_by = trilha_deadline_in_ms(0);
+}
+
+trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
+  if (round->open >= round->window || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
+  const trilha_lanes lanes = trilha_relay_lanes(round);
+  if (lanes.free == 0) return TRILHA_OK;
+  trilha_claim asked = trilha_relay_claim_of(round, lanes.free);
+  trilha_relay_floors_give(&round->floors, &asked);
+  asked.shares = round->shares;
+  asked.share =
+      trilha_budget_shares(&round->budget, &lanes, round->floors.begun_ns / 1000000, round->shares, &asked.share_count);
+  note_quota(round->worker->relay, (unsigned)lanes.share);
+  size_t count = 0;
+  const trilha_status status = trilha_relay_lease(round, &asked, &count, err);
+  if (status == TRILHA_OK) plan_next(round, count);
+  return status;
 }

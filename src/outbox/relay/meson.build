@@ -1,10 +1,10 @@
-relay_rooms = [dep_base, dep_json, dep_store, dep_threads]
+relay_rooms = [dep_base, dep_json, dep_store, dep_policy, dep_threads]
 lib_relay = static_library('trilha_relay',
   files(
     'answers.c',
     'batch.c',
-    'breaker.c',
     'claim.c',
+    'failure.c',
     'floors.c',
     'grant.c',
     'in_flight.c',
@@ -16,6 +16,7 @@ lib_relay = static_library('trilha_relay',
     'senders.c',
     'sending.c',
     'settle.c',
+    'throttled.c',
     'window.c',
     'work.c',
   ),

@@ -163,6 +163,8 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   r->lanes_grow = options->lanes == 0;
   r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;
+  const bool counts_attempts = options->attempts_max != 0 || options->backoff_ms != 0 || options->backoff_max_ms != 0;
+  r->policy = (trilha_policy){filled.backoff_ms, filled.backoff_max_ms, counts_attempts ? filled.attempts_max : 0};
   name_owner(r);
   if (!copy_options(r, &filled)) {
     trilha_relay_release(r);
@@ -170,6 +172,17 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   }
   *ret_relay = r;
   return TRILHA_OK;
+}
+
+trilha_status trilha_relay_set_max_in_flight(trilha_relay *relay, trilha_text destination, unsigned lanes,
+                                             trilha_error *error) {
+  for (size_t i = 0; relay != NULL && i < relay->options.transport_count; i++) {
+    if (!trilha_text_equal(relay->transports[i].destination, destination)) continue;
+    relay->max_in_flight[i] = lanes;
+    return TRILHA_OK;
+  }
+  return trilha_error_set(error, TRILHA_USAGE, "RELAY_OPTIONS",
+                          "a limit of requests in flight needs a relay, and the destination of one of its transports");
 }
 
 static void free_text(const char *take_text) {

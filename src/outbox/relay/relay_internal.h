@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "os/os.h"
-#include "relay/breaker.h"
+#include "policy/policy.h"
 #include "relay/relay.h"
 
 enum {
@@ -61,13 +61,17 @@ struct trilha_sending {
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
   trilha_status granted; /* what the outbox says of the next message, where it asks for a grant */
   trilha_send_result result;
-  trilha_relay_answer *answer;           /* of trilha_sending_set_answer(), owned; NULL: none */
-  trilha_lane_outcome outcome;           /* what is to be settled; its texts are the result's */
-  bool probe;                            /* claimed as the one lane that an open breaker lets through */
-  int64_t refusing_since_us;             /* the run of refusals during which it was claimed; 0: none */
+  trilha_relay_answer *answer; /* of trilha_sending_set_answer(), owned; NULL: none */
+  trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
+  trilha_ticket ticket;
+  int64_t outage_since_us;               /* the outage during which it was claimed; 0: none */
+  int64_t begun_ns, accepted_ns;         /* when its last send began, and its last accepted one */
   unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
-  trilha_failure failure;                /* of its last send */
-  int64_t accepted_ns;                   /* the round's, when that send failed */
+  trilha_result_kind failure;            /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
+  trilha_hold hold;                      /* that the failure asks for */
+  bool slow;                             /* the failure took long */
+  bool probe;                            /* claimed as the one lane that a held breaker lets through */
+  bool unreachable, holds_only_tenant;   /* as the transport reported: sending.h */
 };
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
@@ -96,12 +100,11 @@ struct trilha_relay_group {
   trilha_lane_lease *leases;
   trilha_sending *lanes;
   size_t count, open, room;
-  size_t run;        /* the most messages that were read of one lane */
-  size_t window;     /* the round's, when it was claimed */
-  int64_t begun_ns;  /* when it was claimed */
-  bool fresh;        /* a head was enqueued just now */
-  size_t bytes;      /* of payload */
-  bool untried_only; /* the claim passed by every lane whose head has failed */
+  size_t run;       /* the most messages that were read of one lane */
+  size_t window;    /* the round's, when it was claimed */
+  int64_t begun_ns; /* when it was claimed */
+  bool fresh;       /* a head was enqueued just now */
+  size_t bytes;     /* of payload */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -163,20 +166,22 @@ struct trilha_relay_round {
   trilha_service_answer *answers;
   trilha_relay_floors floors;
   trilha_deadline settle_by, claim_by, renew_by;
-  int64_t busy_ns;           /* when something was last due */
-  bool barren;               /* the last claims gave nothing … */
-  bool floored;              /* … and looked at one tenant at least from behind its floor */
-  bool wrapped;              /* … and came by the end of the list */
-  char barren_from[1024];    /* … beginning behind this tenant */
-  bool dry;                  /* a whole round of tenants gave nothing, each looked at from its first lane */
-  trilha_claim_gate gate;    /* as last known; while it is shut, only a probe is sent */
-  bool wide;                 /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
-  bool extends;              /* the transport takes several messages of a lane in one sending */
-  bool resumed;              /* the first claim of the run is over */
-  bool probes_any;           /* no lane that never failed is due, so the next probe may be any lane */
-  int64_t accepted_ns;       /* when the destination last accepted a message */
-  int64_t reported_ns;       /* accepted_ns at the last settle */
-  int64_t refusing_since_us; /* identifies the run of refusals for which the last settle held heads; 0: none */
+  int64_t busy_ns;        /* when something was last due */
+  bool barren;            /* the last claims gave nothing … */
+  bool floored;           /* … and looked at one tenant at least from behind its floor */
+  bool wrapped;           /* … and came by the end of the list */
+  char barren_from[1024]; /* … beginning behind this tenant */
+  bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
+  trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
+  bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
+  bool extends;           /* the transport takes several messages of a lane in one sending */
+  unsigned max_in_flight; /* of all workers; 0: no limit */
+  trilha_budget budget;
+  trilha_tenant_share *shares;  /* of the claim under way */
+  trilha_deadline throttled_by; /* the next claim for throttled tenants */
+  bool throttled_dry;           /* the last one gave nothing */
+  int64_t breakers_changed_ns;  /* when it last stored a breaker */
+  int64_t settled_ms;           /* when it last settled lanes */
   trilha_relay_senders senders;
 };
 
@@ -200,6 +205,7 @@ struct trilha_relay_worker {
   trilha_relay_promotion promotion;
   bool claim_failed; /* and ended this turn: settlements may still pass */
   bool version_checked;
+  int64_t started_us; /* of the first worker, by the database's clock: it probes at once */
   trilha_relay_round *rounds;
   pthread_t thread;
   trilha_os_waker waker; /* something arrived, or somebody rang */
@@ -210,6 +216,8 @@ struct trilha_relay_worker {
 
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
+  trilha_policy policy;
+  unsigned max_in_flight[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport; 0: no limit */
   trilha_relay_opener open;
   trilha_transport *transports;
   char *url, *schema, *credential;
@@ -264,7 +272,8 @@ void trilha_relay_promote_soon(trilha_relay_worker *worker);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);
-/* Most lanes of one tenant in flight at the round's destination, now. */
+/* Most lanes of one tenant in flight at the round's destination, now. The default counts this worker's lanes, and a
+ * configured quota those of all workers. */
 unsigned trilha_relay_quota(const trilha_relay_round *round);
 /* The quota that operators are told: the smallest since they were told the last time. */
 unsigned trilha_relay_quota_to_tell(trilha_relay *relay);
@@ -273,27 +282,34 @@ void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_gro
 
 /* claim.c. Leases what is due, as far as there is room, and puts it into `waiting`. */
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+void trilha_relay_claim_soon(trilha_relay_round *round);
+/* The round's lanes, of which only those are free that the transport has room for. */
+trilha_lanes trilha_relay_lanes(trilha_relay_round *round);
+/* What every claim of the round asks for. */
+trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes);
+/* Runs a claim, reads its messages and puts its lanes into `waiting`. */
+trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *claim, size_t *ret_count,
+                                 trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
 void trilha_relay_forget_spare(trilha_relay_round *round);
 /* Milliseconds of sleep after `idle_ms` without anything due. */
 int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms);
 
-/* outage.c */
+/* throttled.c */
+trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+void trilha_relay_claim_throttled_soon(trilha_relay_round *round);
+
+/* failure.c */
 /* Classifies the failed send whose result the lane holds. */
 void trilha_relay_note_failure(trilha_sending *lane, trilha_status status);
-/* Before a settle: applies the finished lanes to the stored breaker, and spares attempts in round->outcomes. */
-trilha_status trilha_relay_report_to_breaker(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* After a settle: revives its dead letters if another worker opened the breaker in between, and wakes its held heads
- * if one closed it. */
-trilha_status trilha_relay_recheck_breaker(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+trilha_lane_use trilha_relay_use_of(const trilha_sending *lane);
+
+/* outage.c */
+/* Settles round->outcomes, which are those of the finished lanes, after the policy has decided on their failures. */
+trilha_status trilha_relay_store_outcomes(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 /* Before a worker's first claim. An outbox that is not upgraded yet could grant leases that the worker cannot settle,
  * and each would cost its message an attempt. Returns NOT_FOUND (OUTBOX_NOT_INSTALLED) for it. */
 trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
-/* After a claim, and before its lanes are sent: sets their `refusing_since_us`. */
-trilha_status trilha_relay_note_refusals(trilha_relay_round *round, trilha_sending *lanes, size_t count,
-                                         trilha_error *err);
-/* After a claim. A run that starts beside an open breaker may probe at once: its settings may have been corrected. */
-trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 
 /* grant.c. Whether the next messages of the first `lanes` that wait may be sent now, as far as the outbox asks for
  * grants: into lane->granted. Anything else than OK is that message's failure, and stands in the lane's result. */
@@ -349,9 +365,5 @@ void trilha_relay_wake_worker(trilha_relay_worker *worker);
 bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code);
 /* Ends an outage, if there was one and it is not `with_lanes`. */
 void trilha_relay_store_answered(trilha_relay_worker *worker);
-
-/* The pause before attempt `failures` + 1: uniform from 0 to the smaller of backoff_max and backoff doubled for each
- * failure but the first. */
-int64_t trilha_relay_backoff_ms(const trilha_relay_options *options, int64_t failures);
 
 #endif

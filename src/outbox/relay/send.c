@@ -115,7 +115,8 @@ static bool begin(trilha_sending *lane, size_t others) {
   const trilha_transport *transport = round->transport;
   lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
   lane->accepted = 0;
-  lane->deferred = false;
+  lane->deferred = lane->unreachable = lane->holds_only_tenant = false;
+  lane->begun_ns = trilha_clock_monotonic_ns();
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
@@ -147,6 +148,7 @@ static bool is_held(const trilha_sending *lane) {
   const trilha_relay_round *round = lane->round;
   int64_t again_ms = 0;
   if (round->gate.shut && !lane->probe) return true;
+  if (trilha_ticket_is_held(&lane->ticket, lane->group->begun_ns)) return true;
   return round->transport->capacity != NULL && round->transport->capacity(round->transport->user, &again_ms) == 0;
 }
 
@@ -269,7 +271,7 @@ void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result 
 static void advance(trilha_sending *lane, size_t count) {
   atomic_fetch_add(&lane->round->worker->relay->sent, (int64_t)count);
   lane->at += count;
-  lane->round->accepted_ns = trilha_clock_monotonic_ns();
+  lane->accepted_ns = lane->begun_ns;
   lane->outcome.last = &lane->messages[lane->at - 1];
   lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence + 1;
 }
@@ -301,7 +303,7 @@ void trilha_relay_arrived(trilha_sending *lane) {
   }
   if (status != TRILHA_OK && lane->accepted > 0) advance(lane, lane->accepted);
   const int64_t attempt = attempt_of(lane, lane->at);
-  if (lane->batch == NULL && status != TRILHA_OK && !lane->deferred) trilha_relay_note_failure(lane, status);
+  if (lane->batch == NULL && status != TRILHA_OK) trilha_relay_note_failure(lane, status);
   if (lane->batch != NULL)
     trilha_relay_batch_arrived(lane, status);
   else if (status == TRILHA_OK)

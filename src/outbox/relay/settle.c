@@ -8,12 +8,10 @@
 #include "base/uuid.h"
 #include "relay/relay_internal.h"
 
-int64_t trilha_relay_backoff_ms(const trilha_relay_options *options, int64_t failures) {
-  uint64_t ceiling = options->backoff_ms, random = 0;
-  for (int64_t i = 1; i < failures && ceiling < options->backoff_max_ms; i++) ceiling *= 2;
-  if (ceiling > options->backoff_max_ms) ceiling = options->backoff_max_ms;
-  if (!trilha_random_bytes(&random, sizeof random)) return (int64_t)ceiling;
-  return (int64_t)(random % (ceiling + 1));
+static int64_t backoff_ms(const trilha_relay *relay, int64_t failures) {
+  uint64_t random = 0;
+  if (!trilha_random_bytes(&random, sizeof random)) return relay->policy.backoff_ms;
+  return trilha_policy_backoff_ms(&relay->policy, failures, random);
 }
 
 /* A broker answers partition by partition. Settling each answer by itself would make every later claim as small. The
@@ -28,6 +26,7 @@ static int64_t settle_after_ms(const trilha_sending *lane) {
 void trilha_relay_finish(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   if (round->finished.count == 0) round->settle_by = trilha_deadline_in_ms(settle_after_ms(lane));
+  if (lane->hold != TRILHA_HOLD_LANE) round->settle_by = trilha_deadline_in_ms(0); /* before the next claim */
   trilha_relay_put(&round->finished, lane);
 }
 
@@ -36,23 +35,18 @@ int64_t trilha_relay_asked_pause_ms(const trilha_sending *lane) {
   return asked < 0 ? 0 : asked < most ? asked : most;
 }
 
-/* The later of the backoff and what the destination asked for. */
-static int64_t pause_before(const trilha_sending *lane, int64_t failures) {
-  int64_t backoff = trilha_relay_backoff_ms(&lane->round->worker->relay->options, failures);
-  int64_t asked = trilha_relay_asked_pause_ms(lane);
-  return asked > backoff ? asked : backoff;
-}
-
+/* Decides on a failure that says nothing about the destination. The policy decides on the others when they are settled.
+ */
 void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failures) {
   trilha_lane_outcome *o = &lane->outcome;
   trilha_error *why = &lane->result.error;
   if (why->code[0] == '\0')
     trilha_error_set(why, status, "SEND_FAILED", "the transport gave no reason (%s)", trilha_status_name(status));
   o->failed = true;
-  bool refused = (status == TRILHA_INVALID || status == TRILHA_CONFLICT) && lane->failure.kind != TRILHA_FAILURE_OUTAGE;
-  o->dead = refused || failures >= lane->round->worker->relay->options.attempts_max;
-  lane->failure.fatal = o->dead;
-  o->delay_ms = o->dead ? 0 : pause_before(lane, failures);
+  const trilha_relay *relay = lane->round->worker->relay;
+  const bool refused = status == TRILHA_INVALID || status == TRILHA_CONFLICT;
+  o->dead = refused || (relay->policy.attempts_max != 0 && failures >= relay->policy.attempts_max);
+  o->delay_ms = o->dead ? 0 : backoff_ms(relay, failures);
   o->code = trilha_text_of(why->code);
   size_t size = strlen(why->text);
   if (size > TRILHA_RELAY_ERROR_TEXT_BYTES_MAX)
@@ -69,7 +63,7 @@ void trilha_relay_defer(trilha_sending *lane) {
   uint64_t random = 0;
   (void)!trilha_random_bytes(&random, sizeof random);
   lane->outcome.spared = true;
-  lane->outcome.dead = lane->failure.fatal = false;
+  lane->outcome.dead = false;
   lane->outcome.delay_ms = (int64_t)(1 + half + random % (half + 1));
 }
 
@@ -119,18 +113,28 @@ static bool may_pass(trilha_status status) {
 }
 
 /* Repeating is safe: what an unanswered commit did settle is told as lost the second time, and changes nothing. */
-static trilha_status write_down(trilha_relay_round *round, size_t count, trilha_error *err) {
-  trilha_outbox_store *store = round->worker->store;
-  bool reported = false;
+static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
   for (int tries = 1;; tries++) {
     trilha_error own = {0};
-    trilha_status status = reported ? TRILHA_OK : trilha_relay_report_to_breaker(round, &own);
-    reported = status == TRILHA_OK;
-    if (reported) status = store->op->settle(store, round->transport->destination, round->outcomes, count, &own);
+    trilha_status status = trilha_relay_store_outcomes(round, &own);
     if (status == TRILHA_OK) return TRILHA_OK;
     if (!may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
-    trilha_clock_sleep_ms(trilha_relay_backoff_ms(&round->worker->relay->options, 1));
+    trilha_clock_sleep_ms(backoff_ms(round->worker->relay, 1));
   }
+}
+
+/* There is room again, and a lane may have gone on. A claim walks past every throttled tenant, so their lanes cause
+ * none, unless the two kinds of tenants compete for a limit or the run is about to end. */
+static void close_settled(trilha_relay_round *round) {
+  bool throttled = round->max_in_flight != 0 || round->worker->relay->options.once, others = throttled;
+  round->settled_ms = trilha_clock_monotonic_ns() / 1000000;
+  for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
+       lane = trilha_relay_take(&round->finished)) {
+    *(lane->ticket.paid == TRILHA_PAID_NOTHING ? &others : &throttled) = true;
+    trilha_relay_close_lane(lane);
+  }
+  if (others) trilha_relay_claim_soon(round);
+  if (throttled) trilha_relay_claim_throttled_soon(round);
 }
 
 trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) {
@@ -141,14 +145,10 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
     round->outcomes[count++] = lane->outcome;
   trilha_relay_store_answers(round);
-  trilha_status status = write_down(round, count, err);
+  trilha_status status = write_down(round, err);
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; i < count; i++) count_outcome(round, &round->outcomes[i]);
-  status = trilha_relay_recheck_breaker(round, err);
-  for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
-       lane = trilha_relay_take(&round->finished))
-    trilha_relay_close_lane(lane);
-  round->claim_by = trilha_deadline_in_ms(0); /* there is room again, and a lane may have gone on */
+  close_settled(round);
   if (TRILHA_FAULT("relay.settle.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.after");
   return status;

@@ -12,7 +12,7 @@ void trilha_relay_window_init(trilha_relay_round *round) {
 
 unsigned trilha_relay_quota(const trilha_relay_round *round) {
   const trilha_relay *relay = round->worker->relay;
-  if (!relay->lanes_grow || !relay->quota_grows) return relay->options.tenant_quota;
+  if (!relay->quota_grows || round->window < TRILHA_RELAY_LANES_FIRST) return relay->options.tenant_quota;
   return (unsigned)(round->window * TRILHA_RELAY_TENANT_LANES / TRILHA_RELAY_LANES_FIRST);
 }
 

@@ -44,7 +44,8 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
 }
 
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
-  trilha_status status = trilha_relay_claim(round, err);
+  trilha_status status = trilha_relay_claim_throttled(round, err);
+  if (status == TRILHA_OK) status = trilha_relay_claim(round, err);
   round->worker->claim_failed = status != TRILHA_OK;
   return status;
 }
@@ -92,7 +93,9 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     if (may_begin(round) || is_time_to_settle(round)) return trilha_deadline_in_ms(0);
     if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
-    if (!full && trilha_relay_takes_more(w->relay)) next = trilha_deadline_earlier(next, round->claim_by);
+    if (full || !trilha_relay_takes_more(w->relay)) continue;
+    next = trilha_deadline_earlier(next, round->claim_by);
+    if (round->gate.any_throttled) next = trilha_deadline_earlier(next, round->throttled_by);
   }
   return next;
 }
@@ -104,6 +107,7 @@ static void look_now(trilha_relay_worker *w) {
   for (size_t i = 0; i < rounds_of(w); i++) {
     w->rounds[i].claim_by = trilha_deadline_in_ms(0);
     w->rounds[i].busy_ns = now;
+    trilha_relay_claim_throttled_soon(&w->rounds[i]);
   }
 }
 
@@ -137,7 +141,7 @@ static size_t sum_of(const trilha_relay_worker *w, bool sending_only) {
 
 static bool is_dry(const trilha_relay_worker *w) {
   for (size_t i = 0; i < rounds_of(w); i++)
-    if (!w->rounds[i].dry) return false;
+    if (!w->rounds[i].dry || (w->rounds[i].gate.any_throttled && !w->rounds[i].throttled_dry)) return false;
   return sum_of(w, false) == 0;
 }
 
@@ -232,13 +236,16 @@ static bool make_room(trilha_relay_round *round) {
   round->outcomes = calloc(o->lanes, sizeof *round->outcomes);
   round->asked = calloc(o->lanes, sizeof *round->asked);
   round->answers = calloc(o->lanes, sizeof *round->answers);
+  round->shares = calloc(o->lanes + TRILHA_BUDGET_REMEMBERED, sizeof *round->shares);
   bool floors = trilha_relay_floors_init(&round->floors, o->lanes, o->scan_ms);
-  return floors && round->outcomes != NULL && round->asked != NULL && round->answers != NULL;
+  return floors && round->shares != NULL && round->outcomes != NULL && round->asked != NULL && round->answers != NULL;
 }
 
 static void free_room(trilha_relay_round *round) {
   trilha_relay_forget_spare(round);
   trilha_relay_floors_done(&round->floors);
+  trilha_budget_done(&round->budget);
+  free(round->shares);
   free(round->outcomes);
   free(round->asked);
   free(round->answers);
@@ -252,6 +259,8 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
     trilha_relay_round *round = &w->rounds[i];
     *round = (trilha_relay_round){.worker = w,
                                   .transport = &w->relay->transports[i],
+                                  .max_in_flight = w->relay->max_in_flight[i],
+                                  .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
                                   .batch_size = TRILHA_RELAY_BATCH_FIRST,
                                   .busy_ns = trilha_clock_monotonic_ns()};
     trilha_relay_senders_init(&round->senders);

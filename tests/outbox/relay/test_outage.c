@@ -17,6 +17,7 @@ typedef struct receiver {
   const char *_Atomic failing;
   _Atomic trilha_status status;
   _Atomic int64_t retry_after_ms;
+  atomic_bool unreachable;
   atomic_int requests;
 } receiver;
 
@@ -26,7 +27,7 @@ static void answer(void *user, const trilha_envelope *e, trilha_sending *sending
   const char *failing = r->failing;
   if (failing != NULL && strncmp(e->aggregate_key.data, failing, strlen(failing)) == 0) {
     result = (trilha_send_result){.status = r->status, .retry_after_ms = r->retry_after_ms};
-    snprintf(result.error.code, sizeof result.error.code, "NO");
+    snprintf(result.error.code, sizeof result.error.code, r->unreachable ? "STORE_UNREACHABLE" : "NO");
   } else {
     result.status = receive(&r->accepted, e, &result.error);
   }
@@ -81,6 +82,11 @@ static int64_t dead(const scene *s) {
 
 static int64_t waiting(const scene *s) {
   return trilha_producer_count(&s->p, "SELECT count(*) FROM {p}outbox_lane WHERE state <> 'X'");
+}
+
+static void close_breakers(scene *s) {
+  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker");
+  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_tenant_breaker");
 }
 
 static void postpone_lanes(scene *s) {
@@ -221,7 +227,7 @@ static void messages_refused_before_the_breaker_opened_are_revived(void **state)
 /* Another worker's probe closes the breaker while this one is under way. */
 static void fail_after_the_breaker_closed(void *user, const trilha_envelope *e, trilha_sending *sending) {
   scene *s = user;
-  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker");
+  close_breakers(s);
   answer(&s->r, e, sending);
 }
 
@@ -362,7 +368,7 @@ static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **st
   never_retry(s);
   fill(s, "bad", LANES, 1);
   drain_with(s->options, 1);
-  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker"); /* as an accepted message does */
+  close_breakers(s); /* as an accepted message does */
   postpone_lanes(s);
   fill(s, "bad-new", LANES, 1);
   drain_with(s->options, 1);
@@ -374,22 +380,22 @@ static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **st
 }
 
 /* Workers of release 0.2.0 set the gate for refusals too. */
-static void a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again(void **state) {
+static void only_an_unreachable_destination_is_held_whatever_an_older_worker_stored(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
-  const char *gated = s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
-                                      : "SELECT count(probe_us) FROM {p}outbox_breaker";
+  const char *gated = "SELECT count(*) FROM {p}outbox_breaker_hold";
   never_retry(s);
   fill(s, "", LANES, 1);
   drain_with(s->options, 1);
-  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_breaker SET probe_at = now()"
-                                             : "UPDATE {p}outbox_breaker SET probe_us = 1");
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_breaker SET probe_at = '3000-01-01'"
+                                             : "UPDATE {p}outbox_breaker SET probe_us = 32503680000000000");
   fill(s, "more", LANES, 1);
   drain_with(s->options, 1);
   assert_int_equal(tried(s), 2 * LANES);
   assert_int_equal(trilha_producer_count(&s->p, gated), 0);
   s->r.status = TRILHA_UNAVAILABLE;
+  s->r.unreachable = true;
   fill(s, "down", 100, 1);
-  assert_in_range(drain_with(s->options, 1).failed, 5, 50);
+  assert_in_range(drain_with(s->options, 1).failed, 1, 8);
   assert_int_equal(trilha_producer_count(&s->p, gated), 1);
   assert_int_equal(dead(s), 0);
   close_scene(s);
@@ -637,6 +643,7 @@ static void refused_heads_drain_after_an_outage_that_followed(void **state) {
   WAIT_UNTIL(tried(s) == LANES);
   postpone_lanes(s);
   s->r.status = TRILHA_UNAVAILABLE;
+  s->r.unreachable = true;
   fill(s, "down", 5, 1);
   WAIT_UNTIL(trilha_producer_count(&s->p, s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
                                                           : "SELECT count(probe_us) FROM {p}outbox_breaker") == 1);
@@ -673,7 +680,7 @@ int main(void) {
       TEST(a_run_reaches_the_good_messages_behind_those_that_cause_errors),
       TEST(a_run_tries_every_new_message_and_a_later_one_probes_a_few),
       TEST(a_second_refusal_is_final_also_while_new_refusals_are_held),
-      TEST(a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again),
+      TEST(only_an_unreachable_destination_is_held_whatever_an_older_worker_stored),
       TEST(a_high_threshold_loses_no_last_attempt_to_an_outage),
       TEST(a_webhooks_own_numbers_govern_the_stored_breaker),
       TEST(a_message_that_times_out_while_others_pass_ends_dead),

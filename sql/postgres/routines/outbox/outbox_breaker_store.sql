@@ -1,3 +1,4 @@
+-- For the workers of 0.2.0 and 0.3.0.
 -- Stores a new state if the stored one still has p_version; else returns NULL and changes nothing. Heads that died of p_code since p_revive_since
 -- get that attempt back; returns how many. p_wake: ends the backoff of the lanes. Locks: the breaker's row, then lanes that are not leased.
 -- p_wake NULL ends the backoff of one lane only, the next that is due.

@@ -1,6 +1,6 @@
 -- Leases a destination's due lanes to a worker.
--- A short transaction of its own. Tenants take turns: beginning behind p_after, each gives up to p_quota lanes, those in flight included, until there
--- are p_limit; the quota cuts before the limit does. A lane whose lease ran out counts a failed attempt: a message that kills its workers is not
+-- A short transaction of its own. Tenants take turns: beginning behind p_after, each gives up to its share, until there
+-- are p_limit; the share cuts before the limit does. A lane whose lease ran out counts a failed attempt: a message that kills its workers is not
 -- tried for ever. Rows without an aggregate: one for each tenant that was looked at, with its floors, how many
 -- lanes it gave and whether more of it may be due; and the last one, whose tenant_id is where the next claim begins, '' after a whole round. `place` is where the
 -- lane's row lies, for outbox_settle. Locks: lanes, skipping locked ones, so that nobody waits for anybody. Index: outbox_lane_due
@@ -16,10 +16,16 @@
 -- It obeys dispatch_held and the breaker. A lease's row has the time of its head's last failure in `since`. The last row
 -- has the gate in `taken` (0: shut, 1: a probe, NULL: none), whether the destination is failing in `more`, and the server's start time in `due_at`.
 -- It records the leases that it finds expired.
+--
+-- A tenant's share is p_share, or its entry of p_shares if p_share_tenants names it. p_quota limits a tenant's lanes in flight, and p_max_in_flight the
+-- destination's; both count all workers, and NULL is no limit. Paused tenants give nothing, and throttled ones are left to outbox_claim_throttled: the last
+-- row says in `any_throttled` whether there are any. p_started: see outbox_claim_gate.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
-    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL, p_failed_before timestamptz DEFAULT NULL)
+    p_tenants text[], p_since timestamptz[], p_leased_since timestamptz[], p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint,
+    p_share bigint, p_share_tenants text[], p_shares bigint[])
     RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
-        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid)
+        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid,
+        failing_since timestamptz, expired_leases bigint, has_breaker boolean, outage_since timestamptz, any_throttled boolean, error_code text)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
@@ -46,15 +52,26 @@ DECLARE
     failing boolean;
     held boolean;
     next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at INTO held, failing, next_probe FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
+    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    INTO held, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
     IF held OR next_probe IS NOT NULL THEN
-        PERFORM FROM {{p}}outbox_breaker b WHERE b.destination = p_destination AND NOT b.dispatch_held AND b.probe_at <= clock_timestamp() FOR UPDATE SKIP LOCKED;
-        gate := FOUND::int;
-        left_over := 1;
-        p_quota := p_quota * gate; -- a worker of version 0.1.0 expects a row for each tenant that it named
+        gate := {{p}}outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, gate);
+        IF gate = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
+            left_over := 1;
+            p_quota := 0;
+        END IF;
     END IF;
-    WHILE left_over > 0 AND visits < 2 * p_limit LOOP
+    IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
+        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 32 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
@@ -86,9 +103,31 @@ BEGIN
         visits := visits + 1;
         begun := clock_timestamp();
         lease_end := begun + p_lease_ms * interval '1 ms';
-        SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
-        WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
-        share := least(left_over, greatest(p_quota - in_flight, 0));
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
+            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
+                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
+            INTO watched, passed_by FROM (SELECT) one LEFT JOIN {{p}}outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
+            LEFT JOIN {{p}}outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            IF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more := false;
+                since := NULL;
+                leased_since := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
         SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM {{p}}outbox_lane l
@@ -100,9 +139,12 @@ BEGIN
             RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
                 attempts = CASE WHEN l.state = 'L' THEN {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
                     ELSE l.attempts END,
+                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
                 lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
-                l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid;
+                l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
+                l.failing_since, l.expired_leases::bigint, watched, NULL::timestamptz, NULL::boolean, l.error_code;
+            probe_end := lease_end;
         END IF;
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
@@ -113,9 +155,11 @@ BEGIN
         leased_since := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;
     END LOOP;
-    IF gate IS NOT NULL THEN -- no other probe until this one is settled or its lease ends
-        UPDATE {{p}}outbox_breaker b SET probe_at = lease_end, requested = false, version = b.version + 1
-        WHERE b.destination = p_destination AND left_over = 0;
+    IF gate = 1 AND probe_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, probe_end); END IF;
+    IF any_state OR (visits = 0 AND left_over = 0) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
+            AND EXISTS (SELECT FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
     END IF;
     tenant_id := t;
     due_at := pg_postmaster_start_time();
@@ -123,6 +167,21 @@ BEGIN
     leased_since := NULL;
     taken := gate;
     more := failing;
+    outage_since := open_since;
     RETURN NEXT;
+END
+$$;
+
+-- This overload serves the workers of 0.3.0 and earlier.
+CREATE OR REPLACE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
+    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL, p_failed_before timestamptz DEFAULT NULL)
+    RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
+        lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid)
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since,
+        c.leased_since, c.taken, c.more, c.place
+    FROM {{p}}outbox_claim(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
+        NULL, NULL, NULL, NULL, NULL) c;
 END
 $$;

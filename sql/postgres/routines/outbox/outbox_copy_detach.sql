@@ -17,6 +17,7 @@ BEGIN
     UPDATE {{p}}outbox_aggregate a SET awake = 0 WHERE a.awake <> 0 AND NOT a.lane_keys;
     UPDATE {{p}}outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
     UPDATE {{p}}outbox_breaker b SET probe_at = least(b.probe_at, clock_timestamp()), retry_at = NULL, version = b.version + 1 WHERE b.probe_at IS NOT NULL;
+    DELETE FROM {{p}}outbox_tenant_breaker;
     INSERT INTO {{p}}outbox_restore_step (id, action, identity, unsettled, user_name, reason)
     VALUES ((SELECT max(s.id) + 1 FROM {{p}}outbox_restore_step s), 'detached', {{p}}outbox_restore_identity(), outbox_copy_detach.unsettled, p_user, p_reason);
 END

@@ -35,6 +35,8 @@ BEGIN
     DELETE FROM {{p}}outbox_handler h WHERE h.destination = d;
     DELETE FROM {{p}}outbox_pause p WHERE p.destination = d;
     DELETE FROM {{p}}outbox_breaker b WHERE b.destination = d;
+    DELETE FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d;
+    DELETE FROM {{p}}outbox_tenant_pause p WHERE p.destination = d;
     INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held) SELECT d, 0, s.dispatch_held FROM {{p}}outbox_state s FOR SHARE;
     UPDATE {{p}}outbox_destination t SET name = p_name WHERE t.destination = d;
     RETURN d;

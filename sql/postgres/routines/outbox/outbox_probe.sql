@@ -1,14 +1,19 @@
--- Asks for a probe now, also before a time that the destination named. False: nothing has failed since it last accepted a message, and nothing was
--- written. Locks the breaker's row, then the lanes in backoff.
+-- Asks for a probe now, also before a time that the destination named. False: neither the destination nor one of its tenants is failing, and nothing was
+-- written. Locks the breaker's row, the tenants' breakers in order, then the lanes in backoff.
 CREATE OR REPLACE FUNCTION {{p}}outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     d smallint := {{p}}outbox_destination_number(p_destination);
+    failing boolean;
 BEGIN
     UPDATE {{p}}outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
         version = b.version + 1
     WHERE b.destination = d AND b.failing_since IS NOT NULL;
-    IF NOT FOUND THEN RETURN false; END IF;
+    failing := FOUND;
+    UPDATE {{p}}outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
+    WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM {{p}}outbox_tenant_breaker o
+        WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));
+    IF NOT (failing OR FOUND) THEN RETURN false; END IF;
     INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
     PERFORM {{p}}outbox_lanes_wake(d);
     RETURN true;

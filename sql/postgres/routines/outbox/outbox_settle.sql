@@ -149,6 +149,9 @@ BEGIN
             WHEN x.place = ANY (idle) THEN 0 -- idle and not parked: more was committed meanwhile
             ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
         lease_owner = NULL,
+        failing_since = coalesce(CASE WHEN p_nexts[x.place] = o.head_sequence AND o.attempts > coalesce(o.expired_leases, 0) THEN o.failing_since END,
+            CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() END),
+        spared = CASE WHEN p_drained[x.place] = 2 THEN true END,
         -- A head that failed before and is only given back keeps its cause.
         error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,
         error_text = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_text ELSE p_errors[x.place] END,

@@ -103,6 +103,7 @@ static void on_report(void *user, trilha_kafka_link_run *run, const trilha_kafka
       .held = failure->scope == TRILHA_KAFKA_OF_LINK && !trilha_deadline_passed(run->deadline)};
   trilha_sending_accept(sent->sending, run->accepted);
   if (failure->scope == TRILHA_KAFKA_OF_TOPIC) trilha_sending_defer(sent->sending, failure->lasted_ms);
+  if (failure->scope == TRILHA_KAFKA_OF_LINK) trilha_sending_set_unreachable(sent->sending);
   finish(p, sent, &result);
 }
 

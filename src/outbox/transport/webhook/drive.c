@@ -10,7 +10,7 @@
 #include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 
-enum { LOOK_MS = 1000, BREAKER_FAILURES = 5 /* the relay's default */ };
+enum { LOOK_MS = 1000, LOG_EVERY_MS = 60000, BREAKER_FAILURES = 5 /* the relay's default */ };
 
 /* --- the receiver's state -------------------------------------------------------------------------------- */
 
@@ -31,20 +31,23 @@ static void note_state(trilha_webhook *w, long answer, const trilha_send_result 
   if (w->failures >= (w->breaker_failures != 0 ? w->breaker_failures : BREAKER_FAILURES) || result->held ||
       result->retry_after_ms > 0)
     now = answer == TRILHA_WEBHOOK_STATUS_GONE ? TRILHA_WEBHOOK_GONE : TRILHA_WEBHOOK_HELD;
-  if (now == before || before == TRILHA_WEBHOOK_GONE) return;
+  if (now == before) return;
   atomic_store(&w->state, now);
+  /* Beside tenants that pass, the state changes with every probe of one that fails. */
+  if (!trilha_deadline_passed(w->quiet_until[now])) return;
+  w->quiet_until[now] = trilha_deadline_in_ms(LOG_EVERY_MS);
   if (now == TRILHA_WEBHOOK_GONE)
-    tell(w, TRILHA_ERROR, "webhook.gone", "the receiver answered 410: its lanes are held until the worker restarts",
-         NULL);
+    tell(w, TRILHA_ERROR, "webhook.gone",
+         "the receiver answered 410: the tenant's lanes are held, and one message at a time probes it", NULL);
   else if (now == TRILHA_WEBHOOK_OPEN_TO_ALL)
     tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver accepts messages again; its lanes resume", NULL);
   else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
     tell(w, TRILHA_ERROR, "webhook.credentials",
-         "the receiver rejects the credentials; its lanes are held, and one message at a time probes it",
+         "the receiver rejects the credentials; the tenant's lanes are held, and one message at a time probes it",
          &result->error);
   else
-    tell(w, TRILHA_WARNING, "webhook.breaker_open",
-         "the receiver keeps failing; its lanes are held until a probe succeeds", &result->error);
+    tell(w, TRILHA_WARNING, "webhook.breaker_open", "the receiver keeps failing; its messages are retried",
+         &result->error);
 }
 
 /* The request's handle is given back before the envelope may go away. */

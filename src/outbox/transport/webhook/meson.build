@@ -1,4 +1,4 @@
-transport_webhook_rooms = [dep_base, dep_access, dep_transport_wire, dep_fetch, dep_threads]
+transport_webhook_rooms = [dep_base, dep_access, dep_relay, dep_transport_wire, dep_fetch, dep_threads]
 lib_transport_webhook = static_library('trilha_transport_webhook',
   files(
     'drive.c',

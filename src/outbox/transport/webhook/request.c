@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "fetch/connection.h"
 #include "os/os.h"
+#include "relay/sending.h"
 #include "transport/webhook/webhook_internal.h"
 #include "trilha/repair.h"
 
@@ -262,11 +263,12 @@ static trilha_status judge_answer(long code, bool permanent, trilha_error *err) 
                             "the receiver answered %ld: a redirect is never followed", code);
   if (code == TRILHA_WEBHOOK_STATUS_GONE)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_GONE",
-                            "the receiver answered 410 (Gone); its lanes are held");
+                            "the receiver answered 410 (Gone); the tenant's lanes are held");
   if (code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_CREDENTIALS",
-                            "the receiver answered 401: it rejects the authorization or signature; its lanes are held "
-                            "until it accepts them");
+    return trilha_error_set(
+        err, TRILHA_UNAVAILABLE, "WEBHOOK_CREDENTIALS",
+        "the receiver answered 401: it rejects the authorization or signature; the tenant's lanes are held "
+        "until it accepts them");
   if (code == 403)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FORBIDDEN",
                             "the receiver answered 403: these credentials may not send this message");
@@ -306,6 +308,7 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   if (code >= 300 || ended == CURLE_OPERATION_TIMEDOUT) report_answer(r, code);
   if (trilha_webhook_proxy_failed(r, ended, code, &result->error)) {
     result->status = TRILHA_UNAVAILABLE;
+    trilha_sending_set_unreachable(r->sending);
   } else if (answered && code > 0) {
     bool permanent = code >= TRILHA_WEBHOOK_FIRST_FAILURE && code <= TRILHA_WEBHOOK_LAST_FAILURE &&
                      r->webhook->permanent[code - TRILHA_WEBHOOK_FIRST_FAILURE];
@@ -315,6 +318,10 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
     result->held = code == TRILHA_WEBHOOK_STATUS_GONE || code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED;
     r->answer = code;
   } else {
+    long request_bytes = 0;
+    curl_easy_getinfo(r->handle->easy, CURLINFO_REQUEST_SIZE, &request_bytes);
     result->status = judge_failure(r, ended, &result->error);
+    if (request_bytes == 0 || strcmp(result->error.code, "WEBHOOK_TLS") == 0)
+      trilha_sending_set_unreachable(r->sending);
   }
 }

@@ -5,16 +5,15 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "os/os.h"
+#include "relay/sending.h"
 #include "transport/webhook/webhook_internal.h"
 #include "trilha/breaker.h"
-
-enum { GONE_LOOK_MS = 3600000 };
 
 /* --- the relay's door
  * ---------------------------------------------------------------------------------------------------- */
 
-static void refuse(trilha_sending *sending, trilha_status status, bool held, const char *code, const char *text) {
-  trilha_send_result result = {.status = status, .held = held};
+static void refuse(trilha_sending *sending, trilha_status status, const char *code, const char *text) {
+  trilha_send_result result = {.status = status};
   trilha_error_set(&result.error, status, code, "%s", text);
   trilha_sending_done(sending, &result);
 }
@@ -22,13 +21,10 @@ static void refuse(trilha_sending *sending, trilha_status status, bool held, con
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   trilha_webhook *w = user;
   trilha_sending_set_breaker(sending, w->breaker_failures, w->breaker_ms);
-  if (trilha_webhook_state_now(w) == TRILHA_WEBHOOK_GONE) {
-    refuse(sending, TRILHA_UNAVAILABLE, true, "WEBHOOK_HELD", "calls to the receiver are paused");
-    return;
-  }
+  trilha_sending_hold_only_tenant(sending);
   trilha_webhook_request *r = calloc(1, sizeof *r);
   if (r == NULL) {
-    refuse(sending, TRILHA_NO_MEMORY, false, "NO_MEMORY", "out of memory");
+    refuse(sending, TRILHA_NO_MEMORY, "NO_MEMORY", "out of memory");
     return;
   }
   r->webhook = w;
@@ -45,13 +41,14 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   if (alone) trilha_webhook_wake(w);
 }
 
+/* The breakers hold a webhook's lanes. These two are there for transports that wrap it and call them. */
 static size_t capacity(void *user, int64_t *ret_again_ms) {
-  *ret_again_ms = GONE_LOOK_MS;
-  return trilha_webhook_state_now(user) == TRILHA_WEBHOOK_GONE ? 0 : SIZE_MAX;
+  *ret_again_ms = 0;
+  return SIZE_MAX;
 }
 
 static const char *holding(void *user) {
-  return trilha_webhook_state_now(user) == TRILHA_WEBHOOK_GONE ? "ENDPOINT_GONE" : NULL;
+  return NULL;
 }
 
 trilha_transport trilha_webhook_transport(trilha_webhook *webhook, trilha_text destination) {

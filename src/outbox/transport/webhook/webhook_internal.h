@@ -105,9 +105,10 @@ struct trilha_webhook {
   trilha_diagnostics diagnostics;
   trilha_webhook_guard guard;
   trilha_signer signer;
-  unsigned breaker_failures, breaker_ms; /* for the relay's breaker; 0: its default */
-  unsigned failures;                     /* in a row; the driving thread's */
-  _Atomic trilha_webhook_state state;    /* what its own last answers suggest; only GONE stops sends */
+  unsigned breaker_failures, breaker_ms;                /* for the relay's breaker; 0: its default */
+  unsigned failures;                                    /* in a row; the driving thread's */
+  trilha_deadline quiet_until[TRILHA_WEBHOOK_GONE + 1]; /* no change to that state is logged before */
+  _Atomic trilha_webhook_state state;                   /* what its own last answers suggest; only GONE stops sends */
 
   CURLM *multi;
   pthread_t thread;

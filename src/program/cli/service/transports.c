@@ -117,6 +117,7 @@ static trilha_status open_exec(const trilha_part *part, const trilha_config_node
   *ret_state = transport->user = exec;
   *exec = (trilha_exec_transport){trilha_cli_exec_argv(command), part->cli->err.fd, trilha_cli_escape};
   transport->send = trilha_exec_transport_send;
+  transport->at_once = 16; /* a worker's lanes, so that one tenant's programs cannot take every thread */
   transport->guarantee = TRILHA_GUARANTEE_DURABLE;
   if (exec->argv == NULL) return trilha_error_no_memory(error);
   /* Nothing restarts a subcommand, so there a missing program fails only the attempt. */

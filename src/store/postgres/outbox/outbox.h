@@ -45,8 +45,16 @@ trilha_status trilha_pg_inbox_answer(const PGresult *r, trilha_inbox_answer *ret
 /* breaker.c */
 trilha_status trilha_pg_outbox_breakers(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
                                         trilha_error *err);
-trilha_status trilha_pg_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
-                                             trilha_breaker_change *change, trilha_error *err);
+trilha_status trilha_pg_outbox_breakers_read(trilha_outbox_store *store, trilha_text destination,
+                                             trilha_breaker_set *set, trilha_error *err);
+trilha_status trilha_pg_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim, bool with_slow,
+                                                 trilha_arena *arena, trilha_throttled_tenant *tenants,
+                                                 size_t *ret_count, trilha_error *err);
+/* Both write the JSON that the routines read. */
+void trilha_pg_write_breakers(trilha_buffer *json, const trilha_breaker_set *set);
+void trilha_pg_write_grants(trilha_buffer *json, const trilha_claim *claim);
+int64_t trilha_pg_time_or_zero(const PGresult *r, int row, int column);
+void trilha_pg_add_time_or_null(trilha_pg_parameters *p, int64_t us);
 
 /* outbox_relay.c */
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
@@ -57,6 +65,9 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
                                      trilha_arena *arena, trilha_outbox_row_visit visit, void *user, trilha_error *err);
 trilha_status trilha_pg_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                                      int64_t lease_ms, trilha_error *err);
+trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
+                                                    trilha_lane_outcome *outcomes, size_t count,
+                                                    trilha_breaker_set *set, trilha_error *err);
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                       trilha_lane_outcome *outcomes, size_t count, trilha_error *err);
 

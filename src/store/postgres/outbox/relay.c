@@ -12,6 +12,15 @@ static trilha_status copy(trilha_arena *arena, trilha_text from, trilha_text *re
   return TRILHA_OK;
 }
 
+enum {
+  FAILING_SINCE = 13,
+  EXPIRED_LEASES,
+  HAS_BREAKER,
+  OUTAGE_SINCE,
+  ANY_THROTTLED,
+  ERROR_CODE
+}; /* columns of a claim */
+
 static trilha_status read_lease(const PGresult *r, int row, trilha_arena *arena, trilha_lane_lease *out,
                                 trilha_error *err) {
   *out = (trilha_lane_lease){.aggregate_id = trilha_pg_get_i64(r, row, 0),
@@ -20,10 +29,17 @@ static trilha_status read_lease(const PGresult *r, int row, trilha_arena *arena,
                              .token = trilha_pg_get_i64(r, row, 6),
                              .until_us = trilha_pg_get_time(r, row, 7),
                              .place = trilha_pg_get_tid(r, row, 12),
-                             .failed_us = PQgetisnull(r, row, 8) ? 0 : trilha_pg_get_time(r, row, 8)};
+                             .failed_us = PQgetisnull(r, row, 8) ? 0 : trilha_pg_get_time(r, row, 8),
+                             .has_breaker = trilha_pg_get_bool(r, row, HAS_BREAKER)};
+  if (out->attempts > 0) {
+    out->failing_since_us = trilha_pg_time_or_zero(r, row, FAILING_SINCE);
+    out->expired_leases = PQgetisnull(r, row, EXPIRED_LEASES) ? 0 : trilha_pg_get_i64(r, row, EXPIRED_LEASES);
+  }
   trilha_status status = copy(arena, trilha_pg_get_text(r, row, 1), &out->tenant_id, err);
   if (status == TRILHA_OK) status = copy(arena, trilha_pg_get_text(r, row, 2), &out->aggregate_type, err);
   if (status == TRILHA_OK) status = copy(arena, trilha_pg_get_text(r, row, 3), &out->aggregate_key, err);
+  if (status == TRILHA_OK && out->failed_us != 0)
+    status = copy(arena, trilha_pg_get_text(r, row, ERROR_CODE), &out->error_code, err);
   return status;
 }
 
@@ -61,28 +77,63 @@ static void tell_look(const trilha_claim *claim, const PGresult *r, int row) {
 
 static trilha_claim_gate read_gate(const PGresult *r, int row) {
   int64_t lanes = PQgetisnull(r, row, 10) ? -1 : trilha_pg_get_i64(r, row, 10);
-  return (trilha_claim_gate){.shut = lanes == 0, .probe = lanes == 1, .failing = trilha_pg_get_bool(r, row, 11)};
+  return (trilha_claim_gate){.shut = lanes == 0,
+                             .probe = lanes == 1,
+                             .failing = trilha_pg_get_bool(r, row, 11),
+                             .any_throttled = trilha_pg_get_bool(r, row, ANY_THROTTLED),
+                             .outage_since_us = trilha_pg_time_or_zero(r, row, OUTAGE_SINCE)};
+}
+
+static void add_limit(trilha_pg_parameters *p, int64_t limit) {
+  if (limit == 0)
+    trilha_pg_add_null(p, TRILHA_PG_INT8);
+  else
+    trilha_pg_add_i64(p, limit);
+}
+
+static void add_round(trilha_pg_parameters *p, const trilha_claim *claim) {
+  trilha_pg_add_text(p, claim->after);
+  trilha_pg_add_i64(p, claim->lanes);
+  add_known(p, claim);
+  add_limit(p, claim->share);
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, claim->share_count);
+  for (size_t i = 0; i < claim->share_count; i++) trilha_pg_element_text(p, claim->shares[i].tenant_id);
+  trilha_pg_array_end(p);
+  trilha_pg_array_begin(p, TRILHA_PG_INT8, claim->share_count);
+  for (size_t i = 0; i < claim->share_count; i++) trilha_pg_element_i64(p, claim->shares[i].lanes);
+  trilha_pg_array_end(p);
+}
+
+static trilha_status call_claim(trilha_pg_outbox *o, const trilha_claim *claim, PGresult **ret_result,
+                                trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_text(&p, claim->destination);
+  trilha_pg_add_text(&p, claim->owner);
+  add_limit(&p, claim->quota);
+  trilha_pg_add_i64(&p, claim->lease_ms);
+  trilha_pg_add_time_or_null(&p, claim->failed_before_us);
+  trilha_pg_add_time(&p, claim->started_us);
+  add_limit(&p, claim->max_in_flight);
+  if (claim->grant_count == 0) {
+    add_round(&p, claim);
+    return trilha_pg_outbox_call_often(o, trilha_sql_postgres_outbox_claim, &p, ret_result, err);
+  }
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_pg_write_grants(&json, claim);
+  const trilha_status status = trilha_buffer_check(&json, err);
+  if (status != TRILHA_OK) return status;
+  trilha_pg_add_jsonb(&p, trilha_buffer_text(&json));
+  trilha_pg_add_i64(&p, claim->probe_ms);
+  return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_claim_throttled, &p, ret_result, err);
 }
 
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                      trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, claim->destination);
-  trilha_pg_add_text(&p, claim->owner);
-  trilha_pg_add_text(&p, claim->after);
-  trilha_pg_add_i64(&p, claim->lanes);
-  trilha_pg_add_i64(&p, claim->quota);
-  trilha_pg_add_i64(&p, claim->lease_ms);
-  add_known(&p, claim);
-  if (claim->failed_before_us == 0)
-    trilha_pg_add_null(&p, TRILHA_PG_TIMESTAMPTZ);
-  else
-    trilha_pg_add_time(&p, claim->failed_before_us);
-  trilha_status status =
-      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_claim, &p, &r, err);
+  trilha_status status = call_claim(trilha_pg_outbox_of(store), claim, &r, err);
   if (status != TRILHA_OK) return status;
   size_t count = 0;
   int last = PQntuples(r) - 1; /* where the next claim begins */
@@ -285,8 +336,28 @@ static void add_last_messages(trilha_pg_parameters *p, const trilha_lane_outcome
   trilha_pg_add_time(p, server_us);
 }
 
+static trilha_status call_with_breakers(trilha_pg_outbox *o, trilha_pg_parameters *p, trilha_breaker_set *set,
+                                        PGresult **ret_result, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_pg_write_breakers(&json, set);
+  trilha_status status = trilha_buffer_check(&json, err);
+  if (status != TRILHA_OK) return status;
+  trilha_pg_add_jsonb(p, trilha_buffer_text(&json));
+  status = trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_settle_with_breakers, p, ret_result, err);
+  set->stored = status == TRILHA_OK && PQntuples(*ret_result) > 0;
+  set->revived = set->stored ? trilha_pg_get_i64(*ret_result, 0, 1) : 0;
+  return status;
+}
+
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                       trilha_lane_outcome *outcomes, size_t count, trilha_error *err) {
+  return trilha_pg_outbox_settle_with_breakers(store, destination, outcomes, count, NULL, err);
+}
+
+trilha_status trilha_pg_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
+                                                    trilha_lane_outcome *outcomes, size_t count,
+                                                    trilha_breaker_set *set, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
@@ -306,8 +377,9 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
   add_numbers(&p, outcomes, count, drained_of);
   add_failures(&p, outcomes, count);
   add_last_messages(&p, outcomes, count);
-  trilha_status status =
-      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_settle, &p, &r, err);
+  trilha_status status = set != NULL ? call_with_breakers(trilha_pg_outbox_of(store), &p, set, &r, err)
+                                     : trilha_pg_outbox_call_often(trilha_pg_outbox_of(store),
+                                                                   trilha_sql_postgres_outbox_settle, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     outcomes[i].settled = (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
   return status;

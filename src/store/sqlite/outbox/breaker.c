@@ -1,4 +1,4 @@
-/* store/sqlite/outbox/breaker: reads and stores the circuit breakers of destinations. */
+/* store/sqlite/outbox/breaker: reads and stores the circuit breakers of destinations and tenants. */
 #include "store/sqlite/outbox/outbox.h"
 
 typedef struct breaker_listener {
@@ -33,64 +33,159 @@ trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_s
   return trilha_sqlite_outbox_read(store, &r, err);
 }
 
-/* Runs a statement whose parameters are the destination and the time. */
-static trilha_status run_for(trilha_sqlite_connection *c, const char *prefix, const char *query, int64_t destination,
-                             trilha_error *err) {
+/* --- a settle's breakers ------------------------------------------------------------------------------------------ */
+
+typedef struct place {
+  trilha_sqlite_connection *c;
+  const char *prefix;
+  int64_t destination;
+} place;
+
+static trilha_status read_breaker(const place *at, trilha_text tenant, trilha_breaker *ret, trilha_error *err) {
+  enum { VERSION, STATE, SINCE, FAILURES, LANES, OPENED, PROBES, PROBE, RETRY, THROTTLED, SLOW };
   TRILHA_SQLITE_SCOPED *s = NULL;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, query, &s, err);
+  bool found = false;
+  *ret = (trilha_breaker){.tenant_id = tenant};
+  trilha_status status = trilha_sqlite_outbox_kept(at->c, at->prefix, trilha_sql_sqlite_outbox_breaker_read, &s, err);
   if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(s, 1, destination);
-  sqlite3_bind_int64(s, 2, trilha_clock_wall_us());
-  return trilha_sqlite_outbox_run(c, s, NULL, err);
+  sqlite3_bind_int64(s, 1, at->destination);
+  trilha_sqlite_bind(s, 2, tenant);
+  status = trilha_sqlite_step(at->c, s, &found, err);
+  if (status != TRILHA_OK || !found) return status;
+  *ret = (trilha_breaker){.tenant_id = tenant,
+                          .version = sqlite3_column_int64(s, VERSION),
+                          .state = trilha_breaker_state_of(trilha_sqlite_borrow(s, STATE)),
+                          .failing_since_us = time_at(s, SINCE),
+                          .failures = sqlite3_column_int64(s, FAILURES),
+                          .lanes = sqlite3_column_int64(s, LANES),
+                          .opened_us = time_at(s, OPENED),
+                          .probes = sqlite3_column_int64(s, PROBES),
+                          .probe_us = time_at(s, PROBE),
+                          .retry_us = time_at(s, RETRY),
+                          .throttled_until_us = time_at(s, THROTTLED),
+                          .slow_until_us = time_at(s, SLOW)};
+  return TRILHA_OK;
 }
 
-static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                            trilha_breaker_change *change, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *s = NULL;
-  int changes = 0;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_breaker_revive, &s, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(s, 1, destination);
-  sqlite3_bind_int64(s, 2, trilha_clock_wall_us());
-  trilha_sqlite_bind(s, 3, trilha_text_of(change->state.code));
-  sqlite3_bind_int64(s, 4, change->revive_since_us);
-  status = trilha_sqlite_outbox_run(c, s, &changes, err);
-  change->revived = changes;
-  return status;
-}
-
-static trilha_status store_in(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                              trilha_breaker_change *change, trilha_error *err) {
-  const trilha_stored_breaker *b = &change->state;
-  const int64_t numbers[] = {destination,  b->version, b->failing_since_us, b->failures, b->lanes,
-                             b->opened_us, b->probes,  b->probe_us,         b->retry_us, b->requested};
-  const int count = (int)(sizeof numbers / sizeof numbers[0]);
-  TRILHA_SQLITE_SCOPED *s = NULL;
-  int changes = 0;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_breaker_store, &s, err);
-  if (status != TRILHA_OK) return status;
-  for (int i = 0; i < count; i++) sqlite3_bind_int64(s, i + 1, numbers[i]);
-  trilha_sqlite_bind(s, count + 1, trilha_text_of(b->code));
-  trilha_sqlite_bind(s, count + 2, trilha_text_of(b->text));
-  status = trilha_sqlite_outbox_run(c, s, &changes, err);
-  change->stored = status == TRILHA_OK && changes == 1;
-  if (change->stored && change->revive_since_us != 0) status = revive(c, prefix, destination, change, err);
-  if (status == TRILHA_OK && change->stored && change->wake != TRILHA_WAKE_NONE)
-    status = run_for(
-        c, prefix,
-        change->wake == TRILHA_WAKE_ONE ? trilha_sql_sqlite_outbox_lane_wake : trilha_sql_sqlite_outbox_lanes_wake,
-        destination, err);
-  return status;
-}
-
-trilha_status trilha_sqlite_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
-                                                 trilha_breaker_change *change, trilha_error *err) {
+trilha_status trilha_sqlite_outbox_breakers_read(trilha_outbox_store *store, trilha_text destination,
+                                                 trilha_breaker_set *set, trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  trilha_sqlite_connection *c = NULL;
-  int64_t number = 0;
-  trilha_status status = trilha_sqlite_outbox_begin(o, &c, err);
+  place at = {.prefix = o->prefix};
+  trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &at.c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_outbox_destination(c, o->prefix, destination, &number, err);
-  if (status == TRILHA_OK) status = store_in(c, o->prefix, number, change, err);
-  return trilha_sqlite_outbox_end(o, status, err);
+  status = trilha_sqlite_outbox_destination(at.c, o->prefix, destination, &at.destination, err);
+  for (size_t i = 0; status == TRILHA_OK && i < set->count; i++)
+    status = read_breaker(&at, set->items[i].tenant_id, &set->items[i], err);
+  set->now_us = trilha_clock_wall_us();
+  trilha_sqlite_read_end(o->s, at.c);
+  return status;
+}
+
+/* Runs a statement that takes breaker_write's parameters, or the first of them. */
+static trilha_status run(const place *at, const char *query, const trilha_breaker *b, int *ret_changes,
+                         trilha_error *err) {
+  const trilha_text texts[] = {b->tenant_id, trilha_text_of(trilha_breaker_state_name(b->state)), b->code, b->cause};
+  const int64_t counts[] = {b->failures, b->lanes, b->probes};
+  const int64_t times[] = {trilha_clock_wall_us(), b->failing_since_us, b->opened_us,      b->probe_us, b->retry_us,
+                           b->throttled_until_us,  b->slow_until_us,    b->revive_since_us};
+  TRILHA_SQLITE_SCOPED *s = NULL;
+  const trilha_status status = trilha_sqlite_outbox_kept(at->c, at->prefix, query, &s, err);
+  if (status != TRILHA_OK) return status;
+  const int last = sqlite3_bind_parameter_count(s);
+  int next = 1;
+  sqlite3_bind_int64(s, next++, at->destination);
+  for (size_t i = 0; i < sizeof texts / sizeof *texts && next <= last; i++) trilha_sqlite_bind(s, next++, texts[i]);
+  for (size_t i = 0; i < sizeof counts / sizeof *counts && next <= last; i++) sqlite3_bind_int64(s, next++, counts[i]);
+  for (size_t i = 0; i < sizeof times / sizeof *times && next <= last; i++, next++)
+    if (times[i] != 0) sqlite3_bind_int64(s, next, times[i]);
+  return trilha_sqlite_outbox_run(at->c, s, ret_changes, err);
+}
+
+static trilha_status write_destination(const place *at, const trilha_breaker *b, trilha_error *err) {
+  const char *hold =
+      b->state == TRILHA_BREAKER_HELD ? trilha_sql_sqlite_outbox_hold_write : trilha_sql_sqlite_outbox_hold_delete;
+  trilha_status status = run(at, trilha_sql_sqlite_outbox_breaker_write, b, NULL, err);
+  if (status == TRILHA_OK) status = run(at, hold, b, NULL, err);
+  return status == TRILHA_OK && b->wake ? run(at, trilha_sql_sqlite_outbox_lanes_wake, b, NULL, err) : status;
+}
+
+static trilha_status write_tenant(const place *at, const trilha_breaker *b, trilha_error *err) {
+  const bool healthy = b->state == TRILHA_BREAKER_PASSING && b->throttled_until_us == 0;
+  const char *query =
+      healthy ? trilha_sql_sqlite_outbox_tenant_breaker_delete : trilha_sql_sqlite_outbox_tenant_breaker_write;
+  const trilha_status status = run(at, query, b, NULL, err);
+  return status == TRILHA_OK && b->wake ? run(at, trilha_sql_sqlite_outbox_tenant_lanes_wake, b, NULL, err) : status;
+}
+
+trilha_status trilha_sqlite_breakers_write(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
+                                           trilha_breaker_set *set, trilha_error *err) {
+  const place at = {c, prefix, destination};
+  const trilha_breaker *end = set->items + set->count;
+  trilha_status status = TRILHA_OK;
+  set->stored = false;
+  set->revived = 0;
+  for (const trilha_breaker *b = set->items; b < end; b++) {
+    trilha_breaker current;
+    if (!b->changed) continue;
+    status = read_breaker(&at, b->tenant_id, &current, err);
+    if (status != TRILHA_OK || current.version != b->version) return status;
+  }
+  for (const trilha_breaker *b = set->items; status == TRILHA_OK && b < end; b++) {
+    int revived = 0;
+    if (!b->changed) continue;
+    status = b == set->items ? write_destination(&at, b, err) : write_tenant(&at, b, err);
+    if (status == TRILHA_OK && b->revive_since_us != 0)
+      status = run(&at, trilha_sql_sqlite_outbox_breaker_revive, b, &revived, err);
+    set->revived += revived;
+  }
+  set->stored = status == TRILHA_OK;
+  return status;
+}
+
+/* --- throttled tenants -------------------------------------------------------------------------------------------- */
+
+typedef struct listing {
+  const trilha_claim *claim;
+  bool with_slow;
+  trilha_arena *arena;
+  trilha_throttled_tenant *tenants;
+  size_t count;
+  trilha_error *err;
+} listing;
+
+static void bind_listing(sqlite3_stmt *s, const void *values) {
+  const listing *l = values;
+  trilha_sqlite_bind(s, 1, l->claim->destination);
+  sqlite3_bind_int64(s, 2, l->claim->lanes);
+  sqlite3_bind_int(s, 3, l->with_slow);
+  sqlite3_bind_int64(s, 4, l->claim->started_us);
+  sqlite3_bind_int64(s, 5, l->claim->failed_before_us);
+  sqlite3_bind_int64(s, 6, trilha_clock_wall_us());
+}
+
+static trilha_status list_tenant(sqlite3_stmt *row, void *user) {
+  enum { TENANT, VERSION, STATE, SINCE, SLOW, PROBE_DUE };
+  listing *l = user;
+  trilha_throttled_tenant *t = &l->tenants[l->count++];
+  *t = (trilha_throttled_tenant){.version = sqlite3_column_int64(row, VERSION),
+                                 .failing_since_us = time_at(row, SINCE),
+                                 .state = trilha_breaker_state_of(trilha_sqlite_borrow(row, STATE)),
+                                 .slow = sqlite3_column_int(row, SLOW) != 0,
+                                 .probe_due = sqlite3_column_int(row, PROBE_DUE) != 0};
+  return trilha_sqlite_column(row, TENANT, l->arena, &t->tenant_id, l->err);
+}
+
+trilha_status trilha_sqlite_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
+                                                     bool with_slow, trilha_arena *arena,
+                                                     trilha_throttled_tenant *tenants, size_t *ret_count,
+                                                     trilha_error *err) {
+  listing l = {.claim = claim, .with_slow = with_slow, .arena = arena, .tenants = tenants, .err = err};
+  trilha_sqlite_reading r = {.query = trilha_sql_sqlite_outbox_throttled_tenants,
+                             .bind = bind_listing,
+                             .values = &l,
+                             .tell = list_tenant,
+                             .user = &l};
+  const trilha_status status = trilha_sqlite_outbox_read(store, &r, err);
+  *ret_count = l.count;
+  return status;
 }

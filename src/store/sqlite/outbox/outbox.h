@@ -81,10 +81,20 @@ trilha_status trilha_sqlite_outbox_note(trilha_sqlite_connection *c, const char 
 /* breaker.c */
 trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
                                             trilha_error *err);
-trilha_status trilha_sqlite_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
-                                                 trilha_breaker_change *change, trilha_error *err);
+trilha_status trilha_sqlite_outbox_breakers_read(trilha_outbox_store *store, trilha_text destination,
+                                                 trilha_breaker_set *set, trilha_error *err);
+trilha_status trilha_sqlite_outbox_throttled_tenants(trilha_outbox_store *store, const trilha_claim *claim,
+                                                     bool with_slow, trilha_arena *arena,
+                                                     trilha_throttled_tenant *tenants, size_t *ret_count,
+                                                     trilha_error *err);
+/* In the caller's write transaction. Sets set->stored. */
+trilha_status trilha_sqlite_breakers_write(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
+                                           trilha_breaker_set *set, trilha_error *err);
 
-/* outbox_relay.c */
+/* claim.c, relay.c */
+trilha_status trilha_sqlite_note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
+                                         const trilha_lane_lease *lane, const trilha_lane_outcome *outcome,
+                                         int64_t now_us, trilha_error *err);
 trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                          trilha_error *err);
@@ -94,6 +104,9 @@ trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text
                                          trilha_error *err);
 trilha_status trilha_sqlite_outbox_renew(trilha_outbox_store *store, trilha_text destination, trilha_lane_lease *lease,
                                          int64_t lease_ms, trilha_error *err);
+trilha_status trilha_sqlite_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
+                                                        trilha_lane_outcome *outcomes, size_t count,
+                                                        trilha_breaker_set *set, trilha_error *err);
 trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                           trilha_lane_outcome *outcomes, size_t count, trilha_error *err);
 /* outbox_install.c */

@@ -1,4 +1,4 @@
-/* store/sqlite/outbox/relay: claim, fetch, renew, settle. Each is one transaction of the file's only writer, so a look
+/* store/sqlite/outbox/relay: fetch, renew, settle. Each is one transaction of the file's only writer, so a look
  * and what follows from it cannot be parted. Times are the wall clock of this machine, which all processes of the file
  * share. */
 #include "base/uuid.h"
@@ -7,9 +7,9 @@
 static const int64_t LANE_ASIDE_US = INT64_C(253402214400000000); /* 9999-12-31: until a path is taken over */
 
 /* Records the failure in `outcome`, or without one the expired lease that the lane may have. */
-static trilha_status note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
-                                  const trilha_lane_lease *lane, const trilha_lane_outcome *outcome, int64_t now_us,
-                                  trilha_error *err) {
+trilha_status trilha_sqlite_note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
+                                         const trilha_lane_lease *lane, const trilha_lane_outcome *outcome,
+                                         int64_t now_us, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *add = NULL;
   trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_attempt_add, &add, err);
   if (status != TRILHA_OK) return status;
@@ -24,197 +24,6 @@ static trilha_status note_attempt(trilha_sqlite_connection *c, const char *prefi
     trilha_sqlite_bind(add, 7, outcome->text);
   }
   return trilha_sqlite_outbox_run(c, add, NULL, err);
-}
-
-/* --- claim ------------------------------------------------------------------------------------------------------- */
-
-typedef struct claiming {
-  trilha_sqlite_connection *c;
-  const char *prefix;
-  const trilha_claim *claim;
-  int64_t destination, now_us, lanes;
-  trilha_claim_gate gate;
-  trilha_arena *arena;
-  trilha_lane_lease *leases;
-  size_t count;
-} claiming;
-
-/* Absent: there is none behind `after`. */
-static trilha_status next_tenant(claiming *k, trilha_text after, trilha_text *ret_tenant, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *find = NULL;
-  bool row = false;
-  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_next_tenant, &find, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(find, 1, k->destination);
-  trilha_sqlite_bind(find, 2, after);
-  status = trilha_sqlite_step(k->c, find, &row, err);
-  *ret_tenant = (trilha_text){0};
-  return status == TRILHA_OK && row ? trilha_sqlite_column(find, 0, k->arena, ret_tenant, err) : status;
-}
-
-static trilha_status in_flight(claiming *k, trilha_text tenant, int64_t *ret_count, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *count = NULL;
-  bool any = false;
-  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_in_flight, &count, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(count, 1, k->destination);
-  trilha_sqlite_bind(count, 2, tenant);
-  sqlite3_bind_int64(count, 3, k->now_us);
-  return trilha_sqlite_value(k->c, count, ret_count, &any, err);
-}
-
-static trilha_status read_due(claiming *k, sqlite3_stmt *due, trilha_lane_lease *out, trilha_error *err) {
-  *out = (trilha_lane_lease){.aggregate_id = sqlite3_column_int64(due, 0),
-                             .head_sequence = sqlite3_column_int64(due, 4),
-                             .attempts = sqlite3_column_int64(due, 5),
-                             .until_us = k->now_us + k->claim->lease_ms * 1000,
-                             .failed_us = sqlite3_column_int64(due, 6)};
-  trilha_status status = trilha_sqlite_column(due, 1, k->arena, &out->tenant_id, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_column(due, 2, k->arena, &out->aggregate_type, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_column(due, 3, k->arena, &out->aggregate_key, err);
-  return status;
-}
-
-static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *fence = NULL, *put = NULL;
-  bool any = false;
-  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_fence, &fence, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(fence, 1, k->now_us);
-  status = trilha_sqlite_step(k->c, fence, &any, err);
-  if (status != TRILHA_OK) return status;
-  l->token = sqlite3_column_int64(fence, 0);
-  status = trilha_sqlite_execute(k->c, fence, err); /* to its end: an UPDATE with RETURNING is done then */
-  if (status == TRILHA_OK && l->attempts > 0)
-    status = note_attempt(k->c, k->prefix, k->destination, l, NULL, k->now_us, err);
-  if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_lease, &put, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(put, 1, k->destination);
-  sqlite3_bind_int64(put, 2, l->aggregate_id);
-  trilha_sqlite_bind(put, 3, k->claim->owner);
-  sqlite3_bind_int64(put, 4, l->token);
-  sqlite3_bind_int64(put, 5, l->until_us);
-  sqlite3_bind_int64(put, 6, l->attempts);
-  return trilha_sqlite_outbox_run(k->c, put, NULL, err);
-}
-
-static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err) {
-  int64_t flying = 0, left = k->lanes - (int64_t)k->count;
-  trilha_status status = in_flight(k, tenant, &flying, err);
-  int64_t share = k->claim->quota - flying < left ? k->claim->quota - flying : left;
-  size_t first = k->count;
-  if (status != TRILHA_OK || share <= 0) return status;
-  TRILHA_SQLITE_SCOPED *due = NULL;
-  bool row = false;
-  status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_due, &due, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(due, 1, k->destination);
-  trilha_sqlite_bind(due, 2, tenant);
-  sqlite3_bind_int64(due, 3, k->now_us);
-  sqlite3_bind_int64(due, 4, share);
-  sqlite3_bind_int64(due, 5, k->claim->failed_before_us);
-  status = trilha_sqlite_step(k->c, due, &row, err);
-  while (status == TRILHA_OK && row) {
-    status = read_due(k, due, &k->leases[k->count++], err);
-    if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, due, &row, err);
-  }
-  /* Only now: the scan's own index is what changes. */
-  for (size_t i = first; status == TRILHA_OK && i < k->count; i++) status = lease(k, &k->leases[i], err);
-  return status;
-}
-
-/* Tenants take turns, as on PostgreSQL: see outbox_claim in sql/postgres/outbox. */
-static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_error *err) {
-  bool wrapped = k->claim->after.size == 0;
-  trilha_text tenant = k->claim->after;
-  trilha_status status = TRILHA_OK;
-  for (int64_t visits = 0; status == TRILHA_OK && (int64_t)k->count < k->lanes && visits < 2 * k->claim->lanes;) {
-    status = next_tenant(k, tenant, &tenant, err);
-    if (status != TRILHA_OK) break;
-    bool round =
-        wrapped && k->claim->after.size > 0 && tenant.data != NULL && trilha_text_compare(tenant, k->claim->after) > 0;
-    if (tenant.data == NULL || round) {
-      tenant = TRILHA_TEXT("");
-      if (wrapped) break;
-      wrapped = true;
-      continue;
-    }
-    visits++;
-    status = claim_of(k, tenant, err);
-  }
-  *ret_after = tenant;
-  return status;
-}
-
-/* Sets the destination's number, the time and the gate. */
-static trilha_status read_gate(claiming *k, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *gate = NULL;
-  bool row = false;
-  k->now_us = trilha_clock_wall_us();
-  trilha_status status = trilha_sqlite_outbox_destination(k->c, k->prefix, k->claim->destination, &k->destination, err);
-  if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_gate, &gate, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(gate, 1, k->destination);
-  status = trilha_sqlite_step(k->c, gate, &row, err);
-  if (status != TRILHA_OK || !row) return status;
-  int64_t probe_us = sqlite3_column_int64(gate, 2);
-  k->gate.shut = sqlite3_column_int64(gate, 0) != 0 || probe_us > k->now_us;
-  k->gate.probe = !k->gate.shut && probe_us != 0;
-  k->gate.failing = sqlite3_column_int64(gate, 1) != 0;
-  return TRILHA_OK;
-}
-
-static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *look = NULL;
-  int64_t one = 0;
-  trilha_status status = read_gate(k, err);
-  if (status != TRILHA_OK || k->gate.shut) return status;
-  status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(look, 1, k->destination);
-  sqlite3_bind_int64(look, 2, k->now_us);
-  return trilha_sqlite_value(k->c, look, &one, ret_due, err);
-}
-
-static trilha_status claim_in(claiming *k, trilha_text *ret_after, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *taken = NULL;
-  trilha_status status = read_gate(k, err);
-  if (status != TRILHA_OK || k->gate.shut) return status;
-  k->lanes = k->gate.probe ? 1 : k->claim->lanes;
-  status = claim_round(k, ret_after, err);
-  if (status != TRILHA_OK || !k->gate.probe || k->count == 0) return status;
-  status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_probe_taken, &taken, err);
-  if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(taken, 1, k->destination);
-  sqlite3_bind_int64(taken, 2, k->leases[0].until_us);
-  return trilha_sqlite_outbox_run(k->c, taken, NULL, err);
-}
-
-/* An idle relay takes no writer's lock and waits for no producer: readers and the writer do not meet. */
-static trilha_status anything_due(trilha_sqlite_outbox *o, claiming *k, bool *ret_due, trilha_error *err) {
-  trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &k->c, err);
-  if (status != TRILHA_OK) return status;
-  status = look_in(k, ret_due, err);
-  trilha_sqlite_read_end(o->s, k->c);
-  return status;
-}
-
-trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
-                                         trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
-                                         trilha_error *err) {
-  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  claiming k = {.prefix = o->prefix, .claim = claim, .arena = arena, .leases = leases};
-  bool due = false;
-  *ret_after = TRILHA_TEXT("");
-  trilha_status status = anything_due(o, &k, &due, err);
-  if (status == TRILHA_OK && due) status = trilha_sqlite_outbox_begin(o, &k.c, err);
-  if (status == TRILHA_OK && due) status = trilha_sqlite_outbox_end(o, claim_in(&k, ret_after, err), err);
-  if (status != TRILHA_OK) return status;
-  *ret_count = k.count;
-  if (claim->ret_gate != NULL) *claim->ret_gate = k.gate;
-  return TRILHA_OK;
 }
 
 /* --- fetch ------------------------------------------------------------------------------------------------------- */
@@ -454,7 +263,7 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   if (status == TRILHA_OK && outcome->drained && !told)
     status = try_park(c, prefix, destination, outcome, &parked, err);
   if (status == TRILHA_OK && outcome->failed)
-    status = note_attempt(c, prefix, destination, outcome->lease, outcome, now_us, err);
+    status = trilha_sqlite_note_attempt(c, prefix, destination, outcome->lease, outcome, now_us, err);
   if (status != TRILHA_OK || parked) return status;
   status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
   if (status != TRILHA_OK) return status;
@@ -478,6 +287,12 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
 
 trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                           trilha_lane_outcome *outcomes, size_t count, trilha_error *err) {
+  return trilha_sqlite_outbox_settle_with_breakers(store, destination, outcomes, count, NULL, err);
+}
+
+trilha_status trilha_sqlite_outbox_settle_with_breakers(trilha_outbox_store *store, trilha_text destination,
+                                                        trilha_lane_outcome *outcomes, size_t count,
+                                                        trilha_breaker_set *set, trilha_error *err) {
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
   trilha_sqlite_connection *c = NULL;
   int64_t number = 0;
@@ -485,7 +300,8 @@ trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_tex
   if (status != TRILHA_OK) return status;
   int64_t now_us = trilha_clock_wall_us();
   status = trilha_sqlite_outbox_destination(c, o->prefix, destination, &number, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+  if (status == TRILHA_OK && set != NULL) status = trilha_sqlite_breakers_write(c, o->prefix, number, set, err);
+  for (size_t i = 0; status == TRILHA_OK && (set == NULL || set->stored) && i < count; i++) {
     status = settle_one(c, o->prefix, number, now_us, &outcomes[i], err);
     if (status == TRILHA_OK) status = note_delivered(c, o->prefix, number, now_us, &outcomes[i], err);
   }

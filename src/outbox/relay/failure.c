@@ -1,0 +1,73 @@
+/* relay/failure: what a transport's result means to the failure policy. */
+#include "relay/relay_internal.h"
+#include "relay/sending.h"
+#include "trilha/breaker.h"
+
+void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {
+  sending->breaker_failures = failures;
+  sending->breaker_ms = pause_ms;
+}
+
+void trilha_sending_set_unreachable(trilha_sending *sending) {
+  sending->unreachable = true;
+}
+
+void trilha_sending_hold_only_tenant(trilha_sending *sending) {
+  sending->holds_only_tenant = true;
+}
+
+static bool is_among(const char *code, const char *const *codes) {
+  for (; *codes != NULL; codes++)
+    if (strcmp(code, *codes) == 0) return true;
+  return false;
+}
+
+static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status status) {
+  /* Codes of the log and of reactions whose status alone would mislead. */
+  static const char *const of_database[] = {"STORE_CANNOT_OPEN",
+                                            "STORE_FILE_MISSING",
+                                            "STORE_FOLDER_MISSING",
+                                            "STORE_NOT_INITIALIZED",
+                                            "STORE_OUTDATED",
+                                            "OUTBOX_NOT_INSTALLED",
+                                            "STORE_READ_ONLY",
+                                            "STORE_FULL",
+                                            "STORE_IO",
+                                            "STORE_UNREACHABLE",
+                                            NULL};
+  static const char *const of_message[] = {"HANDLER_TIMED_OUT", "INBOX_HELD", "STORE_REFUSED", NULL};
+  const char *code = lane->result.error.code;
+  if (lane->deferred) return TRILHA_RESULT_REACHED;
+  if (lane->unreachable || is_among(code, of_database)) return TRILHA_RESULT_UNREACHABLE;
+  if (lane->result.held) return TRILHA_RESULT_UNAVAILABLE;
+  if (status == TRILHA_INVALID) return TRILHA_RESULT_REFUSED;
+  if (status == TRILHA_CONFLICT) return TRILHA_RESULT_REACHED;
+  if (is_among(code, of_message)) return TRILHA_RESULT_MESSAGE_ERROR;
+  if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN)
+    return TRILHA_RESULT_UNAVAILABLE;
+  return TRILHA_RESULT_ERROR;
+}
+
+void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
+  trilha_relay_round *round = lane->round;
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  lane->failure = kind_of(lane, status);
+  lane->slow = !lane->deferred && now_ns - lane->begun_ns >= TRILHA_POLICY_SLOW_MS * INT64_C(1000000);
+  /* The waiting lanes may hang too. Given back, they return one for each tenant. */
+  if (lane->slow && trilha_budget_note_slow(&round->budget, &lane->ticket, now_ns / 1000000))
+    trilha_relay_give_back(round);
+  if (lane->failure == TRILHA_RESULT_REACHED || (!lane->result.held && trilha_relay_asked_pause_ms(lane) == 0)) return;
+  lane->hold = lane->holds_only_tenant ? TRILHA_HOLD_TENANT : TRILHA_HOLD_DESTINATION;
+  if (lane->holds_only_tenant)
+    trilha_ticket_hold(&lane->ticket, now_ns);
+  else
+    round->gate.shut = true;
+}
+
+/* A refusal, or one failing Kafka topic, never delays a message that has not been tried. */
+trilha_lane_use trilha_relay_use_of(const trilha_sending *lane) {
+  if (lane->at > 0) return TRILHA_LANE_USEFUL;
+  if (lane->failure == TRILHA_RESULT_ACCEPTED) return TRILHA_LANE_UNUSED;
+  const bool final = lane->failure == TRILHA_RESULT_REFUSED || lane->failure == TRILHA_RESULT_REACHED;
+  return final && !lane->ticket.retry && !lane->slow ? TRILHA_LANE_USEFUL : TRILHA_LANE_WASTED;
+}

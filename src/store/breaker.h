@@ -1,0 +1,62 @@
+/* store/breaker: the stored state of the relay's failure policy. Times are the database's, and 0 stands for NULL. */
+#ifndef TRILHA_STORE_BREAKER_H
+#define TRILHA_STORE_BREAKER_H
+
+#include "base/text.h"
+
+typedef enum trilha_breaker_state {
+  TRILHA_BREAKER_PASSING, /* the last message was accepted */
+  TRILHA_BREAKER_FAILING, /* some sends have failed since, and each used an attempt */
+  TRILHA_BREAKER_OPEN,    /* an outage: failures use no attempts */
+  TRILHA_BREAKER_HELD,    /* an outage in which only probes are sent */
+  TRILHA_BREAKER_STATES
+} trilha_breaker_state;
+
+const char *trilha_breaker_state_name(trilha_breaker_state state);
+trilha_breaker_state trilha_breaker_state_of(trilha_text name);
+
+static inline bool trilha_breaker_is_outage(trilha_breaker_state state) {
+  return state == TRILHA_BREAKER_OPEN || state == TRILHA_BREAKER_HELD;
+}
+
+/* The breaker of a destination, or of one tenant at a destination. The migrations describe the columns. */
+typedef struct trilha_breaker {
+  trilha_text tenant_id; /* borrowed; absent: the destination's */
+  int64_t version;
+  trilha_breaker_state state;
+  int64_t failing_since_us, failures, lanes, opened_us, probes, probe_us, retry_us;
+  int64_t throttled_until_us, slow_until_us; /* only of a tenant */
+
+  /* What a settle is to do. A read clears these. */
+  bool changed;
+  trilha_text code, cause; /* of the last failure, borrowed; absent: the stored ones stay */
+  int64_t revive_since_us; /* heads that died of `code` since then get that attempt back */
+  bool wake;               /* ends the backoff of spared lanes */
+} trilha_breaker;
+
+/* The breakers that one settle concerns: the destination's first, then some of its tenants'. */
+typedef struct trilha_breaker_set {
+  trilha_breaker *items;
+  size_t count;
+  int64_t now_us;  /* set by a read */
+  bool stored;     /* set by a settle; false: another worker changed a breaker first, and nothing was written */
+  int64_t revived; /* set by a settle */
+} trilha_breaker_set;
+
+/* A throttled tenant that has a lane to send, and what a worker's budget grants it. */
+typedef struct trilha_throttled_tenant {
+  trilha_text tenant_id;
+  int64_t version, failing_since_us;
+  trilha_breaker_state state;
+  bool slow, probe_due;
+
+  int64_t lanes, retries; /* granted: in all, and of those the most that have failed before */
+  bool newest_first, probe;
+} trilha_throttled_tenant;
+
+typedef struct trilha_tenant_share {
+  trilha_text tenant_id;
+  int64_t lanes;
+} trilha_tenant_share;
+
+#endif
