@@ -11,12 +11,16 @@ LANE_CHECKS = {"lanes", "workers"}
 CONSUMER_CHECKS = {"dead letters", "cursors"}
 
 
+def is_unused_backup(row):
+    return row["check"] == "restore" and "this file is a backup" in (row["text"] or "")
+
+
 def findings(world):
-    """Problems, warnings and checks that could not run."""
+    """Problems, warnings, checks that could not run, and the note on a backup that nothing has written to."""
     configuration = ("--config", world.services[-1].file) if world.services else ()
     result = world.run("doctor", "--json", *configuration, may_fail=True, quiet=True)
     properties.require_nothing_erased(world, "doctor", result)
-    found = [row for row in result.rows if row["level"] != "ok"]
+    found = [row for row in result.rows if row["level"] != "ok" or is_unused_backup(row)]
     require(result.rows and result.returncode == any(row["level"] == "problem" for row in found), 6,
             "the exit status of `trilha doctor` does not match its findings", result.text[-1500:])
     for row in found:
@@ -62,7 +66,7 @@ def check_honest(world):
     for what, about, checks, levels in expectations(world):
         matching = [row for row in found if row["check"] in checks and all(row.get(name) in (None, value) for name, value in about.items())]
         halted = about and world.is_halted()
-        require(halted or any(row["level"] in levels for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
+        require(halted or any(row["level"] in levels or is_unused_backup(row) for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
         unexplained = [row for row in unexplained if row not in matching]
     for outbox, routes in world.model.routes.items():
         idle = [name for name in world.model.destinations() if name not in routes and not any(name in item.destinations for item in world.model.items)]

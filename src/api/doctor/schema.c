@@ -238,10 +238,11 @@ void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {.size = sizeof state};
   if (!read_restore_state(d, &state)) return;
   if (state.unused_backup) {
+    fix_by_restore_step(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(
         d, TRILHA_FINDING_OK,
-        "this file is a backup with data up to %s. Before an application uses it, run `trilha restore begin`",
-        "este arquivo é um backup com dados até %s. Antes que uma aplicação o use, execute `trilha restore begin`",
+        "this file is a backup with data up to %s. Before an application uses it, begin a restore",
+        "este arquivo é um backup com dados até %s. Antes que uma aplicação o use, inicie uma restauração",
         state.newest_at);
     return;
   }

@@ -325,6 +325,10 @@ trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_out
   status = o.selection != NULL ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
                                : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
   *ret_old = s.old;
+  if (status == TRILHA_NOT_FOUND && o.selection == NULL && !o.dry_run) { /* the retry says what is unknown */
+    trilha_error_clear(error);
+    status = TRILHA_OK;
+  }
   if (status != TRILHA_OK || o.dry_run) return status;
   if (o.selection == NULL)
     return one.left ? trilha_resend_refuse_old(1, error) : operate(outbox, o.operation, false, error);

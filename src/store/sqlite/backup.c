@@ -200,6 +200,8 @@ static trilha_status mark_copy(const backup *b, int64_t at_us, trilha_error *err
     rc = sqlite3_wal_checkpoint_v2(copy.db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
   if (rc != SQLITE_OK) status = trilha_sqlite_fail(&copy, rc, err, "marking the backup");
   sqlite3_close(copy.db);
+  struct stat marked;
+  if (fstat(b->fd, &marked) == 0) b->result->bytes = marked.st_size; /* the mark can add a page */
   return status;
 }
 

@@ -342,7 +342,7 @@ def test_a_producer_that_runs_during_the_purge_reuses_no_sequence():
 
 
 @on_postgresql
-def test_a_producer_that_waits_for_the_upgrade_does_not_deadlock_with_it():
+def test_the_upgrade_gives_way_to_a_producer_that_has_begun_to_enqueue():
     with Scene() as scene:
         app = scene.app
         install_release(app)
@@ -352,7 +352,10 @@ def test_a_producer_that_waits_for_the_upgrade_does_not_deadlock_with_it():
                     f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, NULL)")
         with session(app) as producer:
             producer("BEGIN; SELECT FROM {p}outbox_routing")  # an enqueue's first lock
-            app.run("outbox", "install", *BILLING)
+            assert "STORE_BUSY" in app.run("outbox", "install", *BILLING, "--wait", "2", status=4).err
+            producer(app.enqueue_sql("a1") + "; COMMIT")
+        app.run("outbox", "install", *BILLING)
+        assert app.number("SELECT count(*) FROM {p}outbox_message") == 1
 
 
 def fill_slots(database):

@@ -259,7 +259,7 @@ def service_actions(scene):
 def restore_actions(scene):
     yield "trilha.restore.started", command(scene, "restore", "begin", *REASON)
     scene.store.write("received", "")
-    scene.verb("restore", "reconcile", "--destination", "erp", "--received", "received")
+    scene.verb("restore", "reconcile", "--destination", "erp", "--received", "received", "--allow-empty")
     yield "trilha.restore.finished", command(scene, "restore", "finish", *REASON)
 
 

@@ -176,7 +176,7 @@ def follow_advice(world):
     """The same steps, as `trilha doctor` prints them."""
     followed = set()
     for _ in range(health.ROUNDS):
-        todo = [row for row in health.findings(world) if row["check"] == "restore" and row["level"] == "problem"]
+        todo = [row for row in health.findings(world) if row["check"] == "restore" and (row["level"] == "problem" or health.is_unused_backup(row))]
         if not todo:
             world.model.held = False
             take_the_archive_back(world)
