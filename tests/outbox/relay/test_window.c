@@ -74,7 +74,7 @@ static void what_is_told_stands(void **state) {
   begin(&p, 100, 0);
   assert_int_equal(settle(&p, 100, 0, false, 1000), 100);
   assert_int_equal(settle(&p, 100, 5000, true, 1000), 100);
-  assert_int_equal(trilha_relay_quota(&p.round), TRILHA_RELAY_TENANT_LANES);
+  assert_int_equal(trilha_relay_quota(&p.round), 50); /* half of the lanes */
   begin(&p, 0, 3);
   assert_int_equal(settle(&p, 16, 0, false, 1000), 32);
   assert_int_equal(trilha_relay_quota(&p.round), 3);

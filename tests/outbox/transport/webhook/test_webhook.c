@@ -16,6 +16,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "relay/relay.h"
+#include "relay/sending.h"
 #include "transport/webhook/webhook_internal.h"
 #include "transport/wire/wire.h"
 #include "trilha/breaker.h"
@@ -243,11 +244,17 @@ static void without_descriptors_a_webhook_is_refused_and_keeps_none(void **state
 struct trilha_sending {
   pthread_mutex_t lock;
   pthread_cond_t changed;
-  bool done;
+  bool done, holds_only_tenant;
   trilha_send_result result;
 };
 
 void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {}
+
+void trilha_sending_set_unreachable(trilha_sending *sending) {}
+
+void trilha_sending_hold_only_tenant(trilha_sending *sending) {
+  sending->holds_only_tenant = true;
+}
 
 void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t duration_ms, trilha_text body) {}
 
@@ -333,6 +340,7 @@ static trilha_send_result send_and_tell(const trilha_transport *transport, trilh
   pthread_mutex_lock(&sending.lock);
   while (!sending.done) pthread_cond_wait(&sending.changed, &sending.lock);
   pthread_mutex_unlock(&sending.lock);
+  assert_true(sending.holds_only_tenant);
   return sending.result;
 }
 
@@ -378,11 +386,13 @@ static void expect_hold(trilha_text payload, trilha_webhook_state expected) {
   assert_null(transport.holding(transport.user));
   assert_int_equal(send_one(&transport, TRILHA_TEXT("{}")), TRILHA_OK);
   assert_null(transport.holding(transport.user));
-  assert_int_not_equal(send_one(&transport, payload), TRILHA_OK);
+  const trilha_send_result result = send_and_tell(&transport, payload);
+  assert_int_equal(result.status, TRILHA_UNAVAILABLE);
+  assert_true(result.held);
   assert_int_equal(trilha_webhook_state_now(w), expected);
-  if (expected == TRILHA_WEBHOOK_GONE) assert_string_equal(transport.holding(transport.user), "ENDPOINT_GONE");
-  assert_int_equal(send_one(&transport, TRILHA_TEXT("{}")) == TRILHA_OK, expected != TRILHA_WEBHOOK_GONE);
-  assert_int_not_equal(trilha_webhook_state_now(w), TRILHA_WEBHOOK_HELD);
+  assert_null(transport.holding(transport.user)); /* a reason here would apply to every tenant's lanes */
+  assert_int_equal(send_one(&transport, TRILHA_TEXT("{}")), TRILHA_OK);
+  assert_int_equal(trilha_webhook_state_now(w), TRILHA_WEBHOOK_OPEN_TO_ALL);
   trilha_webhook_free(w);
   receiver_end(&r);
 }
