@@ -1,7 +1,7 @@
 /* trilha/breaker.h: the circuit breakers of an outbox's destinations.
  *
- * Each destination has one breaker, stored in the outbox and shared by all workers. While it is open the destination's
- * lanes are held, and workers send one message at a time as a probe. Refusals hold only the refused lanes.
+ * Each destination has a breaker, and so has each of its tenants. They are stored in the outbox and shared by all
+ * workers. While one is open, failures use no attempts, and workers send probes to find the end of the outage.
  * docs/guide/transports.md has the rules.
  */
 #ifndef TRILHA_BREAKER_H
@@ -37,7 +37,8 @@ TRILHA_API trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_ou
  *
  * Call it after repairing a destination, to avoid waiting for the next probe. It also ends the backoff of the
  * destination's lanes. *ret_asked (may be NULL) is false, and nothing changes, if no send has failed since the
- * destination last accepted a message. Otherwise `user` and `reason` (optional) go to the outbox's audit trail.
+ * destination, or any of its tenants, last had a message accepted. Otherwise `user` and `reason` (optional) go to the
+ * outbox's audit trail.
  *
  * Returns NOT_FOUND (DESTINATION_UNKNOWN) for a name that no route ever had, and USAGE (REASON_MISSING) without a user.
  * Not thread-safe on one handle. */
@@ -50,9 +51,9 @@ TRILHA_API trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text 
 
 /** Sets how the destination's breaker counts this send, should it fail. For a transport that has `begin`.
  *
- * The breaker opens after `failures` in a row (0: five), even on one lane. It then holds for `pause_ms`, doubled after
- * each failed probe up to 16 times as long (0: the relay's backoff). Refusals are counted as usual. Call it before
- * trilha_sending_done(), from any thread. */
+ * The breaker opens after `failures` in a row (0: five), even on one lane. If either number is given, it then holds the
+ * whole destination for `pause_ms`, doubled after each failed probe up to 16 times as long (0: the relay's backoff).
+ * Refusals are counted as usual. Call it before trilha_sending_done(), from any thread. */
 TRILHA_API void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms);
 
 #ifdef __cplusplus

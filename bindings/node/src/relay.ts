@@ -63,7 +63,7 @@ export interface RelayOptions extends OutboxLocation {
   workers?: number;
   /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog. */
   maxLanes?: number;
-  /** Default: 8, and up to half of the lanes during a backlog. */
+  /** Counts all workers. Default: half of each worker's own lanes, and at least 8. */
   maxLanesPerTenant?: number;
   /** Default: 16. */
   messagesPerLease?: number;
@@ -77,7 +77,7 @@ export interface RelayOptions extends OutboxLocation {
   initialBackoffMs?: number;
   /** Default: 300,000. */
   maxBackoffMs?: number;
-  /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: 10. */
+  /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: as many as fit in a day; 10 if a backoff is set. */
   maxAttempts?: number;
   /** The longest pause of an idle relay. Default: 1,000, on SQLite 100. */
   pollIntervalMs?: number;

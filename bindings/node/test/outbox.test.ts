@@ -172,3 +172,30 @@ if (!onPostgres) {
     await published;
   });
 }
+
+test('neither 200 messages on which the handler throws nor a tenant that hangs holds a good message', async (t) => {
+  const { bus, outbox, run } = await openShop(t, { '*': 'mail' });
+  await run(async (tx) => {
+    for (let n = 0; n < 200; n++) await outbox.enqueue(tx, { ...message('bad'), aggregate_key: `${n}` });
+    for (let n = 0; n < 20; n++) await outbox.enqueue(tx, { ...message('hangs'), tenant_id: 'acme', aggregate_key: `${n}` });
+  });
+  await run((tx) => outbox.enqueue(tx, message('good')));
+  let release = (): void => undefined;
+  const delivered = new Promise<void>((resolve) => (release = resolve));
+  const calls: string[] = [];
+  const relay = outbox.startRelay(bus, {
+    timeoutMs: 2 * PATIENCE_MS,
+    handlers: {
+      mail: async ({ message_type }) => {
+        calls.push(message_type);
+        if (message_type === 'bad') throw new TypeError('a bug');
+        if (message_type === 'hangs') await delivered;
+      },
+    },
+  });
+  await until(() => calls.includes('good'));
+  assert.equal(calls.filter((type) => type === 'hangs').length, 8);
+  release();
+  await relay.stop();
+  assert.equal((await bus.health()).deadMessages, 0);
+});

@@ -38,6 +38,7 @@ static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status stat
   static const char *const of_message[] = {"HANDLER_TIMED_OUT", "INBOX_HELD", "STORE_REFUSED", NULL};
   const char *code = lane->result.error.code;
   if (lane->deferred) return TRILHA_RESULT_REACHED;
+  if (lane->result.held && strcmp(code, "ASYNC_CLOSED") == 0) return TRILHA_RESULT_REACHED; /* only this process */
   if (lane->unreachable || is_among(code, of_database)) return TRILHA_RESULT_UNREACHABLE;
   if (lane->result.held) return TRILHA_RESULT_UNAVAILABLE;
   if (status == TRILHA_INVALID) return TRILHA_RESULT_REFUSED;
