@@ -143,7 +143,8 @@ typedef struct trilha_config_source {
   const trilha_config_callback *callbacks;
   size_t callback_count;
   int64_t timeout_ms, margin_ms, lease_ms, attempts, backoff_ms, quota, weight, batch, run;
-  int64_t scan_ms; /* 0: as the store needs */
+  bool counts_attempts; /* attempts or backoff_ms is configured; otherwise a message is retried for a day */
+  int64_t scan_ms;      /* 0: as the store needs */
   int64_t messages_days, inbox_days, retry_days, restore_days;
   int64_t receipts_days, aggregates_days, inbox_marks_days; /* 0: kept for ever */
 } trilha_config_source;

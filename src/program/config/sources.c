@@ -72,6 +72,8 @@ static trilha_status take_numbers(const trilha_json_value *rules, const trilha_j
     int64_t number = trilha_json_small(value);
     memcpy((char *)out + numbers[i].place, &number, sizeof number);
   }
+  out->counts_attempts =
+      trilha_json_member(source, "attempts") != NULL || trilha_json_member(source, "backoff_ms") != NULL;
   return TRILHA_OK;
 }
 

@@ -13,8 +13,8 @@ void trilha_source_relay(const trilha_config_source *source, trilha_relay_option
   options->timeout_ms = (unsigned)source->timeout_ms;
   options->margin_ms = (unsigned)source->margin_ms;
   options->lease_ms = (unsigned)source->lease_ms;
-  options->attempts_max = (unsigned)source->attempts;
-  options->backoff_max_ms = (unsigned)source->backoff_ms;
+  options->attempts_max = source->counts_attempts ? (unsigned)source->attempts : 0;
+  options->backoff_max_ms = source->counts_attempts ? (unsigned)source->backoff_ms : 0;
   options->tenant_quota = (unsigned)source->quota;
   options->workers = (unsigned)source->weight;
   options->lanes = (unsigned)source->batch;

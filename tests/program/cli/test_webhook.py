@@ -253,6 +253,20 @@ def test_a_message_with_more_attempts_than_are_allowed_by_now_says_so():
         assert producer.lane()["error_code"] == "LEASES_RAN_OUT" and "the limit was lowered" in producer.lane()["error_text"]
 
 
+def test_a_registered_source_counts_attempts_only_if_they_or_the_backoff_are_configured():
+    for settings, flags, status in (({}, (), "Failed"), ({"attempts": 10}, (), "DeadLettered"), ({"backoff_ms": 300000}, (), "DeadLettered"),
+                                    ({}, ("--attempts", "10"), "DeadLettered"), ({}, ("--backoff", "300"), "DeadLettered")):
+        with Producer() as producer, Receiver(reply(500)) as receiver:
+            producer.say()
+            with contextlib.closing(sqlite3.connect(producer.path / "app.db")) as db, db:
+                db.execute("UPDATE billing_outbox_lane SET attempts = 9")
+            producer.write("sources.yaml", json.dumps({"sources": [{"name": "billing", "store": "sqlite:app.db", "schema": "billing", **settings}]}))
+            outcome = producer.run("worker", "run", "--config", "sources.yaml", "--source", "billing", "--destination", "shop", "--once",
+                                   "--webhook", receiver.url, "--allow-network", "127.0.0.1", *flags)
+            lane = producer.lane()
+            assert (lane["status"], lane["attempts"]) == (status, 10), (settings, flags, lane, outcome)
+
+
 def test_an_endless_or_compressed_body_after_a_2xx_is_not_read_and_changes_nothing():
     endless = flood(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", b"1000\r\n" + b"z" * 4096 + b"\r\n")
     bomb = reply(200, "Content-Encoding: gzip", body=base64.b64decode("H4sIAAAAAAAC/+3BMQEAAADCIPuntsYOYAAAAAAAAAAAAAAAAAAA4G0=") * 1000)
@@ -270,7 +284,7 @@ def test_retry_after_is_heeded_and_capped_and_nonsense_is_ignored():
                                ("Fri, 31 Dec 1999 23:59:59 GMT", -60, 2)):
         with Producer() as producer, Receiver(reply(429, f"Retry-After: {value}")) as receiver:
             producer.say()
-            producer.say(key="43")  # another lane: the endpoint as a whole is left alone
+            producer.say(key="43")  # another lane: the whole tenant waits
             producer.work(receiver.url, "--backoff", "1", "--attempts", "2")
             lanes = parsed(producer.run("outbox", "lanes", "--json", *STORE).out)
             assert all(lane["error_code"] in ("WEBHOOK_STATUS", None) for lane in lanes), lanes
@@ -281,7 +295,7 @@ def test_retry_after_is_heeded_and_capped_and_nonsense_is_ignored():
             assert len(receiver.requests) >= 1
 
 
-def test_a_410_holds_the_destination_without_using_attempts():
+def test_a_410_holds_its_tenant_without_using_attempts():
     with Producer() as producer, Receiver(reply(410)) as receiver:
         for key in ("1", "2", "3"):
             producer.say(key=key)
@@ -291,7 +305,7 @@ def test_a_410_holds_the_destination_without_using_attempts():
         assert "failed attempts 0" in outcome.err, outcome
 
 
-def test_a_401_holds_the_destination_without_using_attempts_until_we_are_known():
+def test_a_401_holds_its_tenant_without_using_attempts_until_we_are_known():
     known = threading.Event()
     with Producer() as producer, Receiver(lambda peer, n: reply(200 if known.is_set() else 401)(peer, n)) as receiver:
         for key in ("1", "2", "3"):

@@ -147,6 +147,7 @@ static int add_source(worker *w, const trilha_cli_args *args, const trilha_confi
     if (number > numbers[i].max) return trilha_cli_usage(w->cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].max);
     if (trilha_cli_has(args, numbers[i].name)) *numbers[i].value = number * numbers[i].scale;
   }
+  s->counts_attempts |= trilha_cli_has(args, "attempts") || trilha_cli_has(args, "backoff");
   return TRILHA_EXIT_OK;
 }
 

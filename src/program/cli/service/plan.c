@@ -96,6 +96,7 @@ static void take_digest(trilha_planned_part *planned) {
   const trilha_part *part = &planned->part;
   mix_node(planned->digest, part->spec.settings);
   if (part->spec.source != NULL) mix_node(planned->digest, trilha_config_source_node(part->config, part->spec.source));
+  if (part->spec.source != NULL && part->spec.source->counts_attempts) mix(planned->digest, TRILHA_TEXT("attempts"));
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
   mix_node(planned->digest, trilha_config_section(part->config, "kafka"));
   mix_node(planned->digest, trilha_config_section(part->config, "proxy"));
