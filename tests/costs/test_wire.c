@@ -338,10 +338,10 @@ static void expect_batches(const trilha_producer *p, int batches, int messages) 
   enqueue_lanes(p, batches * LANES, messages);
   drain(p);
   assert_int_equal(atomic_load(&of_kind[CLAIM]), batches + 2); /* the last two find nothing: see relay/floors.c */
-  assert_int_equal(atomic_load(&of_kind[FETCH]), batches + 1); /* an empty one at the start checks the version */
+  assert_int_equal(atomic_load(&of_kind[FETCH]), batches);
   assert_int_equal(atomic_load(&of_kind[SETTLE]), batches);
   assert_int_equal(atomic_load(&of_kind[RENEW]), 0);
-  assert_int_equal(atomic_load(&by_name), 3 * batches + 3 + atomic_load(&of_kind[GRANT]));
+  assert_int_equal(atomic_load(&by_name), 3 * batches + 2 + atomic_load(&of_kind[GRANT]));
 }
 
 static void a_batch_is_three_round_trips_however_many_messages_it_holds(void **state) {

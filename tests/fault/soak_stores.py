@@ -11,9 +11,11 @@ import threading
 import types
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "api/lifecycle"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+import failure_times
+from failure_times import NOW_US
 from scene import Database, postgres, program
 
-NOW_US = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) * 1000"
 # As `trilha outbox probe` does: a webhook worker also pauses by its own clock, which SQL cannot move.
 REQUEST_PROBE = "requested = true, version = version + 1 WHERE failures > 0 AND NOT EXISTS (SELECT 1 FROM {p}outbox_lane WHERE state = 'L')"
 REPLICA_TOOL = program.ROOT / "tools/private-replica"
@@ -52,15 +54,14 @@ class Sqlite(Database):
 
     def end_pauses(self):
         self.sql(f"UPDATE {{p}}outbox_breaker SET probe_us = min(probe_us, {NOW_US}), {REQUEST_PROBE}",
+                 failure_times.end_tenant_pauses(is_sqlite=True),
                  f"UPDATE {{p}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US}")
 
     def expire_consumer_lease(self):
         self.sql("UPDATE {core}consumer_lease SET boot_us = 0")
 
     def age_failures(self, hours):
-        span = hours * 3600 * 10**6
-        self.sql(f"UPDATE {{p}}outbox_breaker SET failing_since_us = failing_since_us - {span}, opened_us = opened_us - {span}, version = version + 1",
-                 f"UPDATE {{p}}outbox_lane SET failed_us = failed_us - {span}")
+        self.sql(*failure_times.age(is_sqlite=True, hours=hours))
 
     def back_up(self):
         self.run("backup", "--overwrite", "backup.db")
@@ -109,15 +110,14 @@ class Postgresql(Database):
 
     def end_pauses(self):
         self.sql(f"UPDATE {{p}}outbox_breaker SET probe_at = CASE WHEN probe_at IS NOT NULL THEN now() END, {REQUEST_PROBE}",
+                 failure_times.end_tenant_pauses(is_sqlite=False),
                  self.update_lanes("due_at = now()", "state = 'R' AND failed_at IS NOT NULL AND due_at BETWEEN now() AND now() + interval '1 hour'"))
 
     def expire_consumer_lease(self):
         self.sql("UPDATE {core}consumer_lease SET expires_at = clock_timestamp()")
 
     def age_failures(self, hours):
-        span = f"interval '{hours} hours'"
-        self.sql(f"UPDATE {{p}}outbox_breaker SET failing_since = failing_since - {span}, opened_at = opened_at - {span}, version = version + 1",
-                 self.update_lanes(f"failed_at = failed_at - {span}", "failed_at IS NOT NULL"))
+        self.sql(*failure_times.age(is_sqlite=False, hours=hours))
 
     def promote(self):
         replica.promote(self.standby)

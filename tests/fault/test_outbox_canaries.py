@@ -45,6 +45,8 @@ def through_the_log(outbox):
 
 
 def through_a_command(outbox):
+    outbox.say("acme", "accepted", VALID)  # a fifth refusal in a row would open the circuit breaker
+    expect_clean(work(outbox, "--exec", "true"), "sent 1")
     message = outbox.say("acme", "command", VALID)
     expect_clean(work(outbox, "--exec", "sh", "-c", f"grep -o {MARK} >&2; exit 65"), "COMMAND_REFUSED", "[…]")
     return message

@@ -95,7 +95,7 @@ def test_an_inbox_that_forgot_too_early_holds_the_message_until_the_producer_pur
         assert purge(app, "--messages", "1h", "--aggregates", "1h") == {"messages": 1, "aggregates": 0}
         if lanes(app)[0]["status"] == "DeadLettered":
             app.run("outbox", "retry", message_id(app, "a2"), *BILLING, "--destination", "erp", *WHY)
-        app.sql("DELETE FROM {p}outbox_breaker")
+        app.sql("DELETE FROM {p}outbox_breaker", "DELETE FROM {p}outbox_tenant_breaker")
         wait_until(lambda: deliver(app, *receiver.worker) and lanes(app) == [], "the delivery")
         assert sequences(receiver) == {"a1": 1, "a2": 2}
 
