@@ -269,8 +269,8 @@ lib_store_postgres = static_library('trilha_store_postgres',
   postgres_operator_queries,
   postgres_search_queries,
   include_directories : [include_public, include_modules, include_directories('.')],
-  dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
+  dependencies : [dep_base, dep_json, dep_store, dep_late, dep_late_pq, dep_threads])
 dep_store_postgres = declare_dependency(link_with : lib_store_postgres, include_directories : [include_public, include_modules],
-  dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
+  dependencies : [dep_base, dep_json, dep_store, dep_late, dep_late_pq, dep_threads])
 # For this room's tests: each query is prepared by one of them.
 dep_postgres_queries = declare_dependency(sources : [sql_postgres_queries[1], postgres_outbox_queries[1]], include_directories : include_directories('.'))
