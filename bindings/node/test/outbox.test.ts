@@ -177,7 +177,8 @@ test('neither 200 messages on which the handler throws nor a tenant that hangs h
   const { bus, outbox, run } = await openShop(t, { '*': 'mail' });
   await run(async (tx) => {
     for (let n = 0; n < 200; n++) await outbox.enqueue(tx, { ...message('bad'), aggregate_key: `${n}` });
-    for (let n = 0; n < 20; n++) await outbox.enqueue(tx, { ...message('hangs'), tenant_id: 'acme', aggregate_key: `${n}` });
+    for (let n = 0; n < 20; n++)
+      await outbox.enqueue(tx, { ...message('hangs'), tenant_id: 'acme', aggregate_key: `${n}` });
   });
   await run((tx) => outbox.enqueue(tx, message('good')));
   let release = (): void => undefined;
