@@ -4,6 +4,7 @@ import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { outboxUrl } from './relay.js';
 import type { KnownOutbox, Session } from './session.js';
+import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
 
 /** Needed only if this bus knows several outboxes, or none. */
 interface WhichOutbox {
@@ -80,5 +81,7 @@ export async function retryDeadMessage(session: Session, message: DeadMessageId,
   if (typeof message_id !== 'string' || typeof destination !== 'string')
     throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
   const audit = { user: by?.user ?? session.user, reason: by?.reason };
-  await session.job('retryDeadMessage', { ...locate(session, message), message_id, destination, ...audit });
+  const outbox = locate(session, message);
+  refuseDeadlock(sqliteFileOf(outbox.url), 'retryDeadMessage()');
+  await session.job('retryDeadMessage', { ...outbox, message_id, destination, ...audit });
 }

@@ -76,7 +76,9 @@ export class RelayRuns {
     const { destinations, busDestination } = (this.#options = options as RelayArguments);
     this.#receiver = receiver;
     this.#all = typeof busDestination === 'string' ? [...destinations, busDestination] : destinations;
-    return { token: this.#start(this.#all), stop: () => this.#stop() };
+    const token = this.#start(this.#all);
+    this.#receiver = { ...receiver, firstToken: token };
+    return { token, stop: () => this.#stop() };
   }
 
   wake(): void {

@@ -74,6 +74,8 @@ export interface Receiver {
   read(parsed: unknown): Subject;
   /** A subscriber runs in the asynchronous context of its publisher. */
   inheritsContext?: boolean;
+  /** Of a relay that was started again: its first token, under which its late calls are known. */
+  firstToken?: number;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
 }
@@ -490,8 +492,9 @@ export class Session implements Acknowledger {
         const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
-        const publisher = this.#receivers.get(token)?.inheritsContext ? publishing?.context : undefined;
-        return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
+        const receiver = this.#receivers.get(token);
+        const publisher = receiver?.inheritsContext ? publishing?.context : undefined;
+        return this.#dispatcher.add(delivery, receiver?.firstToken ?? token, queue, subject, running, publisher);
       }
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));

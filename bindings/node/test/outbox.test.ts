@@ -125,6 +125,20 @@ test("a reminder that inherited its handler's tenant warns, and is cancelled wit
   );
 });
 
+test("onHandlerError gets the driver's own error from an inbox's handler", async (t) => {
+  const { store, db, outbox, run } = await openShop(t, { a: 'mail' });
+  const errors: unknown[] = [];
+  const { bus } = await freshBus(t, { store, onHandlerError: (error) => void errors.push(error) });
+  const wrong = 'SELECT * FROM nowhere';
+  const mail = new Inbox(db, { schema: 'shop', consumer: 'c' }).handler((tx) =>
+    'query' in tx ? tx.query(wrong) : tx.exec(wrong),
+  );
+  outbox.startRelay(bus, { handlers: { mail }, maxAttempts: 1 });
+  await run((tx) => outbox.enqueue(tx, message('a')));
+  await until(() => errors.length > 0);
+  assert.equal((errors[0] as { code: string }).code, onPostgres ? '42P01' : 'SQLITE_ERROR');
+});
+
 test('what a call ignores is reported', async (t) => {
   const { bus, db, outbox, run, warnings } = await openShop(t, { a: 'mail', b: [] });
   // @ts-expect-error plain JavaScript can pass it

@@ -1,7 +1,8 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
-import type { Delivery } from '../delivery.js';
+import { type Delivery, currentDelivery } from '../delivery.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import type { RunningDelivery } from '../running-delivery.js';
 import {
   type Connection,
   type PrismaEngine,
@@ -235,12 +236,13 @@ export async function transaction<D extends object, R>(
   return committed as R;
 }
 
-/** @internal A handler's error is stored and logged, so one of an ORM is replaced. */
+/** @internal A handler's error is stored, so one of an ORM is replaced. onHandlerError gets the original. */
 export async function withoutData<R>(running: Promise<R>): Promise<R> {
   try {
     return await running;
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
+    (currentDelivery() as RunningDelivery | undefined)?.reportFailure(error);
     const safe = databaseError("the handler's transaction", error);
     throw (error as { permanent?: unknown }).permanent === true ? Object.assign(safe, { permanent: true }) : safe;
   }
