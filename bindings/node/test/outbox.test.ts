@@ -212,5 +212,5 @@ test('neither 200 messages on which the handler throws nor a tenant that hangs h
   assert.equal(calls.filter((type) => type === 'hangs').length, 8);
   release();
   await relay.stop();
-  assert.equal((await bus.health()).deadMessages, 0);
+  assert.deepEqual(await bus.listDeadMessages(), []);
 });
