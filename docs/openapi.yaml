@@ -1309,6 +1309,52 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/tenants/pause:
+    post:
+      operationId: pauseOutboxTenant
+      summary: Stops workers from claiming lanes of a tenant; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TenantPause'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TenantPauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/tenants/resume:
+    post:
+      operationId: resumeOutboxTenant
+      summary: Resumes a paused tenant; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TenantPause'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TenantPauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/destinations/{destination}/pause:
     post:
       operationId: pauseOutboxDestination
@@ -1899,6 +1945,8 @@ components:
         subject: {type: string}
         check: {type: string}
         text: {type: string}
+        headline: {type: string, description: The first sentence of the text}
+        next_at: {type: [string, 'null'], description: The time of the next try}
         fix: {type: [string, 'null'], description: A shell command}
         state: {enum: [fine, broken, unknown]}
         kind: {type: [string, 'null'], description: A stable name; later releases add some}
@@ -2226,6 +2274,7 @@ components:
       properties:
         destination: {type: string}
         state: {enum: [open, closed]}
+        only_tenant: {type: [string, 'null'], description: set if it is open only because this one of several tenants fails while the others send nothing}
         failures: {type: integer, minimum: 0, description: since the destination last accepted a message}
         failing_since: {$ref: '#/components/schemas/MaybeTime'}
         opened_at: {$ref: '#/components/schemas/MaybeTime'}
@@ -2239,6 +2288,7 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, maxItems: 63, items: {$ref: '#/components/schemas/OutboxBreaker'}}
+        tenants: {type: array, maxItems: 1000, description: Paused and failing tenants, items: {$ref: '#/components/schemas/OutboxTenantState'}}
         last_answered:
           description: For each open breaker, the message whose attempts reveal the destination's last answer
           type: array
@@ -2829,6 +2879,42 @@ components:
         name: {type: string}
         paused: {type: boolean}
         changed: {type: boolean, description: 'false if it already had this state; then nothing is audited'}
+    TenantPause:
+      type: object
+      required: [tenant, reason]
+      additionalProperties: false
+      properties:
+        tenant: {type: string, minLength: 1, maxLength: 255}
+        destination: {type: string, minLength: 1, maxLength: 255, description: By default every destination that the outbox has now}
+        reason: {type: string, minLength: 1, maxLength: 2000, description: For the audit trail}
+    TenantPauseChanged:
+      type: object
+      required: [name, paused, changed, known]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        paused: {type: boolean}
+        changed: {type: boolean, description: 'false if it already had this state; then nothing is audited'}
+        known: {type: boolean, description: 'false if the outbox has no message of this tenant, so the name may be misspelt'}
+    OutboxTenantState:
+      type: object
+      required: [tenant_id, destination, breaker, lanes, failures, failing_since, probe_at, retry_at, error_code, error_text, message_type, paused_at, paused_by, pause_reason]
+      additionalProperties: false
+      properties:
+        tenant_id: {type: string}
+        destination: {type: string}
+        breaker: {enum: [passing, failing, open, held], description: 'open: failures use no attempts; held: only probes are sent'}
+        lanes: {type: integer, minimum: 0, description: without the dead ones}
+        failures: {type: integer, minimum: 0, description: since one of its messages was accepted}
+        failing_since: {$ref: '#/components/schemas/MaybeTime'}
+        probe_at: {$ref: '#/components/schemas/MaybeTime'}
+        retry_at: {$ref: '#/components/schemas/MaybeTime'}
+        error_code: {type: [string, 'null']}
+        error_text: {type: [string, 'null']}
+        message_type: {type: [string, 'null'], description: set if all heads that failed have the same}
+        paused_at: {$ref: '#/components/schemas/MaybeTime'}
+        paused_by: {type: [string, 'null']}
+        pause_reason: {type: [string, 'null']}
     CursorMove:
       type: object
       required: [tipo, after, reason]
@@ -2897,6 +2983,7 @@ components:
         lanes: {type: integer, minimum: 0}
         since: {$ref: '#/components/schemas/MaybeTime', description: 'the earliest last failure or due time of these lanes'}
         error_text: {type: [string, 'null'], description: 'of one of the lanes'}
+        next_at: {$ref: '#/components/schemas/MaybeTime', description: the next try of failing lanes}
     BlockedGroups:
       type: object
       required: [linhas]
@@ -2915,6 +3002,8 @@ components:
         leased: {type: integer, minimum: 0}
         backlog: {type: integer, minimum: 0, description: 'messages from the heads on; an upper bound if an aggregate has several destinations'}
         quota: {type: [integer, 'null'], description: 'null without a worker'}
+        failing: {type: integer, minimum: 0, description: lanes whose head has failed and will be retried}
+        paused: {type: boolean}
     OutboxTenants:
       type: object
       required: [linhas]

@@ -24,7 +24,7 @@ groups:
           description: trilha doctor and the console show the cause.
       - alert: TrilhaProblem
         # The kinds that are left out have rules of their own.
-        expr: trilha_health_findings{level="problem",kind!~"unreachable|audit_unwritable|part_failed|dead_letters|cursor_invalid|handler_stuck|consumer_retrying|lanes_dead|lanes_held|breaker_open"} > 0
+        expr: trilha_health_findings{level="problem",kind!~"unreachable|audit_unwritable|part_failed|dead_letters|cursor_invalid|handler_stuck|consumer_retrying|lanes_dead|lanes_held|lanes_failing|breaker_open|tenant_failing"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -147,6 +147,20 @@ groups:
         annotations:
           summary: The destination {{ $labels.destination }} of {{ $labels.source }} is failing; {{ $value }} lanes are held
           description: trilha doctor shows the destination's last error. An outage ends by itself; a refused credential or address does not.
+      - alert: TrilhaOutboxTenantFailing
+        expr: trilha_outbox_tenants_failing > 0 unless min_over_time(trilha_outbox_breaker_open[2m]) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} tenants of {{ $labels.source }} keep failing at {{ $labels.destination }}"
+          description: trilha outbox breakers names them, with their errors. Other tenants are not held.
+      - alert: TrilhaOutboxMessageFailing
+        expr: trilha_outbox_failing_age_seconds > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A message of {{ $labels.source }} to {{ $labels.destination }} has kept failing for {{ $value }} s
+          description: It blocks its lane, and by default is retried for a day. trilha outbox lanes --status Failed shows its error.
       - alert: TrilhaOutboxLanesHeld
         expr: trilha_outbox_lanes_held > 0 unless trilha_outbox_breaker_open == 1
         for: 1h

@@ -139,6 +139,7 @@ export interface OutboxGauges {
   series: GaugeSeries[];
 }
 export interface BlockedGroup {
+  next_at: string | null;
   destination: string;
   state: 'dead' | 'failing' | 'held';
   code: string | null;
@@ -346,6 +347,7 @@ export interface OutboxRoute {
 export interface OutboxBreaker {
   destination: string;
   state: 'open' | 'closed';
+  only_tenant: string | null;
   failures: number;
   failing_since: string | null;
   opened_at: string | null;
@@ -362,6 +364,14 @@ export interface OutboxTenant {
   leased: number;
   backlog: number;
   quota: number | null;
+  failing: number;
+  paused: boolean;
+}
+export interface OutboxTenantState {
+  tenant_id: string;
+  destination: string;
+  breaker: 'passing' | 'failing' | 'open' | 'held';
+  paused_at: string | null;
 }
 export interface InboxEntry {
   tenant_id: string;
@@ -479,7 +489,9 @@ export interface Finding {
   subject: string;
   check: string;
   kind: string | null;
+  headline: string;
   text: string;
+  next_at: string | null;
   code: string | null;
   cause: string | null;
   fix: string | null;

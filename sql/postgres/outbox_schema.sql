@@ -562,17 +562,31 @@ $$;
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text FROM "billing".outbox_blocked_groups(p_tenant, p_limit) g
+$$;
+CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text, tenants bigint, tenant_id text, message_type text, failing_since timestamp with time zone, next_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET enable_hashjoin TO 'on'
+    SET jit TO 'off'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o)
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants FROM "billing".outbox_destination o)
     SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
-        count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C")
-    FROM (SELECT d.name, l.state, l.attempts, l.due_at, l.failed_at, l.error_code, l.error_text,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN d.hold END AS held
-        FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C") x
-    WHERE x.state = 'X' OR x.held IS NOT NULL OR ((x.attempts > 0 OR x.failed_at IS NOT NULL) AND (x.state = 'R' OR x.due_at <= statement_timestamp()))
+        count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C"),
+        count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
+        CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
+        min(x.failing_since) FILTER (WHERE x.attempts > 0), min(x.due_at) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
+    FROM (SELECT d.name, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since, l.error_code, l.error_text,
+            CASE WHEN l.state = 'X' THEN NULL WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
+                ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+            CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+        FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination
+        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" OFFSET 0) x
+    WHERE x.state = 'X' OR x.failed_at IS NOT NULL OR x.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+        OR ((x.held IS NOT NULL OR x.attempts > 0) AND (x.state = 'R' OR x.due_at <= statement_timestamp()))
     GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, x.name COLLATE "C", 3 NULLS FIRST LIMIT p_limit
 $$;
 CREATE FUNCTION billing.outbox_breaker_forget_lane() RETURNS trigger
@@ -1560,6 +1574,30 @@ BEGIN
     END IF;
 END
 $$;
+CREATE TABLE billing.outbox_tenant_breaker (
+    destination smallint NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    changed_at timestamp with time zone NOT NULL,
+    state text NOT NULL,
+    failing_since timestamp with time zone,
+    failures bigint NOT NULL,
+    lanes bigint NOT NULL,
+    opened_at timestamp with time zone,
+    probe_at timestamp with time zone,
+    retry_at timestamp with time zone,
+    throttled_until timestamp with time zone,
+    slow_until timestamp with time zone,
+    served_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    error_code text,
+    CONSTRAINT outbox_tenant_breaker_state_known CHECK ((state = ANY (ARRAY['passing'::text, 'failing'::text, 'open'::text, 'held'::text])))
+)
+WITH (fillfactor='50');
+CREATE FUNCTION billing.outbox_failing_tenants() RETURNS SETOF billing.outbox_tenant_breaker
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT t.* FROM "billing".outbox_tenant_breaker t WHERE t.state <> 'passing'
+        AND (SELECT l.due_at FROM "billing".outbox_lane l WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X' ORDER BY l.due_at LIMIT 1) IS NOT NULL
+$$;
 CREATE FUNCTION billing.outbox_fetch(p_destination smallint, p_aggregates bigint[], p_heads bigint[], p_run bigint, p_bytes bigint) RETURNS TABLE(lane bigint, aggregate_sequence bigint, previous_sequence bigint, message_id uuid, company_id text, message_type text, version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamp with time zone, payload text, revision bigint, guarded boolean, held_by text, created_at timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1683,10 +1721,13 @@ CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, val
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o),
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
+        FROM "billing".outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR d.hold IS NOT NULL) AS held,
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+                THEN l.failing_since END AS failing_since,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT "billing".outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -1700,12 +1741,20 @@ CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, val
             count(*) FILTER (WHERE l.state = 'L' AND NOT l.ahead) AS expired, count(*) FILTER (WHERE l.state = 'X') AS dead,
             coalesce(sum(l.behind) FILTER (WHERE l.state = 'X'), 0)::bigint AS behind_dead,
             coalesce(sum(l.behind + 1) FILTER (WHERE l.head_at IS NOT NULL), 0)::bigint AS backlog,
-            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us
-        FROM lane l GROUP BY l.destination)
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us,
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
+        FROM lane l GROUP BY l.destination),
+    failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM "billing".outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
+        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
-        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us)) x (name, value)
+        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
+        ('failing_age_us', p.failing_age_us)) x (name, value)
     UNION ALL
-    SELECT 'breaker_open', b.destination, (b.opened_at IS NOT NULL)::int FROM "billing".outbox_breakers() b
+    SELECT 'breaker_open', d.name, (d.name IN (SELECT u.destination FROM "billing".outbox_outages() u WHERE u.only_tenant IS NULL))::int FROM hold d
+    UNION ALL
+    SELECT 'tenants_failing', d.name, (SELECT count(*) FROM failing f WHERE f.destination = d.destination) FROM hold d
+    UNION ALL
+    (SELECT 'tenant_failing', f.tenant_id, count(*) FROM failing f GROUP BY f.tenant_id ORDER BY 2 LIMIT 100)
     UNION ALL
     (SELECT 'tenant', l.tenant_id, count(*) FROM lane l WHERE l.tenant_id IS NOT NULL GROUP BY l.tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
     UNION ALL
@@ -1790,7 +1839,7 @@ CREATE FUNCTION billing.outbox_hold(p_destination text) RETURNS text
     SELECT CASE WHEN (SELECT s.dispatch_held FROM "billing".outbox_state s) THEN 'DISPATCH_HELD'
         WHEN EXISTS (SELECT FROM "billing".outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
         WHEN w.code <> '' THEN w.code
-        WHEN EXISTS (SELECT FROM "billing".outbox_breaker b WHERE b.destination = d.destination AND b.opened_at IS NOT NULL) THEN 'BREAKER_OPEN'
+        WHEN EXISTS (SELECT FROM "billing".outbox_outages() u WHERE u.destination = d.name AND u.holds_all) THEN 'BREAKER_OPEN'
         WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM "billing".outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END
     FROM "billing".outbox_destination d,
         (SELECT min(o.holds ->> p_destination) AS code FROM "billing".outbox_worker o WHERE o.expected_by >= clock_timestamp()) w -- '': a worker takes lanes
@@ -2199,15 +2248,16 @@ CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state 
     SET enable_seqscan TO 'on'
     SET enable_hashjoin TO 'on'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o) -- once for each, not for each lane
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
+        FROM "billing".outbox_destination o) -- once for each, not for each lane
     SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type,
         x.attempts::bigint,
         CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_at END, x.lease_owner, x.error_code, x.error_text,
         (SELECT count(*) FROM (SELECT 1 FROM "billing".outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
             AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000) c), m.created_at, x.failed_at, x.place, x.held
     FROM (SELECT x.* FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE d.hold END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN d.hold END AS held,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
             l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
             FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination) x
@@ -2340,7 +2390,8 @@ CREATE FUNCTION billing.outbox_message_get(p_message uuid) RETURNS TABLE(tenant_
             AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
         s.fact, s.recorded_at,
         CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD'
-            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp() THEN "billing".outbox_hold(d.name) END
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
+                THEN coalesce("billing".outbox_tenant_holds(d.name) ->> m.tenant_id, "billing".outbox_hold(d.name)) END
     FROM "billing".outbox_message m
     JOIN "billing".producer_outbox v ON v.message_id = m.message_id
     JOIN "billing".outbox_destination d ON d.name = v.destination
@@ -2498,6 +2549,19 @@ BEGIN
     IF p_discard THEN PERFORM "billing".outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1); END IF;
     PERFORM "billing".outbox_hint();
 END
+$$;
+CREATE FUNCTION billing.outbox_outages() RETURNS TABLE(destination text, holds_all boolean, only_tenant text, probe_at timestamp with time zone, retry_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT d.name, b.probe_at IS NOT NULL OR NOT EXISTS (SELECT FROM "billing".outbox_tenant_breaker o WHERE o.destination = b.destination AND o.state <> 'passing'),
+        CASE WHEN b.probe_at IS NULL AND t.tenants = 1 AND (SELECT min(a.tenant_id) <> max(a.tenant_id) FROM "billing".outbox_aggregate a) THEN t.tenant END, t.probe_at, t.retry_at
+    FROM "billing".outbox_breaker b JOIN "billing".outbox_destination d ON d.destination = b.destination
+    CROSS JOIN LATERAL (SELECT count(*) AS tenants, min(f.tenant_id) AS tenant, min(f.probe_at) AS probe_at,
+            CASE WHEN bool_and((f.retry_at > statement_timestamp()) IS TRUE) THEN min(f.retry_at) END AS retry_at
+        FROM "billing".outbox_failing_tenants() f WHERE f.destination = b.destination) t
+    WHERE b.opened_at IS NOT NULL
 $$;
 CREATE FUNCTION billing.outbox_pass_erased(p_destination smallint, p_aggregate bigint, p_head bigint) RETURNS boolean
     LANGUAGE plpgsql
@@ -3008,7 +3072,8 @@ CREATE FUNCTION billing.outbox_quotas() RETURNS TABLE(destination text, quota bi
     SET jit TO 'off'
     AS $$
     WITH quota AS MATERIALIZED (
-        SELECT d.destination AS number, d.name, min(w.tenant_quota) AS quota
+        SELECT d.destination AS number, d.name,
+            coalesce(min(w.tenant_quota) FILTER (WHERE w.quota_per_thread IS NOT TRUE), CAST(sum(w.tenant_quota * w.threads) AS bigint)) AS quota
         FROM "billing".outbox_worker w CROSS JOIN LATERAL jsonb_each_text(w.holds) h JOIN "billing".outbox_destination d ON d.name = h.key
         WHERE w.expected_by >= statement_timestamp() AND w.drain_at IS NULL AND h.value = '' AND w.tenant_quota IS NOT NULL GROUP BY d.destination, d.name),
     full_hand AS MATERIALIZED (
@@ -3563,6 +3628,13 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_message_boundary(uuid, uuid, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_messages(uuid, uuid, bigint, text, text, text, text, uuid, text, bigint, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_trail(bigint, bigint, bigint, uuid)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_failing_tenants()', '', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_holds(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_outages()', 'relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_blocked_groups(text, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_backlogs(text, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_states(text, bigint)', 'relay,operator', 'EXECUTE', ''),
+    ('function', 'outbox_set_tenant_paused(text, text, boolean, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
@@ -3574,6 +3646,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[], uuid[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_end(text, bigint, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_service_may(text, smallint, text[], text[], text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_handler_declare(text, text, text, text)', 'relay', 'EXECUTE', ''),
@@ -3659,6 +3732,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_lanes(text, text, text, text, timestamptz, bigint, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_blocked_groups(text, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_backlogs(text, bigint)', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_states(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_workers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_handlers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_service_grants()', 'reader', 'EXECUTE', ''),
@@ -4053,6 +4130,31 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION billing.outbox_set_tenant_paused(p_tenant text, p_destination text, p_paused boolean, p_user text, p_reason text) RETURNS TABLE(changed bigint, known boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    chosen smallint;
+BEGIN
+    IF coalesce(p_tenant, '') = '' OR p_paused IS NULL THEN RAISE EXCEPTION 'p_tenant and p_paused are required' USING ERRCODE = '22023'; END IF;
+    IF p_destination IS NOT NULL OR NOT EXISTS (SELECT FROM "billing".outbox_destination) THEN chosen := "billing".outbox_destination_number(p_destination); END IF;
+    PERFORM FROM "billing".outbox_state s FOR UPDATE;
+    WITH paused AS (INSERT INTO "billing".outbox_tenant_pause (destination, tenant_id, user_name, reason) SELECT d.destination, p_tenant, p_user, p_reason
+        FROM "billing".outbox_destination d WHERE p_paused AND d.destination = coalesce(chosen, d.destination) ON CONFLICT DO NOTHING RETURNING destination),
+    resumed AS (DELETE FROM "billing".outbox_tenant_pause p
+        WHERE NOT p_paused AND p.tenant_id = p_tenant COLLATE "C" AND p.destination = coalesce(chosen, p.destination) RETURNING p.destination)
+    INSERT INTO "billing".outbox_upkeep (action, subject, user_name, reason)
+    SELECT CASE WHEN p_paused THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name || ' for tenant ' || p_tenant, p_user, p_reason
+    FROM "billing".outbox_destination d WHERE d.destination IN (TABLE paused UNION ALL TABLE resumed) ORDER BY d.destination;
+    GET DIAGNOSTICS changed = ROW_COUNT;
+    known := EXISTS (SELECT FROM "billing".outbox_aggregate a WHERE a.tenant_id = p_tenant COLLATE "C");
+    IF NOT known AND p_paused THEN RAISE WARNING 'this outbox has no message of that tenant: check the spelling'; END IF;
+    IF changed > 0 THEN PERFORM "billing".outbox_hint(); END IF;
+    RETURN NEXT;
+END
+$$;
 CREATE FUNCTION billing.outbox_settle(p_destination smallint, p_places tid[], p_tenants text[], p_dues timestamp with time zone[], p_aggregates bigint[], p_tokens bigint[], p_nexts bigint[], p_drained bigint[], p_delays bigint[], p_codes text[], p_errors text[]) RETURNS TABLE(settled boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4222,7 +4324,8 @@ CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bi
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o) -- once for each, not for each lane
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
+        FROM "billing".outbox_destination o) -- once for each, not for each lane
     SELECT x.name, count(*) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'L' AND x.held IS NULL), count(*) FILTER (WHERE x.state = 'X'),
@@ -4230,8 +4333,8 @@ CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bi
             AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
         count(x.held), string_agg(DISTINCT x.held, ', ' ORDER BY x.held)
     FROM (SELECT h.name, h.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE h.hold END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN h.hold END AS held
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(h.tenants ->> l.tenant_id, h.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(h.tenants ->> l.tenant_id, h.hold) END AS held
         FROM hold h
         LEFT JOIN "billing".outbox_lane l ON l.destination = h.destination) x
     GROUP BY x.name ORDER BY x.name
@@ -4394,7 +4497,7 @@ CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
             (SELECT min(d.written_at) FROM "billing".outbox_delayed d),
             (SELECT min(i.accepted_at) FROM "billing".inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
 $$;
-CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
+CREATE FUNCTION billing.outbox_tenant_backlogs(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
@@ -4405,15 +4508,49 @@ CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TA
     AS $$
     WITH open AS MATERIALIZED (SELECT a.aggregate_id, a.last_sequence FROM "billing".outbox_aggregate a
         WHERE a.aggregate_id = ANY (ARRAY(SELECT l.aggregate_id FROM "billing".outbox_lane l WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")))
-    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog
+    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog, x.failing,
+        (x.destination, x.tenant_id) IN (SELECT p.destination, p.tenant_id FROM "billing".outbox_tenant_pause p)
     FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
             count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
+            count(*) FILTER (WHERE l.state <> 'X' AND (l.attempts > 0 OR l.failed_at IS NOT NULL) AND l.due_at < '9999-12-31 00:00:00+00') AS failing,
             sum(CASE WHEN l.head_sequence < (SELECT "billing".outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
         FROM "billing".outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
         WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
     JOIN "billing".outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
+$$;
+CREATE FUNCTION billing.outbox_tenant_holds(p_destination text) RETURNS jsonb
+    LANGUAGE sql STABLE
+    SET jit TO 'off'
+    AS $$
+    SELECT coalesce((SELECT jsonb_object_agg(t.tenant_id, CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
+            FROM "billing".outbox_tenant_breaker t WHERE t.destination = d.destination AND t.state IN ('open', 'held')), '{}')
+        || coalesce((SELECT jsonb_object_agg(p.tenant_id, 'TENANT_PAUSED'::text) FROM "billing".outbox_tenant_pause p WHERE p.destination = d.destination), '{}')
+    FROM "billing".outbox_destination d WHERE d.name = p_destination AND coalesce("billing".outbox_hold(p_destination), '') IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
+$$;
+CREATE FUNCTION billing.outbox_tenant_states(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, breaker text, lanes bigint, failures bigint, failing_since timestamp with time zone, probe_at timestamp with time zone, retry_at timestamp with time zone, error_code text, error_text text, message_type text, paused_at timestamp with time zone, paused_by text, pause_reason text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), w.lanes, coalesce(x.failures, 0), x.failing_since, CASE WHEN x.opened_at IS NOT NULL THEN x.probe_at END,
+        CASE WHEN x.retry_at > statement_timestamp() THEN x.retry_at END, x.error_code, w.error_text, w.message_type, x.paused_at, x.user_name, x.reason
+    FROM (SELECT * FROM "billing".outbox_failing_tenants() t FULL JOIN "billing".outbox_tenant_pause p USING (destination, tenant_id)
+        WHERE p_tenant IS NULL OR tenant_id = p_tenant COLLATE "C" ORDER BY p.paused_at, t.opened_at, tenant_id, destination LIMIT p_limit) x
+    JOIN "billing".outbox_destination d ON d.destination = x.destination
+    CROSS JOIN LATERAL (SELECT count(*) AS lanes, min(y.error_text COLLATE "C") FILTER (WHERE y.error_code = x.error_code) AS error_text,
+            CASE WHEN min(y.message_type) = max(y.message_type) THEN min(y.message_type) END AS message_type
+        FROM (SELECT l.error_code, l.error_text, CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+            FROM "billing".outbox_lane l WHERE l.destination = x.destination AND l.tenant_id = x.tenant_id AND l.state <> 'X' OFFSET 0) y) w
+    ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
+$$;
+CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT t.tenant_id, t.destination, t.lanes, t.dead, t.leased, t.backlog FROM "billing".outbox_tenant_backlogs(p_tenant, p_limit) t
 $$;
 CREATE FUNCTION billing.outbox_text_behind(beginning text) RETURNS text
     LANGUAGE plpgsql IMMUTABLE
@@ -4541,6 +4678,17 @@ DECLARE
     drained boolean := "billing".outbox_worker_beat(p_worker, p_destinations, p_threads, p_expected_ms, p_sent, p_failed, p_dead_letters, p_fenced, p_holds);
 BEGIN
     UPDATE "billing".outbox_worker w SET tenant_quota = p_quota WHERE w.worker = p_worker AND w.tenant_quota IS DISTINCT FROM p_quota;
+    RETURN drained;
+END
+$$;
+CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text, p_quota bigint, p_quota_per_thread boolean) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    drained boolean := "billing".outbox_worker_beat(p_worker, p_destinations, p_threads, p_expected_ms, p_sent, p_failed, p_dead_letters, p_fenced, p_holds);
+BEGIN
+    UPDATE "billing".outbox_worker w SET tenant_quota = p_quota, quota_per_thread = p_quota_per_thread WHERE w.worker = p_worker AND w.tenant_quota IS DISTINCT FROM p_quota;
     RETURN drained;
 END
 $$;
@@ -4828,7 +4976,8 @@ CREATE TABLE billing.outbox_worker (
     drain_user text,
     drain_reason text,
     holds jsonb DEFAULT '{}'::jsonb NOT NULL,
-    tenant_quota bigint
+    tenant_quota bigint,
+    quota_per_thread boolean
 )
 WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS
@@ -5165,24 +5314,6 @@ CREATE TABLE billing.outbox_subject_search (
     reason text NOT NULL,
     CONSTRAINT outbox_subject_search_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
-CREATE TABLE billing.outbox_tenant_breaker (
-    destination smallint NOT NULL,
-    tenant_id text NOT NULL COLLATE pg_catalog."C",
-    changed_at timestamp with time zone NOT NULL,
-    state text NOT NULL,
-    failing_since timestamp with time zone,
-    failures bigint NOT NULL,
-    lanes bigint NOT NULL,
-    opened_at timestamp with time zone,
-    probe_at timestamp with time zone,
-    retry_at timestamp with time zone,
-    throttled_until timestamp with time zone,
-    slow_until timestamp with time zone,
-    served_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
-    error_code text,
-    CONSTRAINT outbox_tenant_breaker_state_known CHECK ((state = ANY (ARRAY['passing'::text, 'failing'::text, 'open'::text, 'held'::text])))
-)
-WITH (fillfactor='50');
 CREATE TABLE billing.outbox_tenant_pause (
     destination smallint NOT NULL,
     tenant_id text NOT NULL COLLATE pg_catalog."C",

@@ -633,6 +633,10 @@ CREATE TRIGGER billing_outbox_erased_conflict_passes INSTEAD OF DELETE ON billin
     UPDATE billing_outbox_breaker SET version = version + 1, probe_us = OLD.failed_us WHERE destination = OLD.destination AND probe_us > OLD.failed_us;
 END;
 
+CREATE VIEW billing_outbox_failing_tenant AS
+SELECT t.* FROM billing_outbox_tenant_breaker t WHERE t.state <> 'passing'
+    AND EXISTS (SELECT 1 FROM billing_outbox_lane l WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X');
+
 CREATE TABLE billing_outbox_fencing (
     id    INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
     token INTEGER NOT NULL
@@ -873,6 +877,13 @@ WHEN NEW.action IN ('trilha.outbox-message.discarded', 'trilha.outbox-message.ab
     INSERT INTO billing_outbox_purge_queue VALUES ('message', NEW.at_us, NEW.aggregate_id, NEW.aggregate_sequence),
         ('aggregate', NEW.at_us, NEW.aggregate_id, NEW.aggregate_sequence) ON CONFLICT DO NOTHING;
 END;
+
+CREATE VIEW billing_outbox_outage AS
+SELECT d.destination, d.name,
+    b.probe_us IS NOT NULL OR NOT EXISTS (SELECT 1 FROM billing_outbox_tenant_breaker o WHERE o.destination = b.destination AND o.state <> 'passing') AS holds_all,
+    CASE WHEN b.probe_us IS NULL AND (SELECT min(a.tenant_id) FROM billing_outbox_aggregate a) <> (SELECT max(a.tenant_id) FROM billing_outbox_aggregate a)
+        THEN (SELECT CASE WHEN count(*) = 1 THEN min(f.tenant_id) END FROM billing_outbox_failing_tenant f WHERE f.destination = b.destination) END AS only_tenant
+FROM billing_outbox_breaker b JOIN billing_outbox_destination d ON d.destination = b.destination WHERE b.opened_us IS NOT NULL;
 
 CREATE TABLE billing_outbox_path (
     type_pattern TEXT    NOT NULL PRIMARY KEY,
@@ -1180,6 +1191,12 @@ CREATE TABLE billing_outbox_tenant_breaker (
 
 CREATE INDEX billing_outbox_tenant_breaker_throttled ON billing_outbox_tenant_breaker (destination, throttled_until_us);
 
+CREATE VIEW billing_outbox_tenant_hold AS
+SELECT p.destination, p.tenant_id, 'TENANT_PAUSED' AS code FROM billing_outbox_tenant_pause p
+UNION ALL
+SELECT t.destination, t.tenant_id, CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END FROM billing_outbox_tenant_breaker t
+WHERE t.state IN ('open', 'held') AND NOT EXISTS (SELECT 1 FROM billing_outbox_tenant_pause p WHERE p.destination = t.destination AND p.tenant_id = t.tenant_id);
+
 CREATE TABLE billing_outbox_tenant_pause (
     destination INTEGER NOT NULL,
     tenant_id   TEXT    NOT NULL,
@@ -1240,7 +1257,7 @@ CREATE TABLE billing_outbox_worker (
     drain_user   TEXT,
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
-, tenant_quota INTEGER) STRICT, WITHOUT ROWID;
+, tenant_quota INTEGER, quota_per_thread INTEGER) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,

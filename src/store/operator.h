@@ -67,8 +67,11 @@ enum {
   X(destinations, false, "twtt") \
   X(destination_set_paused, true, "n") /* destination, paused, user, reason: changed; no row: unknown destination */ \
   X(destination_probe, true, "n") /* destination, user, reason: it was failing; no row: unknown destination */ \
-  X(blocked, false, "tttnwt") /* tenant, limit */ \
-  X(tenants, false, "ttnnnn") /* tenant, limit */ \
+  X(blocked, false, "tttnwtnttww") /* tenant, limit */ \
+  X(tenants, false, "ttnnnnnn") /* tenant, limit */ \
+  X(tenant_states, false, "tttnnwwwtttwtt") /* tenant, limit */ \
+  X(tenant_set_paused, true, "nn") /* tenant, destination or NULL, paused, user, reason: changed, known; no row: unknown destination */ \
+  X(outages, false, "ttww") /* destination, its only failing tenant, and its tenants' probe and retry times */ \
   X(needed_release, false, "t") /* the last migration that names one */ \
   X(aggregate_id, false, "n") /* tenant, type, key */ \
   X(message_ids, false, "tt") /* as event_ids, tenants as JSON or NULL */ \

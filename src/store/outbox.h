@@ -163,6 +163,7 @@ typedef struct trilha_worker_beat {
   trilha_text holds;         /* a JSON object: of each destination why its lanes are left alone, "" when they are not;
                                 obligatory in a beat */
   int64_t tenant_quota;      /* most lanes of one tenant in flight for one destination */
+  bool quota_per_thread;     /* otherwise it counts all workers */
   trilha_relay_counts since; /* the last one */
 } trilha_worker_beat;
 

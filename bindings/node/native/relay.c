@@ -1,4 +1,5 @@
 /* Outbox relays whose destinations are JavaScript handlers or the bus itself. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "addon.h"
@@ -54,6 +55,14 @@ static trilha_status make_transports(trilha_async *async, node_relay *relay, siz
   return status;
 }
 
+static trilha_status limit_in_flight(node_relay *relay, trilha_text destination, trilha_error *error) {
+  char name[128];
+  snprintf(name, sizeof name, "maxInFlight.%.*s", (int)destination.size, destination.data);
+  const unsigned lanes = node_unsigned(&relay->arguments, name);
+  const trilha_status status = trilha_error_copy(error, &relay->arguments.error);
+  return status == TRILHA_OK ? trilha_relay_set_max_in_flight(relay->relay, destination, lanes, error) : status;
+}
+
 /* A new option of startRelay() is read here. */
 static trilha_status start(trilha_async *async, node_relay *relay, int64_t *ret_id, trilha_error *error) {
   node_arguments *arguments = &relay->arguments;
@@ -75,6 +84,8 @@ static trilha_status start(trilha_async *async, node_relay *relay, int64_t *ret_
   };
   trilha_status status = make_transports(async, relay, &options.transport_count, error);
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay->relay, error);
+  for (size_t i = 0; status == TRILHA_OK && i < options.transport_count; i++)
+    status = limit_in_flight(relay, relay->transports[i].destination, error);
   if (status == TRILHA_OK) status = trilha_async_relay(async, relay->relay, relay->token, ret_id, error);
   return status;
 }

@@ -47,3 +47,16 @@ export function relayLimits(
   const startWaitMs = Math.min(START_WAIT_MS, Math.floor(((leaseMs - longest - LEASE_MARGIN_MS) * 2) / 3));
   return { limits, sendMs: longest + (startWaitMs > 0 ? startWaitMs : 0), leaseMs };
 }
+
+/** @internal `maxInFlight` as the addon reads it: one argument for each destination. */
+export function inFlightArguments(options: RelayOptions): Record<string, number> {
+  if (typeof (options.maxInFlight ?? {}) !== 'object') throw invalidArgument('maxInFlight maps destinations to limits');
+  const limits = Object.entries(options.maxInFlight ?? {});
+  for (const [destination, limit] of limits) {
+    if (!Object.hasOwn(options.handlers ?? {}, destination) && destination !== options.busDestination)
+      throw invalidArgument(`maxInFlight names '${destination}', which has no handler`);
+    if (!Number.isInteger(limit) || limit < 1)
+      throw invalidArgument(`maxInFlight of '${destination}' must be a whole number of 1 or more`);
+  }
+  return Object.fromEntries(limits.map(([destination, limit]) => [`maxInFlight.${destination}`, limit]));
+}

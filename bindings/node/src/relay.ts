@@ -3,7 +3,7 @@ import type { Delivery } from './delivery.js';
 import { type Payload, withToJson } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
-import { relayLimits } from './relay-limits.js';
+import { inFlightArguments, relayLimits } from './relay-limits.js';
 import { RelayRuns, type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from './session.js';
 import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
@@ -65,6 +65,8 @@ export interface RelayOptions extends OutboxLocation {
   maxLanes?: number;
   /** Counts all workers. Default: half of each worker's own lanes, and at least 8. */
   maxLanesPerTenant?: number;
+  /** The most handler calls at once for single destinations, counting the relays of all processes. Default: no limit. */
+  maxInFlight?: Record<string, number>;
   /** Default: 16. */
   messagesPerLease?: number;
   /** The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes. */
@@ -103,6 +105,7 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
   workers: true,
   maxLanes: true,
   maxLanesPerTenant: true,
+  maxInFlight: true,
   messagesPerLease: true,
   timeoutMs: true,
   timeoutsMs: true,
@@ -164,6 +167,8 @@ export class RunningRelay extends RunningWorker implements Relay {
       destinations: [...handlers.keys()],
       timeoutMs: sendMs,
       timeoutsMs: undefined,
+      maxInFlight: undefined,
+      ...inFlightArguments(options),
       leaseMs,
     };
     const runs = new RelayRuns(session);

@@ -214,3 +214,20 @@ test('neither 200 messages on which the handler throws nor a tenant that hangs h
   await relay.stop();
   assert.deepEqual(await bus.listDeadMessages(), []);
 });
+
+test('maxInFlight limits the calls of one destination across relays', async (t) => {
+  const { bus, outbox, run } = await openShop(t, { a: 'mail' });
+  let running = 0;
+  const seen: number[] = [];
+  const mail = async (): Promise<void> => {
+    seen.push(++running);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    running--;
+  };
+  assert.throws(() => outbox.startRelay(bus, { handlers: { mail }, maxInFlight: { mial: 1 } }), /'mial'/);
+  assert.throws(() => outbox.startRelay(bus, { handlers: { mail }, maxInFlight: { mail: 0.5 } }), /whole number/);
+  for (const key of 'abcd') await run((tx) => outbox.enqueue(tx, { ...message('a'), aggregate_key: key }));
+  for (let i = 0; i < 2; i++) outbox.startRelay(bus, { handlers: { mail }, maxInFlight: { mail: 1 } });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(seen, [1, 1, 1, 1]);
+});

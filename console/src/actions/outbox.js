@@ -337,6 +337,41 @@ export const outboxActions = {
         t('Destination resumed.', 'Destino retomado.'),
       ),
   }),
+  pauseTenant: (v) => ({
+    title: v.destination
+      ? t(`Pause ${v.tenant} at ${v.destination}`, `Pausar ${v.tenant} em ${v.destination}`)
+      : t(`Pause ${v.tenant} at every destination`, `Pausar ${v.tenant} em todos os destinos`),
+    text: t(
+      'This tenant’s messages wait, in order, and use no attempts. Other tenants go on.',
+      'As mensagens deste tenant aguardam, na ordem, sem gastar tentativas. Os outros tenants seguem.',
+    ),
+    confirm: t('Pause', 'Pausar'),
+    run: async () => {
+      /** @type {{ known: boolean }} */
+      const { known } = await post(outbox(v.source, 'tenants', 'pause'), {
+        tenant: v.tenant,
+        destination: v.destination || undefined,
+        reason: v.reason,
+      });
+      return known
+        ? t('Tenant paused.', 'Tenant pausado.')
+        : t(
+            'Paused, but this outbox has no message of that tenant. Check the spelling.',
+            'Pausado, mas este outbox não tem mensagens desse tenant. Confira a grafia.',
+          );
+    },
+  }),
+  resumeTenant: (v) => ({
+    title: t(`Resume ${v.tenant} at ${v.destination}`, `Retomar ${v.tenant} em ${v.destination}`),
+    text: t('The waiting messages are sent, in order.', 'As mensagens à espera são enviadas, na ordem.'),
+    confirm: t('Resume', 'Retomar'),
+    run: () =>
+      post(outbox(v.source, 'tenants', 'resume'), {
+        tenant: v.tenant,
+        destination: v.destination,
+        reason: v.reason,
+      }).then(() => t('Tenant resumed.', 'Tenant retomado.')),
+  }),
   probe: (v) => ({
     title: t(`Probe ${v.destination} now`, `Testar ${v.destination} agora`),
     text: t(

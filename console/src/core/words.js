@@ -128,13 +128,13 @@ export function heldBecause(code) {
   switch (code) {
     case 'BREAKER_OPEN':
       return t(
-        'The destination keeps failing. An outage ends by itself; a refused credential or address does not.',
-        'O destino continua falhando. Uma queda passa sozinha; uma credencial ou um endereço recusado, não.',
+        'The tenant or the destination keeps failing. An outage ends by itself; a refused credential or address does not.',
+        'O tenant ou o destino continua falhando. Uma queda passa sozinha; uma credencial ou um endereço recusado, não.',
       );
     case 'ENDPOINT_GONE':
       return t(
-        'The webhook answered 410. Correct its URL and restart the workers.',
-        'O webhook respondeu 410. Corrija a URL e reinicie os workers.',
+        'The webhook answered 410. Restore the endpoint, or correct its URL.',
+        'O webhook respondeu 410. Restaure o endpoint ou corrija a URL.',
       );
     case 'ROUTE_REMOVED':
       return t(
@@ -145,6 +145,8 @@ export function heldBecause(code) {
       return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
     case 'DISPATCH_HELD':
       return t('A restore is in progress.', 'Há uma restauração em andamento.');
+    case 'TENANT_PAUSED':
+      return t('An operator paused the tenant.', 'Um operador pausou o tenant.');
     case 'DESTINATION_PAUSED':
       return t('An operator paused the destination.', 'Um operador pausou o destino.');
     default:

@@ -5,7 +5,7 @@ import { V1, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { href, state } from '../core/state.js';
 import { badge, code, e, errorText, link, note, prose } from '../core/view.js';
-import { age, heldBecause, t } from '../core/words.js';
+import { age, heldBecause, now, relative, t } from '../core/words.js';
 
 const LANE_STATUS = new Map([
   ['lanes_dead', 'DeadLettered'],
@@ -51,6 +51,10 @@ function remedy(finding, name) {
       return actionButton(t('Probe now', 'Testar agora'), 'probe', to);
     case 'resume_destination':
       return actionButton(t('Resume', 'Retomar'), 'resumeDestination', to);
+    case 'pause_tenant':
+      return actionButton(t('Pause tenant', 'Pausar tenant'), 'pauseTenant', { ...to, tenant: tenant ?? '' });
+    case 'resume_tenant':
+      return actionButton(t('Resume', 'Retomar'), 'resumeTenant', { ...to, tenant: tenant ?? '' });
     case 'resume_consumer':
       return actionButton(t('Resume', 'Retomar'), 'resumeConsumer', colony);
     case 'retry_dead_letters':
@@ -95,14 +99,26 @@ export function findingRow(finding) {
   );
 }
 
-/** The finding of an open circuit breaker, which has the destination's last error. @param {string} source @param {string} destination */
-export const useOutage = (source, destination) =>
-  useOverview().data?.findings.find(
-    (one) => one.kind === 'breaker_open' && one.source === source && one.destination === destination,
+/** @param {string | null | undefined} time */
+export const nextTry = (time) =>
+  time &&
+  e(
+    'div',
+    t('Next try: ', 'Próxima tentativa: '),
+    Date.parse(time) > now() + 1000 ? relative(time) : t('now', 'agora'),
   );
 
-/** Why lanes are held, and what ends it. @param {string} source @param {string} destination @param {string | null} hold */
-export function heldReason(source, destination, hold) {
-  const outage = hold === 'BREAKER_OPEN' ? useOutage(source, destination) : undefined;
-  return outage ? [causeOf(outage.code, outage.cause), prose(outage.text)] : heldBecause(hold);
+/** Why lanes are held, and what ends it. @param {string} source @param {string} destination @param {string | null} hold @param {string} [tenant] */
+export function heldReason(source, destination, hold, tenant) {
+  const findings = hold === 'BREAKER_OPEN' ? (useOverview().data?.findings ?? []) : [];
+  const outages = findings.filter(
+    (one) =>
+      (one.kind === 'breaker_open' || one.kind === 'tenant_failing') &&
+      one.source === source &&
+      one.destination === destination &&
+      (!tenant || (one.tenant ?? tenant) === tenant),
+  );
+  return outages.length > 0
+    ? outages.map((one) => [e('div', one.headline), causeOf(one.code, one.cause), nextTry(one.next_at)])
+    : heldBecause(hold);
 }

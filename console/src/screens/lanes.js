@@ -26,7 +26,7 @@ import {
   when,
 } from '../core/view.js';
 import { age, messages, t } from '../core/words.js';
-import { heldReason, useOutage } from './health.js';
+import { heldReason, nextTry } from './health.js';
 import { laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
 /** @param {string} source @param {BlockedGroup} group @param {string} [tenant] */
@@ -41,10 +41,6 @@ const groupHref = (source, group, tenant) =>
 
 /** @param {OutboxLane} lane */
 const laneState = (lane) => (lane.held && lane.status !== 'DeadLettered' ? 'held' : lane.status);
-
-/** A lane behind an open breaker may never have been tried itself. @param {string} source @param {OutboxLane} lane */
-const lastError = (source, lane) =>
-  (lane.held === 'BREAKER_OPEN' ? useOutage(source, lane.destination)?.cause : null) ?? lane.error_text;
 
 /** @param {string} source @param {BlockedGroup} group */
 function groupButtons(source, group) {
@@ -61,7 +57,9 @@ function groupButtons(source, group) {
       actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
     group.state === 'held' &&
       state.me.all_tenants &&
-      link(href('workers', { source }), t('Open the destination', 'Ver o destino')),
+      (group.code === 'TENANT_PAUSED'
+        ? link(href('tenants', { source }), t('Open the tenants', 'Ver os tenants'))
+        : link(href('workers', { source }), t('Open the destination', 'Ver o destino'))),
   ];
 }
 
@@ -110,8 +108,8 @@ export function laneList() {
                 link(groupHref(source, group, tenant), code(group.code ?? '–')),
                 note(
                   group.state === 'held'
-                    ? heldReason(source, group.destination, group.code)
-                    : e('div.clamp', errorText(group.error_text)),
+                    ? heldReason(source, group.destination, group.code, tenant)
+                    : [e('div.clamp', errorText(group.error_text)), nextTry(group.next_at)],
                 ),
               ],
             },
@@ -157,8 +155,7 @@ export function laneList() {
             title: t('Error', 'Erro'),
             kind: 'wide',
             value: (lane) => lane.held ?? lane.error_text,
-            show: (lane) =>
-              e('div.clamp', code(lane.held), ' ', errorText(lastError(source, lane)) ?? (!lane.held && '–')),
+            show: (lane) => e('div.clamp', code(lane.held), ' ', errorText(lane.error_text) ?? (!lane.held && '–')),
           },
           { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
           {
@@ -198,7 +195,7 @@ function laneCard(source, lane) {
           `div.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
           code(lane.held ?? lane.error_code),
           ' ',
-          lane.held ? heldReason(source, destination, lane.held) : errorText(lane.error_text),
+          lane.held ? heldReason(source, destination, lane.held, tenant) : errorText(lane.error_text),
         ),
       facts(
         [

@@ -1,11 +1,12 @@
 // Consumers of the log; destinations and workers of a source.
-/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxRoute, OutboxWorker, Page } from '../records.js' */
+/** @import { Consumer, OutboxBreaker, OutboxDestination, OutboxRoute, OutboxTenantState, OutboxWorker, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href } from '../core/state.js';
 import { badge, card, code, e, errorText, heading, link, list, loaded, note, table, timeColumn } from '../core/view.js';
-import { duration, number, t } from '../core/words.js';
+import { count, duration, number, t } from '../core/words.js';
+import { nextTry } from './health.js';
 import { scope } from './messages.js';
 
 /** @param {Consumer} row */
@@ -115,12 +116,17 @@ export function consumers() {
 function destinations(source) {
   /** @type {Resource<Page<OutboxDestination>>} */
   const page = use(outbox(source, 'destinations'));
-  /** @type {Resource<Page<OutboxBreaker> & { last_answered?: { destination: string, message_id: string }[] }>} */
+  /** @type {Resource<Page<OutboxBreaker> & { tenants: OutboxTenantState[], last_answered?: { destination: string, message_id: string }[] }>} */
   const breakers = use(outbox(source, 'breakers'));
   /** @type {Resource<Page<OutboxRoute>>} */
   const routes = use(outbox(source, 'routes'), {}, ONCE);
   /** @param {string} name */
-  const openBreaker = (name) => breakers.data?.linhas.find((one) => one.destination === name && one.state === 'open');
+  const openBreaker = (name) =>
+    breakers.data?.linhas.find((one) => one.destination === name && one.state === 'open' && !one.only_tenant);
+  /** @param {string} name */
+  const failingTenants = (name) =>
+    breakers.data?.tenants.filter((one) => one.destination === name && one.breaker !== 'failing' && !one.paused_at)
+      .length ?? 0;
   return loaded(page, ({ linhas }) =>
     table(
       linhas,
@@ -136,13 +142,29 @@ function destinations(source) {
             const id = breakers.data?.last_answered?.find((one) => one.destination === row.destination)?.message_id;
             return [
               row.paused && [badge('paused'), note(`${row.paused_by}: ${row.pause_reason}`)],
-              breaker && [badge('open'), note([code(breaker.error_code), ' ', errorText(breaker.error_text)])],
-              id &&
+              breaker && [
+                badge('open'),
+                note([code(breaker.error_code), ' ', errorText(breaker.error_text), nextTry(breaker.probe_at)]),
+              ],
+              breaker &&
+                id &&
                 link(
                   href('message', { source, id }),
                   t('Message with the last answer', 'Mensagem com a última resposta'),
                 ),
               !row.paused && !breaker && breakers.data && badge('ativo'),
+              !breaker &&
+                failingTenants(row.destination) > 0 &&
+                note(
+                  link(
+                    href('tenants', { source }),
+                    count(
+                      failingTenants(row.destination),
+                      'tenant is failing|tenants are failing',
+                      'tenant com falha|tenants com falha',
+                    ),
+                  ),
+                ),
             ];
           },
         },
@@ -157,7 +179,8 @@ function destinations(source) {
           title: '',
           kind: 'actions',
           show: ({ destination, paused }) => [
-            openBreaker(destination) && actionButton(t('Probe now', 'Testar agora'), 'probe', { source, destination }),
+            (openBreaker(destination) || failingTenants(destination) > 0) &&
+              actionButton(t('Probe now', 'Testar agora'), 'probe', { source, destination }),
             paused
               ? actionButton(t('Resume', 'Retomar'), 'resumeDestination', { source, destination }, 'primary')
               : actionButton(t('Pause', 'Pausar'), 'pauseDestination', { source, destination }),

@@ -2,8 +2,10 @@
 /** @import { AuditRow, InboxConflict, InboxEntry, OutboxTenant, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
+import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href, pick, query, state } from '../core/state.js';
 import {
+  badge,
   card,
   code,
   e,
@@ -101,6 +103,9 @@ export function tenants() {
         'The quota limits how many lanes of one tenant are sent at once.',
         'A cota limita quantas faixas de um tenant são enviadas ao mesmo tempo.',
       ),
+      state.me.all_tenants &&
+        tenant &&
+        actionButton(t('Pause everywhere', 'Pausar em todos'), 'pauseTenant', { source, tenant }),
       scope(),
     ),
     state.me.all_tenants && filters(...tenantFilter()),
@@ -112,8 +117,10 @@ export function tenants() {
           {
             title: 'Tenant',
             value: (row) => row.tenant_id,
-            show: (row) =>
+            show: (row) => [
               link(href('lanes', { source, tenant: row.tenant_id, destination: row.destination }), row.tenant_id),
+              row.paused && [' ', badge('paused')],
+            ],
           },
           { title: t('Destination', 'Destino'), value: (row) => row.destination },
           {
@@ -123,6 +130,12 @@ export function tenants() {
             show: (row) => [number(row.backlog), h('meter', { value: row.backlog / most, 'aria-hidden': true })],
           },
           { title: t('Lanes', 'Faixas'), kind: 'number', value: (row) => row.lanes },
+          {
+            title: t('Failing', 'Com falha'),
+            kind: 'number',
+            value: (row) => row.failing,
+            show: (row) => e(row.failing ? 'span.badge.warn' : 'span', number(row.failing)),
+          },
           {
             title: t('Dead lanes', 'Faixas mortas'),
             kind: 'number',
@@ -136,6 +149,15 @@ export function tenants() {
             show: (row) => e(row.quota && row.leased >= row.quota ? 'span.badge.warn' : 'span', number(row.leased)),
           },
           { title: t('Quota', 'Cota'), kind: 'number', value: (row) => row.quota },
+          {
+            title: '',
+            kind: 'actions',
+            show: ({ tenant_id: name, destination, paused }) =>
+              state.me.all_tenants &&
+              (paused
+                ? actionButton(t('Resume', 'Retomar'), 'resumeTenant', { source, tenant: name, destination }, 'primary')
+                : actionButton(t('Pause', 'Pausar'), 'pauseTenant', { source, tenant: name, destination })),
+          },
         ],
         t('No tenant has waiting messages.', 'Nenhum tenant tem mensagens à espera.'),
       ),

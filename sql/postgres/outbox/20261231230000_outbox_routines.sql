@@ -504,6 +504,14 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_failing_tenants.sql cacb1869625b8bd753c0dcfae8c8bcc3709c769b58850ff48c7789059c2cdc5c
+
+-- The breakers of the tenants that are failing and still have a lane to send. Index: outbox_lane_due, one entry for each. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_failing_tenants() RETURNS SETOF {{p}}outbox_tenant_breaker LANGUAGE sql STABLE AS $$
+    SELECT t.* FROM {{p}}outbox_tenant_breaker t WHERE t.state <> 'passing'
+        AND (SELECT l.due_at FROM {{p}}outbox_lane l WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X' ORDER BY l.due_at LIMIT 1) IS NOT NULL
+$$;
+
 -- source: outbox/outbox_last_jump.sql f955ff82c520a4d863c675b10821f2b7e675f5f7434d4862e086dbc4d117ae9b
 
 -- Where the last jump led, whether a restore or a writer made it; 1: there was none. Below this number, an aggregate's sequences may have gaps,
@@ -629,6 +637,35 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_quotas.sql 07ac52f7b4856e0557b2ce68faa422e996c0e750732eabe2ac72fed26b13fdc8
+
+-- Of each destination that a worker takes lanes for the smallest configured quota, or else the sum of the threads' defaults,
+-- and how many tenants hold it while more of theirs is due; then those tenants,
+-- up to 100, those with the most leases first. Indexes: outbox_lane_leased, an entry for each lane in flight; outbox_lane_due, the first of a tenant that holds
+-- its quota. Never what waits behind it.
+CREATE OR REPLACE FUNCTION {{p}}outbox_quotas() RETURNS TABLE (destination text, quota bigint, tenants bigint, tenant_id text, leases bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
+    SET jit = off AS $$
+    WITH quota AS MATERIALIZED (
+        SELECT d.destination AS number, d.name,
+            coalesce(min(w.tenant_quota) FILTER (WHERE w.quota_per_thread IS NOT TRUE), CAST(sum(w.tenant_quota * w.threads) AS bigint)) AS quota
+        FROM {{p}}outbox_worker w CROSS JOIN LATERAL jsonb_each_text(w.holds) h JOIN {{p}}outbox_destination d ON d.name = h.key
+        WHERE w.expected_by >= statement_timestamp() AND w.drain_at IS NULL AND h.value = '' AND w.tenant_quota IS NOT NULL GROUP BY d.destination, d.name),
+    full_hand AS MATERIALIZED (
+        SELECT q.number, q.quota, l.tenant_id, count(*) AS leases
+        FROM quota q JOIN {{p}}outbox_lane l ON l.destination = q.number AND l.state = 'L' AND l.due_at > statement_timestamp()
+        GROUP BY q.number, q.quota, l.tenant_id HAVING count(*) >= q.quota),
+    at_quota AS MATERIALIZED (
+        SELECT f.number, f.tenant_id, f.leases FROM full_hand f WHERE (SELECT l.due_at FROM {{p}}outbox_lane l WHERE l.destination = f.number
+            AND l.tenant_id = f.tenant_id AND l.state <> 'X' AND l.due_at <= statement_timestamp() ORDER BY l.due_at LIMIT 1) IS NOT NULL),
+    told AS (
+        SELECT q.name, q.quota, count(a.tenant_id) AS tenants, NULL::text AS tenant_id, coalesce(sum(a.leases), 0)::bigint AS leases
+        FROM quota q LEFT JOIN at_quota a ON a.number = q.number GROUP BY q.name, q.quota
+        UNION ALL
+        (SELECT q.name, q.quota, 1, a.tenant_id, a.leases FROM at_quota a JOIN quota q ON q.number = a.number ORDER BY a.leases DESC, a.tenant_id LIMIT 100))
+    SELECT t.name, t.quota, t.tenants, t.tenant_id, t.leases FROM told t ORDER BY t.name, t.tenant_id NULLS FIRST
+$$;
+
 -- source: outbox/outbox_renumber_attempted.sql 238c979f32dff7b4e22ae90c67e8a7fac704523fe7ec7ec9b7f84c5451af614e
 
 -- At the commit of the settle that recorded the attempt, when the lane has its new state. A lane whose aggregate stays locked is left to `outbox retry`.
@@ -706,6 +743,33 @@ BEGIN
         grants, user_name, reason)
     VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM {{p}}outbox_restore_step s), p_action, {{p}}outbox_restore_identity(), minimum, newest, last_grant,
         p_destination, p_unsettled, p_missing, p_highest, p_grants, p_user, p_reason);
+END
+$$;
+
+-- source: outbox/outbox_set_tenant_paused.sql bdcda98eec5e08eb66d6f34803997cb421f5eef136436827e8b340a0fa73766d
+
+-- Pauses or resumes a tenant at a destination, or with NULL at every destination.
+-- Returns at how many that changed something, and whether the outbox has an aggregate of the tenant. Locks outbox_state's row, as a destination's pause does.
+CREATE OR REPLACE FUNCTION {{p}}outbox_set_tenant_paused(p_tenant text, p_destination text, p_paused boolean, p_user text, p_reason text)
+    RETURNS TABLE (changed bigint, known boolean) LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+    chosen smallint;
+BEGIN
+    IF coalesce(p_tenant, '') = '' OR p_paused IS NULL THEN RAISE EXCEPTION 'p_tenant and p_paused are required' USING ERRCODE = '22023'; END IF;
+    IF p_destination IS NOT NULL OR NOT EXISTS (SELECT FROM {{p}}outbox_destination) THEN chosen := {{p}}outbox_destination_number(p_destination); END IF;
+    PERFORM FROM {{p}}outbox_state s FOR UPDATE;
+    WITH paused AS (INSERT INTO {{p}}outbox_tenant_pause (destination, tenant_id, user_name, reason) SELECT d.destination, p_tenant, p_user, p_reason
+        FROM {{p}}outbox_destination d WHERE p_paused AND d.destination = coalesce(chosen, d.destination) ON CONFLICT DO NOTHING RETURNING destination),
+    resumed AS (DELETE FROM {{p}}outbox_tenant_pause p
+        WHERE NOT p_paused AND p.tenant_id = p_tenant COLLATE "C" AND p.destination = coalesce(chosen, p.destination) RETURNING p.destination)
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason)
+    SELECT CASE WHEN p_paused THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name || ' for tenant ' || p_tenant, p_user, p_reason
+    FROM {{p}}outbox_destination d WHERE d.destination IN (TABLE paused UNION ALL TABLE resumed) ORDER BY d.destination;
+    GET DIAGNOSTICS changed = ROW_COUNT;
+    known := EXISTS (SELECT FROM {{p}}outbox_aggregate a WHERE a.tenant_id = p_tenant COLLATE "C");
+    IF NOT known AND p_paused THEN RAISE WARNING 'this outbox has no message of that tenant: check the spelling'; END IF;
+    IF changed > 0 THEN PERFORM {{p}}outbox_hint(); END IF;
+    RETURN NEXT;
 END
 $$;
 
@@ -903,15 +967,161 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_gauges.sql 7ae5d7df4d03dfb7898d0eca496ae9a6332d56551549f43cf47d6f637a755a72
+-- source: outbox/outbox_worker_quota_scope.sql 40f133aa4abaa974d64310c71ff158627df43a6687bcfd0bd42a9679609d476e
+
+-- Records whether each thread of a worker has the quota for itself. Writes the worker's row once.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_quota_scope(p_worker text, p_per_thread boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    UPDATE {{p}}outbox_worker w SET quota_per_thread = p_per_thread WHERE w.worker = p_worker AND w.quota_per_thread IS DISTINCT FROM p_per_thread;
+END
+$$;
+
+-- source: outbox/outbox_outages.sql 6e3bd35cad8427e54a95f6e125c5003fb6ff66c582d20b93dbb6977768401e16
+
+-- Whom each destination's open breaker concerns. No locks.
+-- holds_all: every lane waits, because the destination is held, or because a worker of 0.3.0 opened the breaker.
+-- only_tenant: one of several tenants fails, and the breaker is open only because the others have sent nothing since.
+-- The times are the earliest of its failing tenants.
+CREATE OR REPLACE FUNCTION {{p}}outbox_outages() RETURNS TABLE (destination text, holds_all boolean, only_tenant text, probe_at timestamptz, retry_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT d.name, b.probe_at IS NOT NULL OR NOT EXISTS (SELECT FROM {{p}}outbox_tenant_breaker o WHERE o.destination = b.destination AND o.state <> 'passing'),
+        CASE WHEN b.probe_at IS NULL AND t.tenants = 1 AND (SELECT min(a.tenant_id) <> max(a.tenant_id) FROM {{p}}outbox_aggregate a) THEN t.tenant END, t.probe_at, t.retry_at
+    FROM {{p}}outbox_breaker b JOIN {{p}}outbox_destination d ON d.destination = b.destination
+    CROSS JOIN LATERAL (SELECT count(*) AS tenants, min(f.tenant_id) AS tenant, min(f.probe_at) AS probe_at,
+            CASE WHEN bool_and((f.retry_at > statement_timestamp()) IS TRUE) THEN min(f.retry_at) END AS retry_at
+        FROM {{p}}outbox_failing_tenants() f WHERE f.destination = b.destination) t
+    WHERE b.opened_at IS NOT NULL
+$$;
+
+-- source: outbox/outbox_tenant_states.sql 3b770491d6c812885ea5e0e72849aefebb5aac967f39bbf8a23145f6bb4d945e
+
+-- The tenants that are paused or failing at a destination: paused ones first, then the oldest outages. No locks. Reads their lanes by outbox_lane_due, and the
+-- head of each that has failed.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_states(p_tenant text, p_limit bigint)
+    RETURNS TABLE (tenant_id text, destination text, breaker text, lanes bigint, failures bigint, failing_since timestamptz, probe_at timestamptz,
+        retry_at timestamptz, error_code text, error_text text, message_type text, paused_at timestamptz, paused_by text, pause_reason text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), w.lanes, coalesce(x.failures, 0), x.failing_since, CASE WHEN x.opened_at IS NOT NULL THEN x.probe_at END,
+        CASE WHEN x.retry_at > statement_timestamp() THEN x.retry_at END, x.error_code, w.error_text, w.message_type, x.paused_at, x.user_name, x.reason
+    FROM (SELECT * FROM {{p}}outbox_failing_tenants() t FULL JOIN {{p}}outbox_tenant_pause p USING (destination, tenant_id)
+        WHERE p_tenant IS NULL OR tenant_id = p_tenant COLLATE "C" ORDER BY p.paused_at, t.opened_at, tenant_id, destination LIMIT p_limit) x
+    JOIN {{p}}outbox_destination d ON d.destination = x.destination
+    CROSS JOIN LATERAL (SELECT count(*) AS lanes, min(y.error_text COLLATE "C") FILTER (WHERE y.error_code = x.error_code) AS error_text,
+            CASE WHEN min(y.message_type) = max(y.message_type) THEN min(y.message_type) END AS message_type
+        FROM (SELECT l.error_code, l.error_text, CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+            FROM {{p}}outbox_lane l WHERE l.destination = x.destination AND l.tenant_id = x.tenant_id AND l.state <> 'X' OFFSET 0) y) w
+    ORDER BY x.paused_at, x.opened_at, x.tenant_id, x.destination
+$$;
+
+-- source: outbox/outbox_tenant_backlogs.sql d4a55a881fbefe56aa49785c059218f6e8a1275adbd65ff39815a13bc34415e4
+
+-- Lanes, failures and backlog by tenant and destination. No locks. Reads every lane, and their aggregates in one scan of the unique index on aggregate_id.
+-- A plain join could also read the aggregates whose messages were all delivered.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_backlogs(p_tenant text, p_limit bigint)
+    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on
+    SET enable_nestloop = off SET work_mem = '16MB' SET jit = off AS $$
+    WITH open AS MATERIALIZED (SELECT a.aggregate_id, a.last_sequence FROM {{p}}outbox_aggregate a
+        WHERE a.aggregate_id = ANY (ARRAY(SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")))
+    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog, x.failing,
+        (x.destination, x.tenant_id) IN (SELECT p.destination, p.tenant_id FROM {{p}}outbox_tenant_pause p)
+    FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
+            count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
+            count(*) FILTER (WHERE l.state <> 'X' AND (l.attempts > 0 OR l.failed_at IS NOT NULL) AND l.due_at < '9999-12-31 00:00:00+00') AS failing,
+            sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
+                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+                ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
+        FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
+        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
+    JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
+$$;
+
+-- source: outbox/outbox_jump_target.sql 145fdff48f23a444b6b4e5556b5c669074e124285ee390e23a76aa730e8d0ed5
+
+-- Where numbers continue after a jump: at the time in microseconds, which no counter overtakes. If p_highest is ahead of the clock, or the clock is beyond
+-- what a JSON number holds, only a fixed distance is left. A distance that the installation chose comes first; it costs a scan of outbox_aggregate.
+CREATE OR REPLACE FUNCTION {{p}}outbox_jump_target(p_highest bigint) RETURNS bigint LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN r.distance IS NOT NULL THEN r.distance + greatest(p_highest, (SELECT max(a.last_sequence) FROM {{p}}outbox_aggregate a),
+            (SELECT s.first_sequence FROM {{p}}outbox_state s))
+        WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
+    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us), {{p}}outbox_jump_rule_get() r
+$$;
+
+-- source: outbox/outbox_hold.sql 94c982cb727ff9b0cc2eee2d75128ddf3ef516999f3b0ce71a70d400d311bafb
+
+-- Why nobody sends a destination's lanes now. NULL: they are not held.
+CREATE OR REPLACE FUNCTION {{p}}outbox_hold(p_destination text) RETURNS text
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
+        WHEN w.code <> '' THEN w.code
+        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all) THEN 'BREAKER_OPEN'
+        WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END
+    FROM {{p}}outbox_destination d,
+        (SELECT min(o.holds ->> p_destination) AS code FROM {{p}}outbox_worker o WHERE o.expected_by >= clock_timestamp()) w -- '': a worker takes lanes
+    WHERE d.name = p_destination
+$$;
+
+-- source: outbox/outbox_tenants.sql 311ab2ea622d6c09d9efc9c033d5fae8af7a2aaf2961b658982ee778910a6880
+
+-- Lanes and backlog by tenant and destination.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenants(p_tenant text, p_limit bigint)
+    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT t.tenant_id, t.destination, t.lanes, t.dead, t.leased, t.backlog FROM {{p}}outbox_tenant_backlogs(p_tenant, p_limit) t
+$$;
+
+-- source: outbox/outbox_tenant_holds.sql f9df2c3202d9ab0a5587018c80a685bde2998e87038f315f9d1e659e25178332
+
+-- Why the lanes of single tenants are held at a destination, as an object by tenant. An entry takes precedence over outbox_hold, so there is none while that
+-- has a stronger reason. The caller has set the search path.
+CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS jsonb LANGUAGE sql STABLE SET jit = off AS $$
+    SELECT coalesce((SELECT jsonb_object_agg(t.tenant_id, CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
+            FROM {{p}}outbox_tenant_breaker t WHERE t.destination = d.destination AND t.state IN ('open', 'held')), '{}')
+        || coalesce((SELECT jsonb_object_agg(p.tenant_id, 'TENANT_PAUSED'::text) FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination), '{}')
+    FROM {{p}}outbox_destination d WHERE d.name = p_destination AND coalesce({{p}}outbox_hold(p_destination), '') IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
+$$;
+
+-- source: outbox/outbox_blocked_groups.sql 961e0e66e47462df8a91311c6ce645d4edf78a2746a6ebd87f6927ea053c5c3d
+
+-- Dead, failing and held lanes by destination and cause, with the tenant and the type that they share. Reads every lane, and the head of each that has failed.
+-- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit bigint)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text, tenants bigint, tenant_id text, message_type text,
+        failing_since timestamptz, next_at timestamptz)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants FROM {{p}}outbox_destination o)
+    SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
+        count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C"),
+        count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
+        CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
+        min(x.failing_since) FILTER (WHERE x.attempts > 0), min(x.due_at) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
+    FROM (SELECT d.name, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since, l.error_code, l.error_text,
+            CASE WHEN l.state = 'X' THEN NULL WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
+                ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+            CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+        FROM {{p}}outbox_lane l JOIN hold d ON d.destination = l.destination
+        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" OFFSET 0) x
+    WHERE x.state = 'X' OR x.failed_at IS NOT NULL OR x.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+        OR ((x.held IS NOT NULL OR x.attempts > 0) AND (x.state = 'R' OR x.due_at <= statement_timestamp()))
+    GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, x.name COLLATE "C", 3 NULLS FIRST LIMIT p_limit
+$$;
+
+-- source: outbox/outbox_gauges.sql 84bef5d5b52de28527f44caf0d41ee0709464f82741228c5464237e069e133b8
 
 -- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
 CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o),
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
+        FROM {{p}}outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR d.hold IS NOT NULL) AS held,
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+                THEN l.failing_since END AS failing_since,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -925,12 +1135,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
             count(*) FILTER (WHERE l.state = 'L' AND NOT l.ahead) AS expired, count(*) FILTER (WHERE l.state = 'X') AS dead,
             coalesce(sum(l.behind) FILTER (WHERE l.state = 'X'), 0)::bigint AS behind_dead,
             coalesce(sum(l.behind + 1) FILTER (WHERE l.head_at IS NOT NULL), 0)::bigint AS backlog,
-            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us
-        FROM lane l GROUP BY l.destination)
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us,
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
+        FROM lane l GROUP BY l.destination),
+    failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM {{p}}outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
+        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
-        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us)) x (name, value)
+        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
+        ('failing_age_us', p.failing_age_us)) x (name, value)
     UNION ALL
-    SELECT 'breaker_open', b.destination, (b.opened_at IS NOT NULL)::int FROM {{p}}outbox_breakers() b
+    SELECT 'breaker_open', d.name, (d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL))::int FROM hold d
+    UNION ALL
+    SELECT 'tenants_failing', d.name, (SELECT count(*) FROM failing f WHERE f.destination = d.destination) FROM hold d
+    UNION ALL
+    (SELECT 'tenant_failing', f.tenant_id, count(*) FROM failing f GROUP BY f.tenant_id ORDER BY 2 LIMIT 100)
     UNION ALL
     (SELECT 'tenant', l.tenant_id, count(*) FROM lane l WHERE l.tenant_id IS NOT NULL GROUP BY l.tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
     UNION ALL
@@ -953,34 +1171,106 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
         JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence) m WHERE m.median IS NOT NULL
 $$;
 
--- source: outbox/outbox_tenants.sql f09e6b3e938c894d7a68c2e60fc00a1b8b6b288f1a2e59e2c1d44d79014ae0eb
+-- source: outbox/outbox_lanes.sql ce8b0f8cfa0ff65be18a440f84a2ddeccf29fbb299b596a278f805a98820e1d3
 
--- Lanes and backlog by tenant and destination. No locks. Reads every lane, and their aggregates in one scan of the unique index on aggregate_id.
--- A plain join could also read the aggregates whose messages were all delivered.
-CREATE OR REPLACE FUNCTION {{p}}outbox_tenants(p_tenant text, p_limit bigint)
-    RETURNS TABLE (tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on
-    SET enable_nestloop = off SET work_mem = '16MB' SET jit = off AS $$
-    WITH open AS MATERIALIZED (SELECT a.aggregate_id, a.last_sequence FROM {{p}}outbox_aggregate a
-        WHERE a.aggregate_id = ANY (ARRAY(SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C")))
-    SELECT x.tenant_id, d.name, x.lanes, x.dead, x.leased, x.backlog
-    FROM (SELECT l.tenant_id, l.destination, count(*) AS lanes, count(*) FILTER (WHERE l.state = 'X') AS dead,
-            count(*) FILTER (WHERE l.state = 'L' AND l.due_at > statement_timestamp()) AS leased,
-            sum(CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
-                THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
-                ELSE greatest(a.last_sequence - l.head_sequence + 1, 0) END)::bigint AS backlog
-        FROM {{p}}outbox_lane l LEFT JOIN open a ON a.aggregate_id = l.aggregate_id
-        WHERE p_tenant IS NULL OR l.tenant_id = p_tenant COLLATE "C" GROUP BY l.tenant_id, l.destination) x
-    JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.lanes DESC, x.tenant_id, d.name COLLATE "C" LIMIT p_limit
+-- Lanes with work, dead ones first, then by age of what fails. `behind`: messages of the lane that wait behind the head, counted up to 1,000.
+-- Messages are read only for the lanes of the page.
+CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, p_state text, p_code text, p_before timestamptz, p_limit bigint,
+    p_after bigint)
+    RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid,
+        message_type text, attempts bigint, due_at timestamptz, owner text, error_code text, error_text text, behind bigint, head_at timestamptz,
+        failed_at timestamptz, place bigint, held text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on AS $$
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
+        FROM {{p}}outbox_destination o) -- once for each, not for each lane
+    SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type,
+        x.attempts::bigint,
+        CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_at END, x.lease_owner, x.error_code, x.error_text,
+        (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
+            AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000) c), m.created_at, x.failed_at, x.place, x.held
+    FROM (SELECT x.* FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+            l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
+                WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
+            FROM {{p}}outbox_lane l JOIN hold d ON d.destination = l.destination) x
+        WHERE (p_tenant IS NULL OR x.tenant_id = p_tenant) AND (p_destination IS NULL OR x.name = p_destination)
+            AND (p_state IS NULL OR x.status = p_state) AND (p_code IS NULL OR p_code IN (x.error_code, x.held)) AND (p_before IS NULL OR x.failed_at < p_before)
+            AND (p_after IS NULL OR x.place > p_after)
+        ORDER BY CASE WHEN p_after IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attempts > 0 DESC, x.failed_at, x.tenant_id, x.aggregate_type, x.aggregate_key, x.name LIMIT p_limit) x
+    LEFT JOIN LATERAL (SELECT o.aggregate_sequence, o.message_id, o.message_type, o.created_at FROM {{p}}outbox_message o WHERE o.aggregate_id = x.aggregate_id
+        AND o.aggregate_sequence >= x.head_sequence AND (o.destinations >> x.destination) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) m ON true
+    ORDER BY CASE WHEN p_after IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attempts > 0 DESC, x.failed_at, x.tenant_id, x.aggregate_type, x.aggregate_key, x.name
 $$;
 
--- source: outbox/outbox_jump_target.sql 145fdff48f23a444b6b4e5556b5c669074e124285ee390e23a76aa730e8d0ed5
+-- source: outbox/outbox_message_get.sql 21f1a32b6230c20e0cd885ac933c7d7cc93f64536edc9e1ead1ea6e638823dcc
 
--- Where numbers continue after a jump: at the time in microseconds, which no counter overtakes. If p_highest is ahead of the clock, or the clock is beyond
--- what a JSON number holds, only a fixed distance is left. A distance that the installation chose comes first; it costs a scan of outbox_aggregate.
-CREATE OR REPLACE FUNCTION {{p}}outbox_jump_target(p_highest bigint) RETURNS bigint LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-    SELECT CASE WHEN r.distance IS NOT NULL THEN r.distance + greatest(p_highest, (SELECT max(a.last_sequence) FROM {{p}}outbox_aggregate a),
-            (SELECT s.first_sequence FROM {{p}}outbox_state s))
-        WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
-    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us), {{p}}outbox_jump_rule_get() r
+-- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data (ruling R24). dispatched_revision
+-- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
+CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
+    RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,
+        version text, origin text, correlation_id uuid, causation_id uuid, traceparent text, occurred_at timestamptz, created_at timestamptz,
+        payload_bytes bigint, payload_sha256 text, revision bigint, destination text, status text, attempts bigint,
+        next_attempt_at timestamptz, lease_until timestamptz, dispatched_at timestamptz, dispatched_revision bigint, received_at timestamptz,
+        applied_at timestamptz, said text, said_at timestamptz, held text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin,
+        m.correlation_id, m.causation_id, m.traceparent, m.occurred_at, m.created_at, octet_length(coalesce(c.payload, m.payload))::bigint,
+        encode(sha256(convert_to(coalesce(c.payload, m.payload), 'UTF8')), 'hex'), coalesce(c.revision, 1),
+        v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_at < '9999-12-31 00:00:00+00' THEN v.next_attempt_at END, v.lease_until, a.delivered_at,
+        CASE WHEN a.delivered_at IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+            WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at <= a.delivered_at), 1) END,
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
+        (SELECT min(f.stated_at) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+            AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
+        s.fact, s.recorded_at,
+        CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD'
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
+                THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
+    FROM {{p}}outbox_message m
+    JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
+    JOIN {{p}}outbox_destination d ON d.name = v.destination
+    LEFT JOIN LATERAL (SELECT r.payload, r.revision FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
+        ORDER BY r.revision DESC LIMIT 1) c ON true
+    LEFT JOIN LATERAL (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.aggregate_id = m.aggregate_id AND x.destination = d.destination
+        AND m.aggregate_sequence BETWEEN x.sequence_from AND x.sequence_to ORDER BY x.sequence_from DESC LIMIT 1) a ON true
+    LEFT JOIN LATERAL (SELECT f.fact, f.recorded_at FROM {{p}}outbox_receipt f
+        WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+        AND f.destination = d.destination ORDER BY f.id DESC LIMIT 1) s ON true
+    WHERE m.message_id = p_message ORDER BY v.destination
+$$;
+
+-- source: outbox/outbox_status.sql e7d97559d7a45ca223f813182e0b684621c77f767de6aac1e22ea30e748afc9a
+
+-- The state of each destination. Reads every lane. A lane's head is its first message at or after head_sequence: that number itself may belong to
+-- another destination's message, or lie in a jump.
+CREATE OR REPLACE FUNCTION {{p}}outbox_status() RETURNS TABLE (destination text, ready bigint, waiting bigint, leased bigint, dead bigint, head_at timestamptz,
+        held bigint, held_because text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
+        FROM {{p}}outbox_destination o) -- once for each, not for each lane
+    SELECT x.name, count(*) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL),
+        count(*) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL),
+        count(*) FILTER (WHERE x.state = 'L' AND x.held IS NULL), count(*) FILTER (WHERE x.state = 'X'),
+        min((SELECT m.created_at FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence >= x.head_sequence
+            AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
+        count(x.held), string_agg(DISTINCT x.held, ', ' ORDER BY x.held)
+    FROM (SELECT h.name, h.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(h.tenants ->> l.tenant_id, h.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(h.tenants ->> l.tenant_id, h.hold) END AS held
+        FROM hold h
+        LEFT JOIN {{p}}outbox_lane l ON l.destination = h.destination) x
+    GROUP BY x.name ORDER BY x.name
+$$;
+
+-- source: outbox/outbox_blocked.sql b943bfd8a20e451b5224a47fb2b11df5961c8d40888970250f6427cedb73956f
+
+-- Dead, failing and held lanes by destination and cause. Reads every lane.
+-- A lane also counts as failing when its failure used no attempt.
+CREATE OR REPLACE FUNCTION {{p}}outbox_blocked(p_tenant text, p_limit bigint)
+    RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT g.destination, g.state, g.code, g.lanes, g.since, g.error_text FROM {{p}}outbox_blocked_groups(p_tenant, p_limit) g
 $$;

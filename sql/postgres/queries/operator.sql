@@ -172,13 +172,27 @@ SELECT {{p}}outbox_probe($1::text, $2::text, $3::text)::int::int8;
 
 -- name: blocked
 -- The function's migration names its locks and index.
-SELECT f.destination, f.state, f.code, f.lanes, f.since, f.error_text
-FROM {{p}}outbox_blocked($1::text, $2::int8) f;
+SELECT f.destination, f.state, f.code, f.lanes, f.since, f.error_text, f.tenants, f.tenant_id, f.message_type, f.failing_since, f.next_at
+FROM {{p}}outbox_blocked_groups($1::text, $2::int8) f;
 
 -- name: tenants
 -- The function's migration names its locks and index.
-SELECT f.tenant_id, f.destination, f.lanes, f.dead, f.leased, f.backlog
-FROM {{p}}outbox_tenants($1::text, $2::int8) f;
+SELECT f.tenant_id, f.destination, f.lanes, f.dead, f.leased, f.backlog, f.failing, f.paused::int::int8
+FROM {{p}}outbox_tenant_backlogs($1::text, $2::int8) f;
+
+-- name: tenant_states
+-- The routine's file names its locks and index.
+SELECT f.tenant_id, f.destination, f.breaker, f.lanes, f.failures, f.failing_since, f.probe_at, f.retry_at, f.error_code, f.error_text, f.message_type,
+    f.paused_at, f.paused_by, f.pause_reason
+FROM {{p}}outbox_tenant_states($1::text, $2::int8) f;
+
+-- name: tenant_set_paused
+-- The routine's file names its locks and index.
+SELECT f.changed, f.known::int::int8 FROM {{p}}outbox_set_tenant_paused($1::text, $2::text, $3::int8 <> 0, $4::text, $5::text) f;
+
+-- name: outages
+-- The routine's file names its locks and index.
+SELECT f.destination, f.only_tenant, f.probe_at, f.retry_at FROM {{p}}outbox_outages() f;
 
 -- name: needed_release
 -- No locks. Index: outbox_migration_pkey.

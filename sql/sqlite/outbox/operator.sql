@@ -1,9 +1,12 @@
 -- name: status
--- ?1 now_us. A destination is held for a reason in outbox_hold, or while each of its live workers reports one.
-WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+-- ?1 now_us. A destination is held for a reason in outbox_hold, or while each of its live workers reports one. A tenant's own hold ranks between `stop`
+-- and `code`.
+WITH hold (name, stop, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
+        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
 lane AS (SELECT d.name, d.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?1 THEN h.code END AS held
+        CASE WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?1)
+            THEN coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held
     FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination)
 SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0), coalesce(sum(x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
     coalesce(sum(x.state = 'L' AND x.held IS NULL), 0), coalesce(sum(x.state = 'X'), 0),
@@ -15,7 +18,8 @@ FROM lane x GROUP BY x.name ORDER BY x.name;
 -- name: lanes
 -- ?1 tenant, ?2 destination, ?3 status, NULL: any; ?4 limit, ?5 now_us; ?6 error code, ?7 failed before, NULL: any; ?8 by place, behind this;
 -- NULL: by urgency. held: as in status. Messages are read only for the lanes of the page.
-WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+WITH hold (name, stop, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
+        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?5 GROUP BY j.key) w ON w.key = h.name)
 SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type, x.attempts,
     CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_us END, x.lease_owner, x.error_code, x.error_text,
@@ -23,7 +27,9 @@ SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesc
         AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000)), m.created_us, x.failed_us, x.place,
     x.held
 FROM (SELECT x.* FROM (SELECT l.*, a.aggregate_type, a.aggregate_key, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
-        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?5 THEN h.code END AS held, l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
+        CASE WHEN l.state = 'R' AND l.due_us >= 253402214400000000 THEN l.error_code WHEN l.state = 'R' OR (l.state = 'L' AND l.due_us <= ?5)
+            THEN coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
+        l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
             WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
         FROM {{p}}outbox_lane l JOIN {{p}}outbox_destination d ON d.destination = l.destination LEFT JOIN hold h ON h.name = d.name
         CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id) x
@@ -38,7 +44,8 @@ ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attemp
 -- name: message
 -- ?1 its id, ?2 now_us. A row for each destination. The payload of the last revision, for its size and digest. dispatched_revision: the one that was current when the
 -- destination acknowledged; a correction is refused while a lease on the message lives.
-WITH hold (name, code) AS (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+WITH hold (name, stop, code) AS (SELECT h.name, coalesce(h.dispatch, nullif(w.code, '')),
+        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?2 GROUP BY j.key) w ON w.key = h.name)
 SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin, m.correlation_id,
     m.causation_id, m.traceparent, m.occurred_us, m.created_us,
@@ -54,7 +61,8 @@ SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate
         AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
     s.fact, s.recorded_us,
     CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL OR v.lease_until_us <= ?2
-        THEN (SELECT h.code FROM hold h WHERE h.name = d.name) END
+        THEN (SELECT coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = d.destination AND t.tenant_id = m.tenant_id), h.code)
+            FROM hold h WHERE h.name = d.name) END
 FROM {{p}}outbox_message m
 JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
 JOIN {{p}}outbox_destination d ON d.name = v.destination

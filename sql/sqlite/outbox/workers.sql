@@ -12,14 +12,16 @@ DELETE FROM {{p}}outbox_worker WHERE expected_us < ?1;
 INSERT INTO {{p}}outbox_worker (worker, destinations, threads, started_us, seen_us, expected_us, holds) VALUES (?1, ?2, ?3, ?4, ?4, ?5, ?6);
 
 -- name: worker_quota
--- ?1 worker, ?2 its quota for one tenant. An outbox that was not installed anew since has no such column.
-UPDATE {{p}}outbox_worker SET tenant_quota = ?2 WHERE worker = ?1 AND tenant_quota IS NOT ?2;
+-- ?1 worker, ?2 its quota for one tenant, ?3 whether each thread has that for itself. An outbox that was not installed anew since has no such column.
+UPDATE {{p}}outbox_worker SET tenant_quota = ?2, quota_per_thread = ?3 WHERE worker = ?1 AND tenant_quota IS NOT ?2;
 
 -- name: quotas
--- ?1 now_us. Of each destination that a worker takes lanes for the smallest quota of its workers, and how many tenants hold it while more of theirs is due; then
+-- ?1 now_us. Of each destination that a worker takes lanes for the smallest configured quota, or else the sum of the threads' defaults,
+-- and how many tenants hold it while more of theirs is due; then
 -- those tenants, up to 100, those with the most leases first. Indexes: outbox_lane_leased, an entry for each lane in flight; outbox_lane_due, the first of a tenant
 -- that holds its quota. Never what waits behind it.
-WITH quota AS MATERIALIZED (SELECT d.destination, d.name, min(w.tenant_quota) AS quota FROM {{p}}outbox_worker w, json_each(w.holds) j
+WITH quota AS MATERIALIZED (SELECT d.destination, d.name,
+            coalesce(min(w.tenant_quota) FILTER (WHERE w.quota_per_thread IS NOT TRUE), CAST(sum(w.tenant_quota * w.threads) AS bigint)) AS quota FROM {{p}}outbox_worker w, json_each(w.holds) j
         JOIN {{p}}outbox_destination d ON d.name = j.key
         WHERE w.expected_us >= ?1 AND w.drain_us IS NULL AND j.value = '' AND w.tenant_quota IS NOT NULL GROUP BY d.destination, d.name),
 full_hand AS MATERIALIZED (SELECT q.destination, q.quota, l.tenant_id, count(*) AS leases

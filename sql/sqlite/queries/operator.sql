@@ -205,16 +205,25 @@ WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d
     AND state <> 'X' AND state <> 'L' AND due_us > ?20 AND due_us < 253402214400000000;
 
 -- name: blocked
--- No locks. Reads every lane. held: as in status.
-WITH hold (destination, name, code) AS MATERIALIZED (
-    SELECT d.destination, h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END)
+-- No locks. Reads every lane, and the head of each that has failed. held: as in status. A lane stays in its group while it is being retried.
+WITH hold (destination, name, stop, code) AS MATERIALIZED (
+    SELECT d.destination, h.name, coalesce(h.dispatch, nullif(w.code, '')),
+        coalesce((SELECT 'BREAKER_OPEN' FROM {{p}}outbox_outage u WHERE u.name = h.name AND u.holds_all), CASE WHEN w.code IS NULL THEN h.route END)
     FROM {{p}}outbox_hold h JOIN {{p}}outbox_destination d ON d.name = h.name
     LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?20 GROUP BY j.key) w ON w.key = h.name)
 SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END, coalesce(x.held, x.error_code), count(*),
-    min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text)
-FROM (SELECT h.name, l.*, CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END WHEN l.state = 'L' AND l.due_us <= ?20 THEN h.code END AS held
-    FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination WHERE ?1 IS NULL OR l.tenant_id = ?1) x
-WHERE x.state = 'X' OR x.held IS NOT NULL OR ((x.attempts > 0 OR x.failed_us IS NOT NULL) AND (x.state = 'R' OR x.due_us <= ?20))
+    min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text),
+    count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
+    CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
+    min(x.failing_since_us) FILTER (WHERE x.attempts > 0), min(x.due_us) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
+FROM (SELECT h.name, l.*, CASE WHEN l.state = 'X' THEN NULL WHEN l.due_us >= 253402214400000000 THEN l.error_code
+            ELSE coalesce(h.stop, (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id), h.code) END AS held,
+        CASE WHEN l.failed_us IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+    FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination
+    WHERE ?1 IS NULL OR l.tenant_id = ?1 LIMIT -1) x -- the limit keeps each subquery to one run
+WHERE x.state = 'X' OR x.failed_us IS NOT NULL OR x.held IN ('BREAKER_OPEN', 'ENDPOINT_GONE')
+    OR ((x.held IS NOT NULL OR x.attempts > 0) AND (x.state = 'R' OR x.due_us <= ?20))
 GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
 
 -- name: tenants
@@ -222,9 +231,44 @@ GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
 SELECT l.tenant_id, d.name, count(*), sum(l.state = 'X'), sum(l.state = 'L' AND l.due_us > ?20),
     sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s)
         THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
-        ELSE max(a.last_sequence - l.head_sequence + 1, 0) END)
+        ELSE max(a.last_sequence - l.head_sequence + 1, 0) END),
+    sum(l.state <> 'X' AND (l.attempts > 0 OR l.failed_us IS NOT NULL) AND l.due_us < 253402214400000000),
+    EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination AND p.tenant_id = l.tenant_id)
 FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE ?1 IS NULL OR l.tenant_id = ?1 GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
+
+-- name: tenant_states
+-- No locks. Reads these tenants' lanes by outbox_lane_due, and the head of each that has failed.
+WITH chosen AS MATERIALIZED (
+    SELECT k.destination, k.tenant_id, t.state, t.failures, t.failing_since_us, t.opened_us, t.probe_us, t.retry_us, t.error_code, p.paused_us, p.user_name, p.reason
+    FROM (SELECT destination, tenant_id FROM {{p}}outbox_failing_tenant UNION SELECT destination, tenant_id FROM {{p}}outbox_tenant_pause) k
+    LEFT JOIN {{p}}outbox_failing_tenant t USING (destination, tenant_id) LEFT JOIN {{p}}outbox_tenant_pause p USING (destination, tenant_id)
+    WHERE ?1 IS NULL OR k.tenant_id = ?1 ORDER BY p.paused_us NULLS LAST, t.opened_us NULLS LAST, 2, 1 LIMIT ?2)
+SELECT x.tenant_id, d.name, coalesce(x.state, 'passing'), count(x.aggregate_id), coalesce(x.failures, 0), x.failing_since_us, iif(x.opened_us, x.probe_us, NULL),
+    iif(x.retry_us > ?20, x.retry_us, NULL), x.error_code, min(x.error_text), CASE WHEN min(x.message_type) = max(x.message_type) THEN min(x.message_type) END,
+    x.paused_us, x.user_name, x.reason
+FROM (SELECT c.*, l.aggregate_id, iif(l.error_code = c.error_code, l.error_text, NULL) AS error_text,
+        CASE WHEN l.failed_us IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
+                AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
+    FROM chosen c LEFT JOIN {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due ON l.destination = c.destination AND l.tenant_id = c.tenant_id AND l.state <> 'X') x
+JOIN {{p}}outbox_destination d ON d.destination = x.destination
+GROUP BY x.destination, x.tenant_id ORDER BY x.paused_us NULLS LAST, x.opened_us NULLS LAST, x.tenant_id, x.destination;
+
+-- name: tenant_set_paused
+-- Needs the write transaction. Index: the primary keys.
+INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason)
+SELECT ?20, CASE WHEN ?3 THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name || ' for tenant ' || ?1, ?4, ?5
+FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name)
+    AND ?3 <> EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = d.destination AND p.tenant_id = ?1) ORDER BY d.destination;
+SELECT changes(), EXISTS (SELECT 1 FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1) FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name) LIMIT 1;
+INSERT OR IGNORE INTO {{p}}outbox_tenant_pause (destination, tenant_id, paused_us, user_name, reason)
+SELECT d.destination, ?1, ?20, ?4, ?5 FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name) AND ?3;
+DELETE FROM {{p}}outbox_tenant_pause WHERE NOT ?3 AND tenant_id = ?1 AND destination IN (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = coalesce(?2, d.name));
+
+-- name: outages
+-- No locks. Reads the tenants' breakers at each destination whose own is open.
+SELECT u.name, u.only_tenant, min(f.probe_us), CASE WHEN min(coalesce(f.retry_us, 0)) > ?20 THEN min(f.retry_us) END
+FROM {{p}}outbox_outage u LEFT JOIN {{p}}outbox_failing_tenant f ON f.destination = u.destination GROUP BY u.name;
 
 -- name: needed_release
 -- No locks. Index: the primary key.

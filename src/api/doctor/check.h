@@ -15,16 +15,23 @@ typedef struct trilha_doctor {
   trilha *log;                 /* open during the log's checks */
   trilha_outbox *outbox;       /* open during an outbox's checks */
   const trilha_doctor_outbox *where;
-  const trilha_instances *instances; /* NULL: not known */
-  trilha_buffer fix;                 /* of the next finding */
-  trilha_finding_about about;        /* likewise */
-  size_t reported;                   /* findings of the running check; raise it to report nothing at all */
+  const trilha_instances *instances;   /* NULL: not known */
+  trilha_buffer fix;                   /* of the next finding */
+  trilha_finding_about about;          /* likewise */
+  trilha_buffer evidence, evidence_pt; /* likewise */
+  size_t reported;                     /* findings of the running check; raise it to report nothing at all */
 } trilha_doctor;
 
 /* Reports a finding of the running check, with the fix and the details that were set since the last one. A check that
- * reports nothing has passed. */
+ * reports nothing has passed.
+ *
+ * The first sentence of each format is the headline, and the last is the action. "{one|many}" in a format is chosen by
+ * about.count. */
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...)
     TRILHA_PRINTF(3, 5) TRILHA_PRINTF(4, 5);
+/* Adds a sentence, without its full stop, that follows the headline of the next finding. */
+void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4)
+    TRILHA_PRINTF(3, 4);
 /* Reports a failed call: skipped if the role may not make it, otherwise a problem. Sets a fix unless one is set. */
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
 /* The same for a call whose visitor may have run out of memory, which leaves `error` empty. */

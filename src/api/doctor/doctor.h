@@ -32,7 +32,9 @@ enum {
   TRILHA_ACTION_RESUME_CONSUMER = 1 << 6,
   TRILHA_ACTION_RETRY_DEAD_LETTERS = 1 << 7,
   TRILHA_ACTION_DISMISS_DEAD_LETTERS = 1 << 8,
-  TRILHA_ACTION_RETIRE_CONSUMER = 1 << 9
+  TRILHA_ACTION_RETIRE_CONSUMER = 1 << 9,
+  TRILHA_ACTION_PAUSE_TENANT = 1 << 10,
+  TRILHA_ACTION_RESUME_TENANT = 1 << 11
 };
 
 /* What programs read of a finding. Every text may be absent. */
@@ -41,8 +43,8 @@ typedef struct trilha_finding_about {
   trilha_text code;  /* an error code */
   trilha_text cause; /* as the other side gave it; may name hosts and paths */
   trilha_text source, destination, tenant, colonia, instance, part;
-  trilha_text since;
-  int64_t count; /* of lanes, events or cursors; 0: none is counted */
+  trilha_text since, next_at; /* next_at: of the next try */
+  int64_t count;              /* of lanes, events or cursors; 0: none is counted */
   unsigned actions;
   bool is_unknown; /* the check could not run; the level says how much that matters */
 } trilha_finding_about;
@@ -56,6 +58,7 @@ typedef struct trilha_finding {
   const char *fix;     /* a shell command; NULL: nothing to do */
   const char *text_pt; /* may be NULL */
   trilha_finding_about about;
+  const char *headline, *headline_pt; /* the first sentence of each text; NULL: all of it */
 } trilha_finding;
 
 /* --- what is declared ----------------------------------------------------------------------------------------- */

@@ -6,17 +6,55 @@
 
 static void forget_details(trilha_doctor *d) {
   trilha_buffer_clear(&d->fix);
+  trilha_buffer_done(&d->evidence);
+  trilha_buffer_done(&d->evidence_pt);
+  d->evidence = d->evidence_pt = (trilha_buffer){0};
   d->about = (trilha_finding_about){0};
 }
 
-void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
-  TRILHA_BUFFER_SCOPED english = {0}, portuguese = {0};
+/* Prints the first `size` bytes of a format, with its singular or plural forms. */
+static void add_inflected(trilha_buffer *out, const char *format, size_t size, bool plural, va_list arguments) {
+  TRILHA_BUFFER_SCOPED chosen = {0};
+  enum { BOTH, SINGULAR, PLURAL } form = BOTH;
+  for (const char *at = format; at < format + size; at++) {
+    if (*at == "{|}"[form])
+      form = (form + 1) % (PLURAL + 1);
+    else if (form == BOTH || (form == PLURAL) == plural)
+      trilha_buffer_add_char(&chosen, *at);
+  }
+  va_list copy;
+  va_copy(copy, arguments);
+  if (chosen.failed == TRILHA_OK) trilha_buffer_add_arguments(out, trilha_buffer_text(&chosen).data, copy);
+  va_end(copy);
+}
+
+/* The headline ends where its format does, so no full stop in a user's text can end it. */
+static void compose(trilha_buffer *headline, trilha_buffer *text, const trilha_buffer *evidence, const char *format,
+                    bool plural, va_list arguments) {
+  TRILHA_BUFFER_SCOPED whole = {0};
+  const char *stop = strstr(format, ". ");
+  add_inflected(headline, format, stop == NULL ? strlen(format) : (size_t)(stop - format), plural, arguments);
+  add_inflected(&whole, format, strlen(format), plural, arguments);
+  trilha_buffer_add_format(text, "%s%s%s", trilha_buffer_text(headline).data, trilha_buffer_text(evidence).data,
+                           whole.size > headline->size ? trilha_buffer_text(&whole).data + headline->size : "");
+}
+
+void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ...) {
   va_list arguments;
   va_start(arguments, pt);
-  trilha_buffer_add_arguments(&english, en, arguments);
+  trilha_buffer_add_string(&d->evidence, ". ");
+  add_inflected(&d->evidence, en, strlen(en), d->about.count != 1, arguments);
+  trilha_buffer_add_string(&d->evidence_pt, ". ");
+  add_inflected(&d->evidence_pt, pt, strlen(pt), d->about.count != 1, arguments);
   va_end(arguments);
+}
+
+void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
+  TRILHA_BUFFER_SCOPED english = {0}, portuguese = {0}, headline = {0}, headline_pt = {0};
+  va_list arguments;
   va_start(arguments, pt);
-  trilha_buffer_add_arguments(&portuguese, pt, arguments);
+  compose(&headline, &english, &d->evidence, en, d->about.count != 1, arguments);
+  compose(&headline_pt, &portuguese, &d->evidence_pt, pt, d->about.count != 1, arguments);
   va_end(arguments);
   trilha_finding finding = {.level = level,
                             .check = d->check,
@@ -24,7 +62,9 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
                             .text = trilha_buffer_text(d->options->portuguese ? &portuguese : &english).data,
                             .fix = d->fix.size == 0 ? NULL : trilha_buffer_text(&d->fix).data,
                             .text_pt = trilha_buffer_text(&portuguese).data,
-                            .about = d->about};
+                            .about = d->about,
+                            .headline = trilha_buffer_text(d->options->portuguese ? &headline_pt : &headline).data,
+                            .headline_pt = trilha_buffer_text(&headline_pt).data};
   if (d->where != NULL) finding.about.source = trilha_text_of(d->where->name);
   finding.about.is_unknown |= level == TRILHA_FINDING_SKIPPED;
   d->options->visit(d->options->user, &finding);

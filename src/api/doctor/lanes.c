@@ -1,18 +1,26 @@
-/* doctor/lanes: the check of an outbox's blocked and late lanes, each with the destination's last error. */
+/* doctor/lanes: the check of an outbox's blocked and late lanes, each with its last error and its tenant. */
 #include "base/arena.h"
 #include "base/clock.h"
 #include "doctor/check.h"
 #include "trilha/breaker.h"
+#include "trilha/browse.h"
 #include "trilha/outbox_browse.h"
 
-enum { LATE_S = 300 };
+enum {
+  LATE_S = 300,
+  FAILING_S = 240,   /* a message that has failed for this long is a problem */
+  TENANTS_NAMED = 10 /* failing tenants with a finding of their own, at each destination */
+};
 
 typedef struct destination {
   trilha_text name, head_at;
-  int64_t sendable;  /* lanes that no dead letter blocks */
-  bool is_explained; /* a finding gives the reason why its lanes wait */
-  bool is_stopped;   /* by a pause or a restore */
-  bool is_down;      /* its breaker was reported */
+  int64_t sendable;            /* lanes that no dead letter blocks */
+  bool is_explained;           /* a finding gives the reason why its lanes wait */
+  bool is_stopped;             /* by a pause or a restore */
+  bool is_down;                /* its breaker is open, and not because of a single tenant */
+  trilha_finding_about outage; /* what that breaker says */
+  int64_t tenants_named;       /* failing ones that have a finding */
+  int64_t tenants_failing;
 } destination;
 
 typedef struct survey {
@@ -48,40 +56,176 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   return s->items[s->count - 1].name.data == NULL ? TRILHA_NO_MEMORY : TRILHA_OK;
 }
 
+static int64_t age_s(trilha_text time) {
+  int64_t us = 0;
+  return time.data != NULL && trilha_timestamp_parse(time, &us) ? (trilha_clock_wall_us() - us) / 1000000 : 0;
+}
+
+/* --- wording -------------------------------------------------------------------------------------------------- */
+
 static void fix_for(trilha_doctor *d, const char *subcommand) {
   trilha_doctor_fix(d, subcommand);
   trilha_doctor_fix_option(d, "destination", d->about.destination);
 }
 
-static void report_outage(trilha_doctor *d) {
-  d->about.kind = "breaker_open";
-  d->about.actions = d->about.tenant.data == NULL ? TRILHA_ACTION_PROBE : 0;
-  fix_for(d, "outbox probe");
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "%.*s keeps failing with %.*s; lanes held: %lld. An outage ends by itself, but a refused "
-                       "credential or address does not. Repair the destination or its settings; a probe then resumes "
-                       "delivery",
-                       "%.*s continua falhando com %.*s; faixas retidas: %lld. Uma queda passa sozinha, mas uma "
-                       "credencial ou um endereço recusado não. Repare o destino ou sua configuração; uma sondagem "
-                       "então retoma a entrega",
-                       TEXT_ARGUMENTS(d->about.destination), TEXT_ARGUMENTS(d->about.code), (long long)d->about.count);
+static void fix_for_tenant(trilha_doctor *d, const char *subcommand) {
+  fix_for(d, subcommand);
+  if (d->about.tenant.data != NULL) trilha_doctor_fix_option(d, "tenant", d->about.tenant);
 }
 
-/* From the breaker and not from the held lanes, because a probe takes its lane out of these. */
-static trilha_status check_breaker(void *user, const trilha_outbox_breaker *breaker) {
+/* A webhook's HTTP status, or else the error code. */
+static trilha_text brief_cause(const trilha_finding_about *about) {
+  static const char prefix[] = "the receiver answered ";
+  const size_t at = sizeof prefix - 1;
+  const trilha_text cause = about->cause;
+  if (cause.size >= at + 3 && memcmp(cause.data, prefix, at) == 0 && cause.data[at] >= '1' && cause.data[at] <= '9')
+    return (trilha_text){cause.data + at, 3};
+  return about->code.data == NULL ? TRILHA_TEXT("LEASE_EXPIRED") : about->code;
+}
+
+static void add_type(trilha_doctor *d, trilha_text type) {
+  if (type.data != NULL)
+    trilha_doctor_evidence(d, "{Its type is|All that failed are} `%.*s`",
+                           "{Seu tipo é|Todas as que falharam são} `%.*s`", TEXT_ARGUMENTS(type));
+}
+
+static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
+  if (group->tenant_id.data == NULL)
+    trilha_doctor_evidence(d, "They belong to %lld tenants", "Elas são de %lld tenants", (long long)group->tenants);
+  else if (group->lanes == 1)
+    trilha_doctor_evidence(d, "It is %.*s's", "Ela é de %.*s", TEXT_ARGUMENTS(group->tenant_id));
+  else
+    trilha_doctor_evidence(d, "All %lld are %.*s's", "Todas as %lld são de %.*s", (long long)group->lanes,
+                           TEXT_ARGUMENTS(group->tenant_id));
+  add_type(d, group->message_type);
+}
+
+static void add_next_try(trilha_doctor *d) {
+  if (d->about.next_at.data == NULL) return;
+  const long long wait_s = -age_s(d->about.next_at);
+  if (wait_s > 0)
+    trilha_doctor_evidence(d, "The next try is at %.19sZ, in %lld s", "A próxima tentativa é às %.19sZ, em %lld s",
+                           d->about.next_at.data, wait_s);
+  else
+    trilha_doctor_evidence(d, "The next try is due now", "A próxima tentativa é agora");
+}
+
+static void add_waiting(trilha_doctor *d) {
+  trilha_doctor_evidence(d, "%lld {lane waits|lanes wait} without using attempts",
+                         "%lld {faixa espera|faixas esperam} sem gastar tentativas", (long long)d->about.count);
+}
+
+/* --- outages and pauses --------------------------------------------------------------------------------------- */
+
+static trilha_text keep(survey *s, trilha_text text) {
+  return text.data == NULL ? text : trilha_text_of(trilha_arena_copy(&s->arena, text));
+}
+
+static trilha_status note_breaker(void *user, const trilha_outbox_breaker *breaker) {
   survey *s = user;
   destination *to = find(s, breaker->destination);
-  if (!breaker->open || to->sendable == 0 || to->is_stopped) return TRILHA_OK;
-  to->is_down = to->is_explained = true;
-  s->d->about = (trilha_finding_about){
-      .code = breaker->error_code.data == NULL ? TRILHA_TEXT("BREAKER_OPEN") : breaker->error_code,
-      .cause = breaker->error_text,
-      .destination = breaker->destination,
-      .since = breaker->failing_since,
-      .count = to->sendable};
-  report_outage(s->d);
+  if (!breaker->open || breaker->only_tenant.data != NULL || to->sendable == 0 || to->is_stopped) return TRILHA_OK;
+  to->is_down = true;
+  to->outage = (trilha_finding_about){.code = keep(s, breaker->error_code),
+                                      .cause = keep(s, breaker->error_text),
+                                      .since = keep(s, breaker->failing_since),
+                                      .next_at = keep(s, breaker->probe_at)};
   return TRILHA_OK;
 }
+
+static void report_outage(trilha_doctor *d, const trilha_outbox_blocked_group *group, const destination *to) {
+  const bool is_gone = trilha_text_is(group->code, "ENDPOINT_GONE");
+  d->about.kind = is_gone ? "lanes_held" : "breaker_open";
+  d->about.actions = d->about.tenant.data == NULL ? TRILHA_ACTION_PROBE : 0;
+  d->about.next_at = to->outage.next_at;
+  if (!is_gone && to->outage.code.data != NULL) {
+    d->about.code = to->outage.code;
+    d->about.cause = to->outage.cause;
+    d->about.since = to->outage.since;
+  }
+  add_waiting(d);
+  add_whose(d, group);
+  add_next_try(d);
+  fix_for(d, "outbox probe");
+  if (is_gone)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "%.*s answered 410 (ENDPOINT_GONE). Restore the endpoint, or correct its address",
+                         "%.*s respondeu 410 (ENDPOINT_GONE). Restaure o endpoint ou corrija o endereço",
+                         TEXT_ARGUMENTS(group->destination));
+  else
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%.*s keeps failing (%.*s). Repair the destination or its settings: delivery then resumes by itself",
+        "%.*s continua falhando (%.*s). Repare o destino ou sua configuração: a entrega então volta sozinha",
+        TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
+}
+
+static void report_paused_tenant(const survey *s, const trilha_outbox_tenant_state *t) {
+  trilha_doctor *d = s->d;
+  d->about = (trilha_finding_about){.kind = "tenant_paused",
+                                    .code = TRILHA_TEXT("TENANT_PAUSED"),
+                                    .destination = t->destination,
+                                    .tenant = t->tenant_id,
+                                    .since = t->paused_at,
+                                    .count = t->lanes,
+                                    .actions = s->tenant.data == NULL ? TRILHA_ACTION_RESUME_TENANT : 0};
+  add_waiting(d);
+  fix_for_tenant(d, "outbox resume --reason 'pause is over'");
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING, "tenant %.*s is paused at %.*s. Resume it when the pause is over",
+                       "o tenant %.*s está pausado em %.*s. Retome-o quando a pausa terminar",
+                       TEXT_ARGUMENTS(t->tenant_id), TEXT_ARGUMENTS(t->destination));
+}
+
+static void report_failing_tenant(trilha_doctor *d, const trilha_outbox_tenant_state *t) {
+  d->about = (trilha_finding_about){.kind = "tenant_failing",
+                                    .code = t->error_code,
+                                    .cause = t->error_text,
+                                    .destination = t->destination,
+                                    .tenant = t->tenant_id,
+                                    .since = t->failing_since,
+                                    .next_at = t->probe_at,
+                                    .count = t->lanes,
+                                    .actions = TRILHA_ACTION_PROBE | TRILHA_ACTION_PAUSE_TENANT};
+  add_waiting(d);
+  add_type(d, t->message_type);
+  add_next_try(d);
+  fix_for_tenant(d, "outbox lanes");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "tenant %.*s keeps failing at %.*s (%.*s). Other tenants are not held. Find out why the "
+                       "receiver rejects this one: delivery resumes by itself",
+                       "o tenant %.*s continua falhando em %.*s (%.*s). Os outros tenants não são retidos. Descubra "
+                       "por que o receptor rejeita este: a entrega volta sozinha",
+                       TEXT_ARGUMENTS(t->tenant_id), TEXT_ARGUMENTS(t->destination),
+                       TEXT_ARGUMENTS(brief_cause(&d->about)));
+}
+
+static trilha_status check_tenant(void *user, const trilha_outbox_tenant_state *t) {
+  survey *s = user;
+  destination *to = find(s, t->destination);
+  if (t->paused_at.data != NULL) {
+    report_paused_tenant(s, t);
+  } else if (s->tenant.data != NULL && s->count < TRILHA_OUTBOX_DESTINATIONS_MAX) {
+    s->items[s->count++] = (destination){.name = keep(s, t->destination), .outage.next_at = keep(s, t->probe_at)};
+  } else if (!trilha_text_is(t->breaker, "failing") && !to->is_down && !to->is_stopped &&
+             to->tenants_named < TENANTS_NAMED) {
+    to->tenants_named++;
+    report_failing_tenant(s->d, t);
+  }
+  return TRILHA_OK;
+}
+
+static void check_unnamed_tenants(trilha_doctor *d, const destination *to) {
+  if (to->tenants_named < TENANTS_NAMED || to->tenants_failing <= TENANTS_NAMED) return;
+  d->about = (trilha_finding_about){
+      .kind = "tenant_failing", .destination = to->name, .count = to->tenants_failing - TENANTS_NAMED};
+  trilha_doctor_fix(d, "outbox breakers");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "%lld more {tenant keeps|tenants keep} failing at %.*s. List them with their errors",
+                       "mais %lld {tenant continua|tenants continuam} falhando em %.*s. Liste-os com seus erros",
+                       (long long)d->about.count, TEXT_ARGUMENTS(to->name));
+}
+
+/* --- blocked lanes -------------------------------------------------------------------------------------------- */
 
 static bool is_of_kafka(trilha_text code) {
   static const char prefix[] = "KAFKA_";
@@ -89,57 +233,64 @@ static bool is_of_kafka(trilha_text code) {
 }
 
 static void report_dead(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
-  const trilha_text code = group->code.data == NULL ? TRILHA_TEXT("LEASE_EXPIRED") : group->code;
+  const bool refused = mentions(group->code, "_REFUSED");
   d->about.kind = "lanes_dead";
   d->about.actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
-  fix_for(d, "outbox retry --reason 'cause fixed' --yes");
+  fix_for_tenant(d, "outbox retry --reason 'cause fixed' --yes");
   if (group->code.data != NULL) trilha_doctor_fix_option(d, "code", group->code);
-  if (d->about.tenant.data != NULL) trilha_doctor_fix_option(d, "tenant", d->about.tenant);
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "lanes to %.*s that a dead letter blocks: %lld. They failed with %.*s. Fix the cause and retry, "
-                       "or correct or discard the message",
-                       "faixas para %.*s bloqueadas por uma dead letter: %lld. Elas falharam com %.*s. Corrija a causa "
-                       "e tente de novo, ou corrija ou descarte a mensagem",
-                       TEXT_ARGUMENTS(group->destination), (long long)group->lanes, TEXT_ARGUMENTS(code));
+  add_whose(d, group);
+  trilha_doctor_evidence(d, "{This dead letter blocks its lane|These dead letters block their lanes}",
+                         "{Essa dead letter bloqueia sua faixa|Essas dead letters bloqueiam suas faixas}");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      refused
+          ? "%lld {message|messages} refused by %.*s (%.*s). Fix the cause and retry, or correct or discard {it|them}"
+          : "%lld {message|messages} could not be delivered to %.*s (%.*s). Fix the cause and retry",
+      refused ? "%lld {mensagem recusada|mensagens recusadas} por %.*s (%.*s). Corrija a causa e tente de novo, ou "
+                "corrija ou descarte {a mensagem|as mensagens}"
+              : "%lld {mensagem não foi entregue|mensagens não foram entregues} a %.*s (%.*s). Corrija a causa e tente "
+                "de novo",
+      (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
 
 /* A failing Kafka topic opens no breaker and uses up no attempts, so it never becomes another finding. */
 static void report_failing(trilha_doctor *d, const trilha_outbox_blocked_group *group, const destination *to) {
-  const trilha_text code = group->code.data == NULL ? TRILHA_TEXT("LEASE_EXPIRED") : group->code;
-  const bool of_topic = is_of_kafka(code);
+  const bool of_topic = is_of_kafka(group->code), lasts = of_topic || age_s(group->failing_since) >= FAILING_S;
   d->about.kind = of_topic ? "topic_failing" : "lanes_failing";
+  d->about.next_at = group->next_at;
+  if (group->failing_since.data != NULL) d->about.since = group->failing_since;
   if (of_topic && to->head_at.size > 0) d->about.since = to->head_at;
-  fix_for(d, "outbox lanes");
-  trilha_doctor_report(d, of_topic ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "lanes to %.*s that wait with %.*s: %lld. They are retried",
-                       "faixas para %.*s que esperam com %.*s: %lld. Elas são tentadas de novo",
-                       TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(code), (long long)group->lanes);
+  fix_for_tenant(d, "outbox lanes");
+  add_whose(d, group);
+  add_next_try(d);
+  trilha_doctor_report(
+      d, lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+      lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause: the retries go on"
+            : "%lld {message|messages} failed at %.*s (%.*s). Wait for the retry",
+      lasts ? "%lld {mensagem continua|mensagens continuam} falhando em %.*s (%.*s). Corrija a causa: as tentativas "
+              "continuam"
+            : "%lld {mensagem falhou|mensagens falharam} em %.*s (%.*s). Aguarde a nova tentativa",
+      (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
 
 static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
-  const trilha_text name = group->destination;
-  const long long lanes = group->lanes;
-  d->about.kind = "lanes_held";
-  fix_for(d, "outbox lanes");
+  add_waiting(d);
   if (trilha_text_is(group->code, "DESTINATION_PAUSED")) {
     d->about.kind = "destination_paused";
     d->about.cause = (trilha_text){0};
     d->about.actions = d->about.tenant.data == NULL ? TRILHA_ACTION_RESUME_DESTINATION : 0;
     fix_for(d, "outbox resume --reason 'pause is over'");
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%.*s is paused; lanes held: %lld (DESTINATION_PAUSED)",
-                         "%.*s está pausado; faixas retidas: %lld (DESTINATION_PAUSED)", TEXT_ARGUMENTS(name), lanes);
-  } else if (trilha_text_is(group->code, "ENDPOINT_GONE")) {
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%.*s answered 410; lanes held: %lld (ENDPOINT_GONE). Correct its address, then reload the "
-                         "service or restart its workers",
-                         "%.*s respondeu 410; faixas retidas: %lld (ENDPOINT_GONE). Corrija o endereço, e recarregue o "
-                         "serviço ou reinicie os workers",
-                         TEXT_ARGUMENTS(name), lanes);
-  } else {
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "lanes to %.*s that are held and not sent: %lld (%.*s)",
-                         "faixas para %.*s retidas e não enviadas: %lld (%.*s)", TEXT_ARGUMENTS(name), lanes,
-                         TEXT_ARGUMENTS(group->code));
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING, "%.*s is paused (DESTINATION_PAUSED). Resume it when the pause is over",
+        "%.*s está pausado (DESTINATION_PAUSED). Retome-o quando a pausa terminar", TEXT_ARGUMENTS(group->destination));
+    return;
   }
+  d->about.kind = "lanes_held";
+  fix_for_tenant(d, "outbox lanes");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "messages to %.*s are held (%.*s). List the lanes to see what ends the hold",
+                       "mensagens para %.*s estão retidas (%.*s). Liste as faixas para ver o que encerra a retenção",
+                       TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(group->code));
 }
 
 static trilha_status check_group(void *user, const trilha_outbox_blocked_group *group) {
@@ -147,9 +298,12 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
   trilha_doctor *d = s->d;
   destination *to = find(s, group->destination);
   const bool is_dead = trilha_text_is(group->state, "dead"), is_held = trilha_text_is(group->state, "held");
-  const bool by_breaker = is_held && trilha_text_is(group->code, "BREAKER_OPEN");
+  const bool is_outage =
+      is_held && (trilha_text_is(group->code, "BREAKER_OPEN") || trilha_text_is(group->code, "ENDPOINT_GONE"));
   to->is_explained = true;
-  if (to->is_down && (by_breaker || (!is_dead && !is_held))) return TRILHA_OK;
+  if (is_outage) to->tenants_failing += group->tenants;
+  if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED")))
+    return TRILHA_OK;
   if (s->tenant.data == NULL && trilha_text_is(group->code, "DISPATCH_HELD")) return TRILHA_OK; /* see the restore */
   d->about = (trilha_finding_about){.code = group->code,
                                     .cause = group->error_text,
@@ -159,8 +313,8 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
                                     .count = group->lanes};
   if (is_dead)
     report_dead(d, group);
-  else if (by_breaker)
-    report_outage(d);
+  else if (is_outage)
+    report_outage(d, group, to);
   else if (is_held)
     report_held(d, group);
   else
@@ -169,17 +323,15 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
 }
 
 static void check_late(trilha_doctor *d, const destination *to) {
-  int64_t head_us = 0;
-  if (to->is_explained || !trilha_timestamp_parse(to->head_at, &head_us)) return;
-  const long long age_s = (trilha_clock_wall_us() - head_us) / 1000000;
-  if (age_s < LATE_S) return;
+  const long long waited_s = age_s(to->head_at);
+  if (to->is_explained || waited_s < LATE_S) return;
   d->about = (trilha_finding_about){
       .kind = "backlog_late", .destination = to->name, .since = to->head_at, .count = to->sendable};
   fix_for(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "the oldest message to %.*s has waited for %lld s. Add workers, or speed up the destination",
                        "a mensagem mais antiga para %.*s espera há %lld s. Adicione workers ou acelere o destino",
-                       TEXT_ARGUMENTS(to->name), age_s);
+                       TEXT_ARGUMENTS(to->name), waited_s);
 }
 
 void trilha_doctor_lanes(trilha_doctor *d) {
@@ -188,16 +340,23 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
   if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
   if (status == TRILHA_OK) trilha_doctor_delayed(d);
-  if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, check_breaker, &s, &error);
+  if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, note_breaker, &s, &error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_tenant_states(d->outbox, s.tenant, TRILHA_BROWSE_ROWS_MAX, check_tenant, &s, &error);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
-  for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) check_late(d, &s.items[i]);
+  for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {
+    check_unnamed_tenants(d, &s.items[i]);
+    check_late(d, &s.items[i]);
+  }
   trilha_arena_done(&s.arena);
 }
 
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant) {
   survey s = {.d = d, .tenant = tenant};
   trilha_error error = {0};
-  if (trilha_outbox_blocked(d->outbox, tenant, check_group, &s, &error) != TRILHA_OK)
+  if (trilha_outbox_tenant_states(d->outbox, tenant, 0, check_tenant, &s, &error) != TRILHA_OK ||
+      trilha_outbox_blocked(d->outbox, tenant, check_group, &s, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);
+  trilha_arena_done(&s.arena);
 }

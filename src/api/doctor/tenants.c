@@ -2,8 +2,8 @@
 #include "doctor/picture.h"
 
 static bool is_about_lanes(const trilha_finding *finding) {
-  static const char *const kinds[] = {"lanes_dead",    "lanes_failing", "lanes_held",
-                                      "topic_failing", "breaker_open",  "destination_paused"};
+  static const char *const kinds[] = {"lanes_dead",   "lanes_failing",      "lanes_held",     "topic_failing",
+                                      "breaker_open", "destination_paused", "tenant_failing", "tenant_paused"};
   for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
     if (trilha_finding_is(finding, kinds[i])) return true;
   return false;

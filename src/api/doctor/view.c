@@ -47,7 +47,9 @@ static const struct {
                {"resume_consumer", "consumers/C/resume"},
                {"retry_dead_letters", "dead-letters/retry"},
                {"dismiss_dead_letters", "dead-letters/dismiss"},
-               {"retire_consumer", "consumers/C/retire"}};
+               {"retire_consumer", "consumers/C/retire"},
+               {"pause_tenant", "outbox/S/tenants/pause"},
+               {"resume_tenant", "outbox/S/tenants/resume"}};
 
 static void view_action(trilha_buffer *out, const trilha_finding_about *about, size_t action) {
   static const char marks[] = "SDCI";
@@ -67,10 +69,14 @@ static void view_action(trilha_buffer *out, const trilha_finding_about *about, s
 
 void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
   const trilha_finding_about *about = &finding->about;
+  const bool portuguese = style.portuguese && finding->text_pt != NULL;
+  const char *text = portuguese ? finding->text_pt : finding->text;
+  const char *headline = portuguese ? finding->headline_pt : finding->headline;
   trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
   trilha_view_string(out, "subject", finding->subject);
   trilha_view_string(out, "check", finding->check);
-  trilha_view_string(out, "text", style.portuguese && finding->text_pt != NULL ? finding->text_pt : finding->text);
+  trilha_view_string(out, "headline", headline == NULL ? text : headline);
+  trilha_view_string(out, "text", text);
   trilha_view_string(out, "fix", finding->fix);
   trilha_view_string(out, "state",
                      about->is_unknown                          ? "unknown"
@@ -86,6 +92,7 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
   trilha_view_text(out, "instance", about->instance);
   trilha_view_text(out, "part", about->part);
   trilha_view_text(out, "since", about->since);
+  trilha_view_text(out, "next_at", about->next_at);
   trilha_view_optional(out, "count", about->count, 1);
   trilha_view_open_array(out, "actions");
   for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)

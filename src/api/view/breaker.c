@@ -11,6 +11,24 @@ void trilha_view_breaker(trilha_buffer *out, const trilha_outbox_breaker *breake
   trilha_view_text(out, "retry_at", breaker->retry_at);
   trilha_view_text(out, "error_code", breaker->error_code);
   trilha_view_text(out, "error_text", breaker->error_text);
+  trilha_view_text(out, "only_tenant", breaker->only_tenant);
+}
+
+void trilha_view_tenant_state(trilha_buffer *out, const trilha_outbox_tenant_state *state) {
+  trilha_view_text(out, "tenant_id", state->tenant_id);
+  trilha_view_text(out, "destination", state->destination);
+  trilha_view_text(out, "breaker", state->breaker);
+  trilha_view_number(out, "lanes", state->lanes);
+  trilha_view_number(out, "failures", state->failures);
+  trilha_view_text(out, "failing_since", state->failing_since);
+  trilha_view_text(out, "probe_at", state->probe_at);
+  trilha_view_text(out, "retry_at", state->retry_at);
+  trilha_view_text(out, "error_code", state->error_code);
+  trilha_view_text(out, "error_text", state->error_text);
+  trilha_view_text(out, "message_type", state->message_type);
+  trilha_view_text(out, "paused_at", state->paused_at);
+  trilha_view_text(out, "paused_by", state->paused_by);
+  trilha_view_text(out, "pause_reason", state->pause_reason);
 }
 
 void trilha_view_probe(trilha_buffer *out, trilha_text destination, bool asked) {

@@ -40,6 +40,11 @@ void trilha_view_pause_change(trilha_buffer *out, trilha_text name, bool paused,
   trilha_view_bool(out, "changed", changed);
 }
 
+void trilha_view_tenant_pause_change(trilha_buffer *out, trilha_text tenant, bool paused, bool changed, bool known) {
+  trilha_view_pause_change(out, tenant, paused, changed);
+  trilha_view_bool(out, "known", known);
+}
+
 void trilha_view_cursor_move(trilha_buffer *out, trilha_text colonia, trilha_text tipo, int64_t after,
                              const trilha_cursor_preview *preview, bool dry_run) {
   trilha_view_text(out, "colonia", colonia);
@@ -80,6 +85,7 @@ void trilha_view_blocked_group(trilha_buffer *out, const trilha_outbox_blocked_g
   trilha_view_number(out, "lanes", group->lanes);
   trilha_view_text(out, "since", group->since);
   trilha_view_text(out, "error_text", group->error_text);
+  trilha_view_text(out, "next_at", group->next_at);
 }
 
 void trilha_view_tenant(trilha_buffer *out, const trilha_outbox_tenant *tenant, int64_t quota) {
@@ -90,6 +96,8 @@ void trilha_view_tenant(trilha_buffer *out, const trilha_outbox_tenant *tenant, 
   trilha_view_number(out, "leased", tenant->leased);
   trilha_view_number(out, "backlog", tenant->backlog);
   trilha_view_optional(out, "quota", quota, 0);
+  trilha_view_number(out, "failing", tenant->failing);
+  trilha_view_bool(out, "paused", tenant->paused);
 }
 
 void trilha_view_message_summary(trilha_buffer *out, const trilha_outbox_message_summary *message) {

@@ -1,15 +1,45 @@
 /* outbox/breaker: the public API of destinations' circuit breakers. */
 #include "trilha/breaker.h"
 
+#include "base/arena.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
 
+enum { DESTINATION, ONLY_TENANT, PROBE_AT, RETRY_AT, OUTAGE_COLUMNS };
+
 typedef struct breaker_visitor {
   trilha_outbox_breaker_visit visit;
   void *user;
+  trilha_arena arena;
+  trilha_text outages[TRILHA_OUTBOX_DESTINATIONS_MAX][OUTAGE_COLUMNS];
+  size_t outage_count;
 } breaker_visitor;
+
+static trilha_status keep_outage(void *user, const trilha_cell *row, trilha_error *err) {
+  breaker_visitor *v = user;
+  if (v->outage_count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
+  trilha_text *kept = v->outages[v->outage_count++];
+  for (size_t i = 0; i < OUTAGE_COLUMNS; i++) {
+    if (row[i].is_null) continue;
+    kept[i] = trilha_text_of(trilha_arena_copy(&v->arena, row[i].text));
+    if (kept[i].data == NULL) return trilha_error_no_memory(err);
+  }
+  return TRILHA_OK;
+}
+
+/* Unless the whole destination is held, the times of its probes are on its tenants' breakers. */
+static void add_tenants(const breaker_visitor *v, trilha_outbox_breaker *breaker) {
+  for (size_t i = 0; i < v->outage_count; i++) {
+    const trilha_text *outage = v->outages[i];
+    if (!trilha_text_equal(outage[DESTINATION], breaker->destination)) continue;
+    breaker->only_tenant = outage[ONLY_TENANT];
+    if (breaker->only_tenant.data != NULL) return;
+    breaker->probe_at = outage[PROBE_AT];
+    breaker->retry_at = outage[RETRY_AT];
+  }
+}
 
 static trilha_text time_text(int64_t us, char out[TRILHA_TIMESTAMP_SIZE]) {
   if (us == 0) return (trilha_text){0};
@@ -21,16 +51,17 @@ static trilha_status visit_stored(void *user, trilha_text destination, const tri
   const breaker_visitor *visitor = user;
   char times[4][TRILHA_TIMESTAMP_SIZE];
   bool has_error = b->failing_since_us != 0 && b->code[0] != '\0';
-  const trilha_outbox_breaker breaker = {.size = sizeof breaker,
-                                         .destination = destination,
-                                         .open = b->opened_us != 0,
-                                         .failures = b->failures,
-                                         .failing_since = time_text(b->failing_since_us, times[0]),
-                                         .opened_at = time_text(b->opened_us, times[1]),
-                                         .probe_at = time_text(b->probe_us, times[2]),
-                                         .retry_at = time_text(b->retry_us > b->now_us ? b->retry_us : 0, times[3]),
-                                         .error_code = has_error ? trilha_text_of(b->code) : (trilha_text){0},
-                                         .error_text = has_error ? trilha_text_of(b->text) : (trilha_text){0}};
+  trilha_outbox_breaker breaker = {.size = sizeof breaker,
+                                   .destination = destination,
+                                   .open = b->opened_us != 0,
+                                   .failures = b->failures,
+                                   .failing_since = time_text(b->failing_since_us, times[0]),
+                                   .opened_at = time_text(b->opened_us, times[1]),
+                                   .probe_at = time_text(b->probe_us, times[2]),
+                                   .retry_at = time_text(b->retry_us > b->now_us ? b->retry_us : 0, times[3]),
+                                   .error_code = has_error ? trilha_text_of(b->code) : (trilha_text){0},
+                                   .error_text = has_error ? trilha_text_of(b->text) : (trilha_text){0}};
+  if (breaker.open && b->probe_us == 0) add_tenants(visitor, &breaker);
   return visitor->visit(visitor->user, &breaker);
 }
 
@@ -38,7 +69,16 @@ trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_outbox_breake
                                      trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   breaker_visitor visitor = {visit, user};
-  return outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
+  const trilha_statement_call call = {TRILHA_STATEMENT_outages, NULL, 0, keep_outage, &visitor};
+  trilha_error own = {0};
+  trilha_status status = trilha_statement_on_outbox(outbox->store, &call, &own);
+  /* An outbox that is not upgraded has no breakers of tenants. */
+  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0)
+    status = outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
+  else
+    status = trilha_error_copy(error, &own);
+  trilha_arena_done(&visitor.arena);
+  return status;
 }
 
 trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destination, trilha_text user,

@@ -73,7 +73,8 @@ typedef struct group_visitor {
 static trilha_status visit_group(void *user, const trilha_cell *row, trilha_error *err) {
   const group_visitor *v = user;
   const trilha_outbox_blocked_group group = {sizeof group,  row[0].text, row[1].text, row[2].text,
-                                             row[3].number, row[4].text, row[5].text};
+                                             row[3].number, row[4].text, row[5].text, row[6].number,
+                                             row[7].text,   row[8].text, row[9].text, row[10].text};
   return v->visit(v->user, &group);
 }
 
@@ -92,8 +93,8 @@ typedef struct tenant_visitor {
 
 static trilha_status visit_tenant(void *user, const trilha_cell *row, trilha_error *err) {
   const tenant_visitor *v = user;
-  const trilha_outbox_tenant tenant = {sizeof tenant, row[0].text,   row[1].text,  row[2].number,
-                                       row[3].number, row[4].number, row[5].number};
+  const trilha_outbox_tenant tenant = {sizeof tenant, row[0].text,   row[1].text,   row[2].number,     row[3].number,
+                                       row[4].number, row[5].number, row[6].number, row[7].number != 0};
   return v->visit(v->user, &tenant);
 }
 
@@ -103,6 +104,27 @@ trilha_status trilha_outbox_tenants(trilha_outbox *outbox, trilha_text tenant_id
   const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_number(trilha_page_rows(limit))};
   tenant_visitor visitor = {visit, user};
   return run(outbox, TRILHA_STATEMENT_tenants, values, COUNT(values), visit_tenant, &visitor, error);
+}
+
+typedef struct state_visitor {
+  trilha_outbox_tenant_state_visit visit;
+  void *user;
+} state_visitor;
+
+static trilha_status visit_state(void *user, const trilha_cell *row, trilha_error *err) {
+  const state_visitor *v = user;
+  const trilha_outbox_tenant_state state = {sizeof state,  row[0].text,  row[1].text,  row[2].text,  row[3].number,
+                                            row[4].number, row[5].text,  row[6].text,  row[7].text,  row[8].text,
+                                            row[9].text,   row[10].text, row[11].text, row[12].text, row[13].text};
+  return v->visit(v->user, &state);
+}
+
+trilha_status trilha_outbox_tenant_states(trilha_outbox *outbox, trilha_text tenant_id, int64_t limit,
+                                          trilha_outbox_tenant_state_visit visit, void *user, trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
+  const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_number(trilha_page_rows(limit))};
+  state_visitor visitor = {visit, user};
+  return run(outbox, TRILHA_STATEMENT_tenant_states, values, COUNT(values), visit_state, &visitor, error);
 }
 
 /* *ret_id stays as it is if there is no such aggregate. */

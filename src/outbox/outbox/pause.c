@@ -1,9 +1,14 @@
-/* outbox/pause: the public API of paused destinations. */
+/* outbox/pause: the public API of paused destinations and tenants. */
 #include "trilha/pause.h"
 
 #include "base/error.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
+
+static trilha_status unknown_destination(trilha_error *error) {
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
+                          "this outbox has no such destination; `trilha outbox routes` lists them");
+}
 
 trilha_status trilha_outbox_set_paused(trilha_outbox *outbox, trilha_text destination, bool paused, trilha_text user,
                                        trilha_text reason, bool *ret_changed, trilha_error *error) {
@@ -17,10 +22,39 @@ trilha_status trilha_outbox_set_paused(trilha_outbox *outbox, trilha_text destin
   if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
   if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, &call, error);
   if (status != TRILHA_OK) return status;
-  if (changed < 0)
-    return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
-                            "this outbox has no such destination; `trilha outbox routes` lists them");
+  if (changed < 0) return unknown_destination(error);
   if (ret_changed != NULL) *ret_changed = changed > 0;
+  return TRILHA_OK;
+}
+
+typedef struct tenant_change {
+  bool found, changed, known;
+} tenant_change;
+
+static trilha_status keep_change(void *user, const trilha_cell *row, trilha_error *err) {
+  *(tenant_change *)user = (tenant_change){true, row[0].number > 0, row[1].number != 0};
+  return TRILHA_OK;
+}
+
+trilha_status trilha_outbox_set_tenant_paused(trilha_outbox *outbox, trilha_text tenant_id, trilha_text destination,
+                                              bool paused, trilha_text user, trilha_text reason, bool *ret_changed,
+                                              bool *ret_known, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  if (tenant_id.size == 0)
+    return trilha_error_set(error, TRILHA_USAGE, "TENANT_MISSING",
+                            "the tenant's name is empty: name the tenant to pause or resume");
+  const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_text(destination),
+                                 trilha_value_number(paused), trilha_value_text(user), trilha_value_text(reason)};
+  tenant_change change = {0};
+  const trilha_statement_call call = {TRILHA_STATEMENT_tenant_set_paused, values, sizeof values / sizeof values[0],
+                                      keep_change, &change};
+  trilha_status status = destination.data == NULL ? TRILHA_OK : trilha_outbox_check_destination(destination, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, &call, error);
+  if (status != TRILHA_OK) return status;
+  if (!change.found) return unknown_destination(error);
+  if (ret_changed != NULL) *ret_changed = change.changed;
+  if (ret_known != NULL) *ret_known = change.known;
   return TRILHA_OK;
 }
 

@@ -92,6 +92,7 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
       .destinations = trilha_text_of(relay->destinations),
       .threads = relay->options.workers,
       .tenant_quota = trilha_relay_quota_to_tell(relay),
+      .quota_per_thread = relay->quota_grows,
       .expected_ms = INT64_C(1) * BEATS_MISSED_MAX * TRILHA_RELAY_BEAT_MS + relay->options.timeout_ms,
       .since = untold(relay)};
   trilha_error why = {0};

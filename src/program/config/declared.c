@@ -65,6 +65,7 @@ static trilha_status take_destinations(trilha_config *config, const trilha_confi
     d->name = trilha_node_text(d->node, "name");
     d->types = trilha_node_words(d->node, "types", &d->type_count);
     d->credential = trilha_node_text(d->node, "service");
+    d->max_in_flight = trilha_node_number(d->node, "max_in_flight");
     status = take_transport(d, err);
     if (status == TRILHA_OK) status = check_sources(config, d, err);
   }

@@ -104,7 +104,7 @@ static void count_finding(census *c, const trilha_finding *f) {
     c->values[CURSOR] += f->about.count;
   else if (trilha_finding_is(f, "lanes_dead"))
     c->values[OUTBOX_DEAD] += f->about.count;
-  else if (trilha_finding_is(f, "breaker_open"))
+  else if (trilha_finding_is(f, "breaker_open") || trilha_finding_is(f, "tenant_failing"))
     c->values[OUTBOX_OUTAGE]++;
   else if (trilha_finding_is(f, "topic_failing"))
     c->topic_failing |= is_overdue(f->about.since);

@@ -79,6 +79,8 @@ static const route ROUTES[] = {
     {OUTBOX "/delayed", "GET", TRILHA_ROUTE_OUTBOX_DELAYED, trilha_api_outbox_delayed},
     {OUTBOX "/lane", "GET", TRILHA_ROUTE_OUTBOX_LANE, trilha_api_outbox_lane},
     {OUTBOX "/tenants", "GET", TRILHA_ROUTE_OUTBOX_TENANTS, trilha_api_outbox_tenants},
+    {OUTBOX "/tenants/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, trilha_api_tenant_pause},
+    {OUTBOX "/tenants/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, trilha_api_tenant_resume},
     {OUTBOX "/operations", "GET", TRILHA_ROUTE_OUTBOX_OPERATIONS, trilha_api_outbox_operations},
     {OUTBOX "/messages", "GET", TRILHA_ROUTE_OUTBOX_MESSAGES, trilha_api_outbox_messages},
     {MESSAGE "/attempts", "GET", TRILHA_ROUTE_OUTBOX_ATTEMPTS, trilha_api_outbox_attempts},

@@ -59,6 +59,8 @@ void trilha_api_outbox_routes(trilha_call *call);
 void trilha_api_outbox_destinations(trilha_call *call);
 void trilha_api_outbox_pause(trilha_call *call);
 void trilha_api_outbox_resume(trilha_call *call);
+void trilha_api_tenant_pause(trilha_call *call);
+void trilha_api_tenant_resume(trilha_call *call);
 void trilha_api_outbox_blocked(trilha_call *call);
 void trilha_api_outbox_lane(trilha_call *call);
 void trilha_api_outbox_tenants(trilha_call *call);

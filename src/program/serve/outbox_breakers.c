@@ -1,5 +1,6 @@
 /* serve: the routes that show a registered outbox's circuit breakers and ask for a probe. */
 #include "serve/serve_internal.h"
+#include "trilha/browse.h"
 #include "trilha/repair.h"
 #include "view/breaker.h"
 
@@ -9,6 +10,11 @@ enum { DESTINATION, REASON, MEMBERS };
 static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breaker) {
   trilha_buffer *out = user;
   TRILHA_VIEW_OBJECT(out, trilha_view_breaker, breaker);
+  return TRILHA_OK;
+}
+
+static trilha_status add_tenant(void *user, const trilha_outbox_tenant_state *state) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_tenant_state, state);
   return TRILHA_OK;
 }
 
@@ -26,6 +32,11 @@ static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, voi
   (void)user;
   trilha_view_open_list(&call->answer->body);
   trilha_status status = trilha_outbox_breakers(outbox, add_breaker, &call->answer->body, error);
+  trilha_view_close_array(&call->answer->body);
+  trilha_view_open_array(&call->answer->body, "tenants");
+  if (status == TRILHA_OK)
+    status = trilha_outbox_tenant_states(outbox, (trilha_text){0}, TRILHA_BROWSE_ROWS_MAX, add_tenant,
+                                         &call->answer->body, error);
   trilha_view_close_array(&call->answer->body);
   trilha_view_open_array(&call->answer->body, "last_answered");
   if (status == TRILHA_OK) status = trilha_outbox_last_answered(outbox, add_answered, &call->answer->body, error);

@@ -86,6 +86,45 @@ void trilha_api_outbox_resume(trilha_call *call) {
   change_pause(call, false);
 }
 
+typedef struct tenant_pause_request {
+  trilha_member members[3]; /* tenant, destination, reason */
+  bool paused;
+} tenant_pause_request;
+
+static trilha_status set_tenant_paused(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const tenant_pause_request *request = user;
+  const trilha_member *m = request->members;
+  bool changed = false, known = false;
+  trilha_status status = trilha_outbox_set_tenant_paused(outbox, m[0].text, m[1].text, request->paused,
+                                                         trilha_text_of(call->caller.identity.subject), m[2].text,
+                                                         &changed, &known, error);
+  if (status == TRILHA_OK)
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_tenant_pause_change, m[0].text, request->paused, changed,
+                       known);
+  return status;
+}
+
+/* A tenant's own token could otherwise end an operator's pause. */
+static void change_tenant_pause(trilha_call *call, bool paused) {
+  enum { NAME_CHARS = 255 };
+  tenant_pause_request request = {{{.name = "tenant", .needed = true, .chars_max = NAME_CHARS},
+                                   {.name = "destination", .chars_max = NAME_CHARS},
+                                   {.name = "reason", .needed = true}},
+                                  paused};
+  trilha_json_document *document = NULL;
+  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  if (trilha_api_body(call, request.members, 3, &document)) trilha_api_with_outbox(call, set_tenant_paused, &request);
+  trilha_json_document_free(document);
+}
+
+void trilha_api_tenant_pause(trilha_call *call) {
+  change_tenant_pause(call, true);
+}
+
+void trilha_api_tenant_resume(trilha_call *call) {
+  change_tenant_pause(call, false);
+}
+
 /* --- lanes -------------------------------------------------------------------------------------------------------- */
 
 /* Runs `work` on the parameters, of which the first is the tenant. `action` is audited for a view of all tenants. */
@@ -107,7 +146,7 @@ static trilha_status list_blocked(trilha_call *call, trilha_outbox *outbox, void
   return end_rows(call, trilha_outbox_blocked(outbox, tenant->text, add_group, begin_rows(call), error));
 }
 
-/* Like the status and the breakers, the groups name no tenant and no message, and are not audited. */
+/* Like the status, the groups name no tenant and no message, and are not audited. */
 void trilha_api_outbox_blocked(trilha_call *call) {
   trilha_parameter tenant = {.name = "tenant"};
   for_tenant(call, &tenant, 1, NULL, list_blocked);

@@ -116,6 +116,8 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
     '../../../sql/sqlite/outbox/20261231090000_outbox_erased_resend.sql',
     '../../../sql/sqlite/outbox/20261231110000_outbox_tenant_breakers.sql',
+    '../../../sql/sqlite/outbox/20261231120000_outbox_tenant_views.sql',
+    '../../../sql/sqlite/outbox/20261231120100_outbox_worker_quota.sql',
     '../../../sql/sqlite/outbox/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

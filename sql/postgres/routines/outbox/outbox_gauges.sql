@@ -1,10 +1,13 @@
 -- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
 CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o),
+    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
+        FROM {{p}}outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR d.hold IS NOT NULL) AS held,
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+                THEN l.failing_since END AS failing_since,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -18,12 +21,20 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
             count(*) FILTER (WHERE l.state = 'L' AND NOT l.ahead) AS expired, count(*) FILTER (WHERE l.state = 'X') AS dead,
             coalesce(sum(l.behind) FILTER (WHERE l.state = 'X'), 0)::bigint AS behind_dead,
             coalesce(sum(l.behind + 1) FILTER (WHERE l.head_at IS NOT NULL), 0)::bigint AS backlog,
-            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us
-        FROM lane l GROUP BY l.destination)
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.head_at)) * 1000000, 0)::bigint AS head_age_us,
+            coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
+        FROM lane l GROUP BY l.destination),
+    failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM {{p}}outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
+        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
-        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us)) x (name, value)
+        ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
+        ('failing_age_us', p.failing_age_us)) x (name, value)
     UNION ALL
-    SELECT 'breaker_open', b.destination, (b.opened_at IS NOT NULL)::int FROM {{p}}outbox_breakers() b
+    SELECT 'breaker_open', d.name, (d.name IN (SELECT u.destination FROM {{p}}outbox_outages() u WHERE u.only_tenant IS NULL))::int FROM hold d
+    UNION ALL
+    SELECT 'tenants_failing', d.name, (SELECT count(*) FROM failing f WHERE f.destination = d.destination) FROM hold d
+    UNION ALL
+    (SELECT 'tenant_failing', f.tenant_id, count(*) FROM failing f GROUP BY f.tenant_id ORDER BY 2 LIMIT 100)
     UNION ALL
     (SELECT 'tenant', l.tenant_id, count(*) FROM lane l WHERE l.tenant_id IS NOT NULL GROUP BY l.tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
     UNION ALL

@@ -4,7 +4,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_hold(p_destination text) RETURNS text
     SELECT CASE WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 'DISPATCH_HELD'
         WHEN EXISTS (SELECT FROM {{p}}outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED'
         WHEN w.code <> '' THEN w.code
-        WHEN EXISTS (SELECT FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.opened_at IS NOT NULL) THEN 'BREAKER_OPEN'
+        WHEN EXISTS (SELECT FROM {{p}}outbox_outages() u WHERE u.destination = d.name AND u.holds_all) THEN 'BREAKER_OPEN'
         WHEN w.code IS NULL AND NOT EXISTS (SELECT FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END
     FROM {{p}}outbox_destination d,
         (SELECT min(o.holds ->> p_destination) AS code FROM {{p}}outbox_worker o WHERE o.expected_by >= clock_timestamp()) w -- '': a worker takes lanes

@@ -19,7 +19,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
             AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
         s.fact, s.recorded_at,
         CASE WHEN v.next_attempt_at >= '9999-12-31 00:00:00+00' THEN 'PATH_HELD'
-            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp() THEN {{p}}outbox_hold(d.name) END
+            WHEN v.next_attempt_at IS NOT NULL OR v.lease_until <= statement_timestamp()
+                THEN coalesce({{p}}outbox_tenant_holds(d.name) ->> m.tenant_id, {{p}}outbox_hold(d.name)) END
     FROM {{p}}outbox_message m
     JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
     JOIN {{p}}outbox_destination d ON d.name = v.destination

@@ -1,11 +1,13 @@
--- Of each destination that a worker takes lanes for the smallest quota of its workers, and how many tenants hold it while more of theirs is due; then those tenants,
+-- Of each destination that a worker takes lanes for the smallest configured quota, or else the sum of the threads' defaults,
+-- and how many tenants hold it while more of theirs is due; then those tenants,
 -- up to 100, those with the most leases first. Indexes: outbox_lane_leased, an entry for each lane in flight; outbox_lane_due, the first of a tenant that holds
 -- its quota. Never what waits behind it.
 CREATE OR REPLACE FUNCTION {{p}}outbox_quotas() RETURNS TABLE (destination text, quota bigint, tenants bigint, tenant_id text, leases bigint)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
     SET jit = off AS $$
     WITH quota AS MATERIALIZED (
-        SELECT d.destination AS number, d.name, min(w.tenant_quota) AS quota
+        SELECT d.destination AS number, d.name,
+            coalesce(min(w.tenant_quota) FILTER (WHERE w.quota_per_thread IS NOT TRUE), CAST(sum(w.tenant_quota * w.threads) AS bigint)) AS quota
         FROM {{p}}outbox_worker w CROSS JOIN LATERAL jsonb_each_text(w.holds) h JOIN {{p}}outbox_destination d ON d.name = h.key
         WHERE w.expected_by >= statement_timestamp() AND w.drain_at IS NULL AND h.value = '' AND w.tenant_quota IS NOT NULL GROUP BY d.destination, d.name),
     full_hand AS MATERIALIZED (

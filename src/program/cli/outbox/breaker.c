@@ -5,6 +5,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "trilha/browse.h"
 #include "trilha/repair.h"
 
 #define SAY_PROBE_ASKED "the workers of %s will probe it now", "os workers de %s vão sondá-lo agora"
@@ -51,15 +52,74 @@ void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox) {
   (void)!trilha_outbox_last_answered(outbox, hint_answer, cli, &ignored);
 }
 
-static trilha_status put_breaker(void *user, const trilha_outbox_breaker *b) {
+/* In JSON each destination's record lists its tenants, so those are read first. */
+typedef struct breaker_rows {
+  trilha_cli_rows rows;
+  trilha_buffer tenants; /* the destination and the JSON of each, both terminated */
+} breaker_rows;
+
+static trilha_status keep_tenant(void *user, const trilha_outbox_tenant_state *t) {
+  trilha_buffer *kept = user;
+  TRILHA_BUFFER_SCOPED json = {0};
+  TRILHA_VIEW_OBJECT(&json, trilha_view_tenant_state, t);
+  trilha_buffer_add_format(kept, "%.*s%c%s%c", (int)t->destination.size, t->destination.data, '\0',
+                           trilha_buffer_text(&json).data, '\0');
+  return json.failed != TRILHA_OK ? json.failed : kept->failed;
+}
+
+static void view_with_tenants(trilha_buffer *out, const trilha_outbox_breaker *b, const trilha_buffer *tenants) {
+  trilha_view_breaker(out, b);
+  trilha_view_open_array(out, "tenants");
+  for (size_t at = 0; at < tenants->size;) {
+    const char *destination = tenants->data + at, *json = destination + strlen(destination) + 1;
+    if (trilha_text_is(b->destination, destination)) trilha_view_json_item(out, trilha_text_of(json));
+    at += strlen(destination) + strlen(json) + 2;
+  }
+  trilha_view_close_array(out);
+}
+
+static trilha_status put_tenant(void *user, const trilha_outbox_tenant_state *t) {
   trilha_cli_rows *r = user;
+  const bool paused = t->paused_at.data != NULL;
+  r->count++;
+  trilha_cli_table_add(&r->table, t->destination);
+  trilha_cli_table_add(&r->table, t->tenant_id);
+  trilha_cli_table_add(&r->table, paused ? TRILHA_TEXT("paused") : t->breaker);
+  trilha_cli_table_add_number(&r->table, t->failures);
+  trilha_cli_table_add(&r->table, paused ? t->paused_at : t->failing_since);
+  trilha_cli_table_add(&r->table, paused ? (trilha_text){0} : t->probe_at);
+  trilha_cli_table_add(&r->table, t->error_code);
+  trilha_cli_table_add(&r->table, t->error_text);
+  return TRILHA_OK;
+}
+
+static trilha_status list_tenants(trilha_cli *cli, trilha_outbox *outbox, trilha_error *error) {
+  static const char *const headings[] = {"DESTINATION", "TENANT",     "STATE", "FAILURES",
+                                         "SINCE",       "NEXT_PROBE", "CODE",  "ERROR"};
+  trilha_cli_rows r;
+  trilha_cli_puts(&cli->out, "\n");
+  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
+  r.table.right[3] = true;
+  const trilha_status status =
+      trilha_outbox_tenant_states(outbox, (trilha_text){0}, TRILHA_BROWSE_ROWS_MAX, put_tenant, &r, error);
+  trilha_cli_rows_end(&r, status, (trilha_cli_words){"no tenant is failing", "nenhum tenant está falhando"});
+  return status;
+}
+
+static trilha_status put_breaker(void *user, const trilha_outbox_breaker *b) {
+  breaker_rows *all = user;
+  trilha_cli_rows *r = &all->rows;
   r->count++;
   if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_breaker, b);
+    TRILHA_CLI_PUT_RECORD(r->cli, view_with_tenants, b, &all->tenants);
     return TRILHA_OK;
   }
   trilha_cli_table_add(&r->table, b->destination);
-  trilha_cli_table_add(&r->table, trilha_text_of(b->open ? "open" : "closed"));
+  trilha_cli_table_add(&r->table,
+                       trilha_text_of(!b->open ? "closed"
+                                      : b->only_tenant.data == NULL
+                                          ? "open"
+                                          : trilha_cli_choose(r->cli, (trilha_cli_words){"one tenant", "um tenant"})));
   trilha_cli_table_add_number(&r->table, b->failures);
   trilha_cli_table_add(&r->table, b->failing_since);
   trilha_cli_table_add(&r->table, b->probe_at);
@@ -70,11 +130,15 @@ static trilha_status put_breaker(void *user, const trilha_outbox_breaker *b) {
 
 static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   static const char *const headings[] = {"DESTINATION", "STATE", "FAILURES", "SINCE", "NEXT_PROBE", "CODE", "ERROR"};
-  trilha_cli_rows r;
-  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
-  r.table.right[2] = true;
-  trilha_status status = trilha_outbox_breakers(outbox, put_breaker, &r, error);
-  trilha_cli_rows_end(&r, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
+  breaker_rows all = {0};
+  trilha_cli_rows_begin(&all.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  all.rows.table.right[2] = true;
+  trilha_status status =
+      trilha_outbox_tenant_states(outbox, (trilha_text){0}, TRILHA_BROWSE_ROWS_MAX, keep_tenant, &all.tenants, error);
+  if (status == TRILHA_OK) status = trilha_outbox_breakers(outbox, put_breaker, &all, error);
+  trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
+  if (status == TRILHA_OK && !cli->json && all.tenants.size > 0) status = list_tenants(cli, outbox, error);
+  trilha_buffer_done(&all.tenants);
   if (status == TRILHA_OK && !cli->json) trilha_cli_hint_refusals(cli, outbox);
   return status;
 }
@@ -113,14 +177,12 @@ static const trilha_cli_option breakers_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_
 const trilha_cli_verb trilha_cli_verb_outbox_breakers =
   {.noun = "outbox",
    .name = "breakers",
-   .summary = {"show each destination's circuit breaker", "mostrar o circuit breaker de cada destino"},
-   .explains = {"Shows which destinations are failing, since when and why, and when the next probe is due. While a breaker is open, the destination's "
-                "lanes are held and the outage uses no attempts. The first probe that succeeds closes it. Refusals hold only "
-                "the refused lanes.",
-                "Mostra quais destinos estão falhando, desde quando e por quê, e quando será a próxima "
-                "sondagem. Com o circuit breaker aberto, as faixas do destino ficam retidas e a queda não "
-                "gasta tentativas. A primeira sondagem bem-sucedida o fecha. Recusas retêm só as faixas recusadas."},
-   .manual = "A breaker opens when the destination is down, rejects five lanes in a row or sends Retry-After.",
+   .summary = {"show the failing destinations and tenants", "mostrar os destinos e tenants que estão falhando"},
+   .explains = {"Shows each destination's circuit breaker, and then up to 1000 failing or paused tenants: since when they fail, why, and when the next "
+                "probe is due. While a breaker is open, failures use no attempts. The first accepted message closes it.",
+                "Mostra o circuit breaker de cada destino, e depois até 1000 tenants com falhas ou pausados: desde quando falham, por quê, e quando "
+                "será a próxima sondagem. Com o circuit breaker aberto, as falhas não gastam tentativas. A primeira mensagem aceita o fecha."},
+   .manual = "A breaker opens after five failures in a row. A tenant is held, and only probed, after Retry-After, 401 or 410.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = breakers_options,

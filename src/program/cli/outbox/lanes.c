@@ -15,7 +15,7 @@ typedef struct lane_rows {
   trilha_cli_rows rows;
   trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
-  bool path, gone, open, route, restore, paused, other;
+  bool path, gone, open, route, restore, paused, tenant, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
@@ -26,6 +26,7 @@ static void note_hold(lane_rows *l, trilha_text held) {
                : trilha_text_is(held, "ROUTE_REMOVED")      ? &l->route
                : trilha_text_is(held, "DISPATCH_HELD")      ? &l->restore
                : trilha_text_is(held, "DESTINATION_PAUSED") ? &l->paused
+               : trilha_text_is(held, "TENANT_PAUSED")      ? &l->tenant
                                                             : &l->other;
   *seen = true;
 }
@@ -35,6 +36,9 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
   if (l->paused)
     trilha_cli_hint(cli, "an operator paused the destination: `trilha outbox resume` ends that",
                     "um operador pausou o destino: `trilha outbox resume` encerra a pausa");
+  if (l->tenant)
+    trilha_cli_hint(cli, "an operator paused the tenant: `trilha outbox resume --tenant ID` ends that",
+                    "um operador pausou o tenant: `trilha outbox resume --tenant ID` encerra a pausa");
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);

@@ -12,12 +12,12 @@
 #define SAY_HELD_PATH                                                                     \
   "PATH_HELD: another dispatcher delivers that type; stop it, then `trilha outbox take`", \
       "PATH_HELD: outro despachante entrega esse tipo; pare-o, depois `trilha outbox take`"
-#define SAY_HELD_GONE                                                                                            \
-  "ENDPOINT_GONE: the receiver answered 410; correct its address, then start its workers (`trilha worker run`)", \
-      "ENDPOINT_GONE: o receptor respondeu 410; corrija o endereço e inicie os workers (`trilha worker run`)"
-#define SAY_HELD_OPEN                                                                                            \
-  "BREAKER_OPEN: the destination keeps failing; `trilha outbox breakers` shows why, and when it is probed next", \
-      "BREAKER_OPEN: o destino continua falhando; `trilha outbox breakers` mostra por quê, e a próxima sondagem"
+#define SAY_HELD_GONE                                                                                                  \
+  "ENDPOINT_GONE: the receiver answered 410; the tenant is probed until the endpoint is back or its URL is corrected", \
+      "ENDPOINT_GONE: o receptor respondeu 410; o tenant é sondado até o endpoint voltar ou a URL ser corrigida"
+#define SAY_HELD_OPEN                                                                                              \
+  "BREAKER_OPEN: the tenant or destination keeps failing; `trilha outbox breakers` shows why, and the next probe", \
+      "BREAKER_OPEN: o tenant ou o destino falha; `trilha outbox breakers` mostra por quê, e a próxima sondagem"
 #define SAY_HELD_ROUTE                                                                                          \
   "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox " \
   "discard`",                                                                                                   \

@@ -10,56 +10,71 @@
 #define SAY_RESUMED ": resumed\n", ": retomado\n"
 #define SAY_ALREADY_PAUSED ": already paused\n", ": já estava pausado\n"
 #define SAY_NOT_PAUSED ": was not paused\n", ": não estava pausado\n"
+#define SAY_UNKNOWN_TENANT "warning: this outbox has no message of that tenant; check the spelling", "aviso: este outbox não tem mensagens desse tenant; confira a grafia"
 /* clang-format on */
 
 static trilha_status set_paused(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                 trilha_error *error) {
   const trilha_text destination = trilha_cli_text(args, "destination");
   const bool paused = strcmp(cli->verb->name, "pause") == 0;
-  bool changed = false;
+  const trilha_text tenant = trilha_cli_text(args, "tenant"), reason = trilha_cli_text(args, "reason");
+  const bool of_tenant = trilha_cli_has(args, "tenant");
+  bool changed = false, known = true;
   char name[256];
-  trilha_status status = trilha_outbox_set_paused(outbox, destination, paused, trilha_cli_user(name, sizeof name),
-                                                  trilha_cli_text(args, "reason"), &changed, error);
+  const trilha_text user = trilha_cli_user(name, sizeof name);
+  const trilha_status status =
+      of_tenant
+          ? trilha_outbox_set_tenant_paused(outbox, tenant, destination, paused, user, reason, &changed, &known, error)
+          : trilha_outbox_set_paused(outbox, destination, paused, user, reason, &changed, error);
   if (status != TRILHA_OK) return status;
+  if (!known && (paused || !changed)) trilha_cli_say(cli, SAY_UNKNOWN_TENANT);
+  if (cli->json && of_tenant) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_tenant_pause_change, tenant, paused, changed, known);
+    return TRILHA_OK;
+  }
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_pause_change, destination, paused, changed);
     return TRILHA_OK;
   }
   const trilha_cli_words texts[2][2] = {{{SAY_NOT_PAUSED}, {SAY_RESUMED}}, {{SAY_ALREADY_PAUSED}, {SAY_PAUSED}}};
-  trilha_cli_put_safe(&cli->out, destination);
+  trilha_cli_put_safe(&cli->out, of_tenant ? tenant : destination);
   trilha_cli_puts(&cli->out, trilha_cli_choose(cli, texts[paused][changed]));
   return TRILHA_OK;
 }
 
 static int run(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
+  if (trilha_cli_text(args, "destination").size == 0 && !trilha_cli_has(args, "tenant"))
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
   if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, set_paused);
 }
 
 /* clang-format off */
-static const trilha_cli_option options[] = {SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option options[] = {
+    SCHEMA, DESTINATION("the destination; with --tenant the default is all of them", "o destino; com --tenant o padrão é todos"),
+    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only this tenant's messages", "só as mensagens deste tenant"}}, REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_pause =
   {.noun = "outbox",
    .name = "pause",
-   .summary = {"stop sending to a destination", "parar de enviar a um destino"},
-   .explains = {"Workers finish the lanes that they have claimed, and claim no more for this destination. Producers keep enqueueing, and no attempt is "
+   .summary = {"stop sending to a destination, or for a tenant", "parar de enviar a um destino, ou para um tenant"},
+   .explains = {"Workers finish the lanes that they have claimed, and claim no more for this destination or tenant. Producers keep enqueueing, and no attempt is "
                 "used. The pause lasts through restarts until `trilha outbox resume`, and is audited.",
-                "Os workers terminam as faixas que já pegaram e não pegam outras deste destino. Os produtores continuam enfileirando, e nenhuma "
+                "Os workers terminam as faixas que já pegaram e não pegam outras deste destino ou tenant. Os produtores continuam enfileirando, e nenhuma "
                 "tentativa é gasta. A pausa sobrevive a reinícios até `trilha outbox resume`, e é auditada."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = options,
-   .examples = {{"trilha outbox pause --schema billing --destination erp --reason 'ERP upgrade'", {"before maintenance", "antes de uma manutenção"}}},
+   .examples = {{"trilha outbox pause --schema billing --destination erp --reason 'ERP upgrade'", {"before maintenance", "antes de uma manutenção"}},
+                {"trilha outbox pause --schema billing --tenant acme --reason 'account moves'", {"one tenant, at every destination", "um tenant, em todos os destinos"}}},
    .run = run};
 
 const trilha_cli_verb trilha_cli_verb_outbox_resume =
   {.noun = "outbox",
    .name = "resume",
-   .summary = {"send to a paused destination again", "voltar a enviar a um destino pausado"},
-   .explains = {"Running workers continue with the destination's lanes, in order. It is audited.",
-                "Os workers em execução continuam com as faixas do destino, em ordem. É auditado."},
+   .summary = {"resume a paused destination or tenant", "retomar um destino ou tenant pausado"},
+   .explains = {"Running workers continue with the waiting lanes, in order. A tenant's pause ends only with --tenant. It is audited.",
+                "Os workers em execução continuam com as faixas à espera, em ordem. A pausa de um tenant só termina com --tenant. É auditado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = options,

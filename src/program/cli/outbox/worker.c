@@ -181,7 +181,10 @@ static int print_summary(trilha_cli *cli, const trilha_foreground *result) {
 }
 
 static int run_parts(worker *w, const trilha_cli_args *args) {
-  const trilha_config_destination destination = {.credential = trilha_cli_value(args, "service")};
+  const trilha_config_destination destination = {.credential = trilha_cli_value(args, "service"),
+                                                 .max_in_flight = trilha_cli_number(args, "max-in-flight", 0)};
+  if (destination.max_in_flight > COUNT_MAX)
+    return trilha_cli_usage(w->cli, SAY_NUMBER_TOO_LARGE, "max-in-flight", COUNT_MAX);
   trilha_plan plan = {.cli = w->cli,
                       .sink = trilha_cli_options(w->cli).diagnostics,
                       .foreground = &w->foreground,
@@ -252,12 +255,17 @@ static const trilha_cli_option worker_options[] = {
     {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"timeout of one send; default 10", "tempo limite de um envio; padrão 10"}},
     {"lease", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
      {"lease duration; default 30; must exceed --timeout by more than 5", "duração do lease; padrão 30; deve superar --timeout em mais de 5"}},
-    {"attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"attempts before a message becomes a dead letter; default 10", "tentativas antes de a mensagem virar dead letter; padrão 10"}},
+    {"attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"attempts before a message becomes a dead letter; default: retry for a day, or 10 with --backoff",
+      "tentativas antes de a mensagem virar dead letter; padrão: tentar por um dia, ou 10 com --backoff"}},
     {"backoff", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
      {"maximum backoff between attempts; default 300", "backoff máximo entre tentativas; padrão 300"}},
     {"quota", 0, TRILHA_CLI_NUMBER, false, 1, "N",
-     {"maximum lanes in flight for one tenant; default 8, and more while a backlog lasts",
-      "máximo de faixas em curso por tenant; padrão 8, e mais enquanto houver backlog"}},
+     {"maximum lanes in flight for one tenant, counting all workers; default: half of each thread's lanes",
+      "máximo de faixas em curso por tenant, somando todos os workers; padrão: metade das faixas de cada thread"}},
+    {"max-in-flight", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"maximum requests in flight to the destination, counting all workers of the outbox; default: no limit",
+      "máximo de requisições em curso ao destino, somando todos os workers do outbox; padrão: sem limite"}},
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"lanes that one thread has in flight, at most 256; default 16, and more while a backlog lasts",
       "faixas que uma thread tem em curso, no máximo 256; padrão 16, e mais enquanto houver backlog"}},
@@ -275,8 +283,8 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
    .explains = {"Sends each message at least once, in order within its aggregate. Any number of workers may "
                 "share an outbox. The first SIGTERM waits for the sends in progress.\n\nWith --exec, exit "
                 "status 0 accepts a message and 65 makes it a dead letter. 69 or 75 means that the "
-                "destination is down: after five failures in a row, its lanes are held and use no more "
-                "attempts. With --attempts below 5, a message can become a dead letter before that. A "
+                "destination is down: after five failures in a row, the tenant is retried slowly and uses no more "
+                "attempts, while other tenants go on. With --attempts below 5, a message can become a dead letter before that. A "
                 "timeout counts the same. Any other status is retried with backoff. The last line of "
                 "standard error is kept as the reason, with the payload's words masked.\n\nWith --webhook, 2xx accepts a message, and 400, 413, "
                 "415 or 422 makes it a dead letter. The URL must resolve to a public address or one in "
@@ -285,7 +293,7 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
                 "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Vários workers podem "
                 "dividir um outbox. O primeiro SIGTERM espera os envios em andamento.\n\nCom --exec, o "
                 "código de saída 0 aceita a mensagem e 65 a torna dead letter. 69 ou 75 indica que o destino "
-                "caiu: após cinco falhas seguidas, as faixas ficam retidas e não gastam mais tentativas. Com "
+                "caiu: após cinco falhas seguidas, o tenant é tentado devagar e sem gastar tentativas, e os outros seguem. Com "
                 "--attempts abaixo de 5, uma mensagem pode virar dead letter antes disso. Um timeout conta do "
                 "mesmo modo. Outro código gera nova tentativa com backoff. A última linha da saída de erros "
                 "fica como motivo, com as "
@@ -297,7 +305,7 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
              "PostgreSQL polls once a second. NOTIFY trilha_outbox, 'SCHEMA' after a commit wakes it, unless it is "
              "behind a transaction-mode pooler. With --source or --all-sources, flags override the configuration's "
              "settings.\n"
-             "A webhook's 410 holds the destination until the worker restarts. Other statuses are retried, and "
+             "A webhook's 401, 410 or Retry-After holds that tenant until a probe passes. Other statuses are retried, and "
              "redirects are not followed.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,

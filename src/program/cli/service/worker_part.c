@@ -117,6 +117,8 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
+  status = trilha_relay_set_max_in_flight(relay, w->transport.destination, (unsigned)destination->max_in_flight, error);
+  if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
   const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
   if (foreground != NULL && in_restore) foreground->held_by_restore = true;

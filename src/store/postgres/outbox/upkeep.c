@@ -144,6 +144,7 @@ static trilha_status say_beat(trilha_outbox_store *store, const trilha_worker_be
   add_counts(&p, &beat->since);
   trilha_pg_add_text(&p, beat->holds);
   if (!before) trilha_pg_add_i64(&p, beat->tenant_quota);
+  if (!before) trilha_pg_add_i64(&p, beat->quota_per_thread);
   trilha_status status =
       call(store, before ? trilha_sql_postgres_outbox_worker_beat_before : trilha_sql_postgres_outbox_worker_beat, &p,
            &r, err);

@@ -53,6 +53,7 @@ static trilha_status say_quota(trilha_sqlite_connection *c, const char *prefix, 
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(quota, 1, beat->worker);
   sqlite3_bind_int64(quota, 2, beat->tenant_quota);
+  sqlite3_bind_int(quota, 3, beat->quota_per_thread);
   return trilha_sqlite_outbox_run(c, quota, NULL, err);
 }
 
