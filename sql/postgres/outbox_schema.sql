@@ -3595,6 +3595,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_write(smallint, jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_worker_quota_scope(text, boolean)', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_duty', '', 'SELECT', ''),
     ('function', 'outbox_grant(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_revoke(text, text)', '', 'EXECUTE', ''),
@@ -3646,7 +3647,6 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_settle(smallint, tid[], text[], timestamptz[], bigint[], bigint[], bigint[], bigint[], bigint[], text[], text[], uuid[], timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint)', 'relay', 'EXECUTE', ''),
-    ('function', 'outbox_worker_beat(text, text, bigint, bigint, bigint, bigint, bigint, bigint, text, bigint, boolean)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_end(text, bigint, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_service_may(text, smallint, text[], text[], text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_handler_declare(text, text, text, text)', 'relay', 'EXECUTE', ''),
@@ -4681,17 +4681,6 @@ BEGIN
     RETURN drained;
 END
 $$;
-CREATE FUNCTION billing.outbox_worker_beat(p_worker text, p_destinations text, p_threads bigint, p_expected_ms bigint, p_sent bigint, p_failed bigint, p_dead_letters bigint, p_fenced bigint, p_holds text, p_quota bigint, p_quota_per_thread boolean) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$
-DECLARE
-    drained boolean := "billing".outbox_worker_beat(p_worker, p_destinations, p_threads, p_expected_ms, p_sent, p_failed, p_dead_letters, p_fenced, p_holds);
-BEGIN
-    UPDATE "billing".outbox_worker w SET tenant_quota = p_quota, quota_per_thread = p_quota_per_thread WHERE w.worker = p_worker AND w.tenant_quota IS DISTINCT FROM p_quota;
-    RETURN drained;
-END
-$$;
 CREATE FUNCTION billing.outbox_worker_drain(p_worker text, p_user text, p_reason text) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4711,6 +4700,14 @@ CREATE FUNCTION billing.outbox_worker_end(p_worker text, p_sent bigint, p_failed
     UPDATE "billing".outbox_total t SET sent = t.sent + p_sent, failed = t.failed + p_failed, dead_letters = t.dead_letters + p_dead_letters,
         fenced = t.fenced + p_fenced WHERE t.id = 1 AND p_sent + p_failed + p_dead_letters + p_fenced > 0;
     DELETE FROM "billing".outbox_worker w WHERE w.worker = p_worker
+$$;
+CREATE FUNCTION billing.outbox_worker_quota_scope(p_worker text, p_per_thread boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE "billing".outbox_worker w SET quota_per_thread = p_per_thread WHERE w.worker = p_worker AND w.quota_per_thread IS DISTINCT FROM p_per_thread;
+END
 $$;
 CREATE FUNCTION billing.outbox_workers() RETURNS TABLE(worker text, status text, destinations text, threads bigint, leases bigint, started_at timestamp with time zone, seen_at timestamp with time zone, expected_by timestamp with time zone, drain_at timestamp with time zone, drain_user text, drain_reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
