@@ -1,14 +1,22 @@
-"""Lets time pass by moving stored times. This is the only file that knows Trilha's tables; no check reads them."""
+"""Lets time pass by moving stored times. No other file of the simulator knows Trilha's tables; no check reads them."""
+import pathlib
+import sys
 import time
 
 from model import OUTBOXES, require
 
-NOW_US = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) * 1000"
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+import failure_times
+from failure_times import NOW_US
 
 
 def change(world, sqlite, postgresql, outboxes=("",)):
     statement = sqlite if world.store.kind == "sqlite" else postgresql
     world.store.sql(*(statement.replace("{outbox}", f"{{{outbox}}}") for outbox in outboxes))
+
+
+def change_outboxes(world, *statements):
+    world.store.sql(*(each.replace("{p}", f"{{{outbox}}}") for outbox in OUTBOXES for each in statements))
 
 
 def unlocked_lanes(condition):
@@ -23,6 +31,14 @@ def end_backoffs(world):
     if world.has("0.2.0"):
         change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
                "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)
+    if world.has("0.4.0"):
+        change_outboxes(world, failure_times.end_tenant_pauses(world.store.kind == "sqlite"))
+
+
+def age_failures(world, hours):
+    change_outboxes(world, *failure_times.age(world.store.kind == "sqlite", hours))
+    for item in world.model.items:
+        item.hours_failing += hours if item.failures else 0
 
 
 def wait_for_sessions(world):

@@ -3,8 +3,9 @@ from model import CRASH, LOG, UNREGISTERED, WEBHOOK, require
 from registry import hook
 
 REFUSAL = 422
-OUTAGES = {401, 404, 503, 504}  # the receiver's answers that say nothing about the message
+OUTAGES = {401, 404, 410, 429, 503, 504}  # the receiver's answers that say nothing about the message
 BREAKER_FAILURES = 5  # with fewer attempts, the manual lets a message die before the circuit breaker opens
+RETRY_HOURS, RETRY_ATTEMPTS = 24, 20  # by default a message dies only after both
 
 
 def check_repeats(world):
@@ -26,6 +27,21 @@ def check_failures(world, item, lane):
     require(item.failures, 8, "a message is dead, and its receiver never failed it", detail)
     if REFUSAL in item.failures or world.began_before("0.3.0"):  # earlier webhooks have no stored circuit breaker
         return
+    if world.setup.default_attempts and world.has("0.4.0") and not world.began_before("0.4.0"):
+        check_time_ran_out(world, item, detail)
+    else:
+        check_attempts_ran_out(world, item, detail)
+
+
+def check_time_ran_out(world, item, detail):
+    if item.failures.count(CRASH) >= world.attempts:
+        return
+    require(item.overtaken_in_tenant, 8, "an outage made a message a dead letter", detail)
+    require(len(item.failures) >= RETRY_ATTEMPTS, 8, "a message is dead before its last attempt", detail)
+    require(item.hours_failing >= RETRY_HOURS, 8, "a message is dead before it has failed for a day", detail)
+
+
+def check_attempts_ran_out(world, item, detail):
     has_attempts_left = len(item.failures) < world.attempts
     is_protected = has_attempts_left or (world.attempts >= BREAKER_FAILURES and not item.overtaken)
     require(not (OUTAGES.issuperset(item.failures) and is_protected), 8, "an outage made a message a dead letter", detail)

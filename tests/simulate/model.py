@@ -78,6 +78,8 @@ class Item:
     may_repeat: set = dataclasses.field(default_factory=set)  # destinations and colonies that may get it again after a success
     failures: list = dataclasses.field(default_factory=list)  # the receiver's HTTP statuses, and CRASH for each lease that may have expired
     overtaken: bool = False  # the receiver has accepted a message since this one first failed
+    overtaken_in_tenant: bool = False  # and that message was of the same outbox and tenant
+    hours_failing: int = 0  # since it first failed
 
     def __repr__(self):
         return f"item {self.number} ({self.type}, {self.tenant}/{self.key}, {self.outbox or 'published'}, {self.id})"
@@ -178,6 +180,7 @@ class Model:
             return
         for each in self.items:
             each.overtaken = bool(each.failures)
+            each.overtaken_in_tenant |= each.overtaken and (each.outbox, each.tenant) == (item.outbox, item.tenant)
 
     def record(self, call):
         self.calls.append(call)

@@ -140,6 +140,8 @@ class Outside:
                     raise ConnectionResetError
                 status, text = outside.guarded(self.path[1:], outside.receive, self.headers, body, otherwise=(503, ""))
                 self.send_response(status)
+                if status == 429:
+                    self.send_header("Retry-After", "600")
                 self.send_header("Content-Length", str(len(text.encode())))
                 self.end_headers()
                 self.wfile.write(text.encode())

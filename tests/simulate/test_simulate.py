@@ -108,9 +108,28 @@ def test_a_worker_that_lets_an_outage_kill_is_caught():
     worker, default = "worker run --source billing --destination erp", "setup(default_attempts=True)"
     outage = "receiver_is_down(status=503)", ENQUEUE
     assert "an outage made" in violation_with(worker, 'real "$@" --permanent-status 503', *outage)
-    without_breaker = 'sqlite3 app.db "DELETE FROM billing_outbox_breaker"; real "$@"'
+    without_breaker = 'sqlite3 app.db "DELETE FROM billing_outbox_breaker; DELETE FROM billing_outbox_tenant_breaker"; real "$@" --attempts 10'
     assert "an outage made" in violation_with(worker, without_breaker, *outage, setup=default)
+    of_one_tenant = "tenant_is_down(tenant='acme', status=503)", ENQUEUE, "deliver(outbox='billing', destination='erp')", ENQUEUE.replace("acme", "beta")
+    assert "an outage made" in violation_with(worker, without_breaker, *of_one_tenant, setup=default)
     assert "before its last attempt" in violation_with(worker, 'real "$@" --permanent-status 500', "receiver_is_down(status=500)", ENQUEUE)
+
+
+@on_sqlite
+def test_a_worker_that_gives_up_before_a_day_is_caught():
+    for attempts, expected in ((10, "before its last attempt"), (20, "before it has failed for a day")):
+        assert expected in violation_with("worker run", f'real "$@" --attempts {attempts}', "one_message_fails(outbox='billing')",
+                                          setup="setup(default_attempts=True)")
+
+
+def test_a_message_that_fails_beside_good_ones_is_dead_after_a_day():
+    script = history.parse("\n".join(["setup()", "one_message_fails(outbox='billing')", "age_failures(hours=25)",
+                                      *[ENQUEUE, "deliver(outbox='billing', destination='erp')"] * 2]))
+
+    def steps(world):
+        yield from script.steps
+        assert [lane["status"] for lane in world.lanes("billing") if lane["destination"] == "erp"] == ["DeadLettered"]
+    passes(history.run(installation, Setup(STORE, default_attempts=True), steps))
 
 
 @on_sqlite

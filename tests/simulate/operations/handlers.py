@@ -2,8 +2,9 @@
 import json
 
 import clock
+import damage
 import service
-from model import COLONIES, OUTBOXES, SEALED, TENANTS, WEBHOOK
+from model import COLONIES, OUTBOXES, PLACED, SEALED, TENANTS, WEBHOOK
 from operations.traffic import new, no_service
 from registry import IDLE, operation
 from world import Cause
@@ -148,6 +149,29 @@ def kill_worker(world, outbox, moment):
 def receiver_is_down(world, status):
     """The receiver fails every request."""
     break_receiver(world, lambda *_: (status, "down"))
+
+
+@operation(since="0.4.0", needs=("age_failures",), tenant=TENANTS, status=(503, 500, 404, 401, 410, 429))
+def tenant_is_down(world, tenant, status):
+    """The receiver fails every request of one tenant, with `Retry-After` for 429. The other tenant's messages must arrive."""
+    break_receiver(world, lambda item, accept: (status, "down") if item.tenant == tenant else (accept(), ""), lambda item: item.tenant == tenant)
+
+
+@operation(when=no_service, since="0.4.0", needs=("age_failures",), weight=0.3, outbox=OUTBOXES)
+def one_message_fails(world, outbox):
+    """The receiver always fails one new message. Others of its tenant pass between its attempts, which are enough for a dead letter."""
+    bad = new_message(world, outbox)
+    break_receiver(world, lambda item, accept: (500, "bug") if item is bad else (accept(), ""), lambda item: item is bad)
+    world.enqueue(bad)
+    for _ in range(damage.RETRY_ATTEMPTS if world.setup.default_attempts else world.attempts):
+        world.enqueue(new(world, PLACED, tenant=bad.tenant, key=f"beside-{bad.key}", outbox=outbox))
+        world.deliver(outbox, WEBHOOK, quiet=True)
+
+
+@operation(when=no_service, since="0.4.0", needs=("receiver_is_down",), hours=(1, 25))
+def age_failures(world, hours):
+    """Hours pass for the failed messages and the circuit breakers."""
+    clock.age_failures(world, hours)
 
 
 @operation(during_upgrade=True)
