@@ -205,7 +205,10 @@ static void a_claim_whose_commit_is_refused_sends_nothing_and_says_why(void **st
 /* --- what happens while a message is sent ------------------------------------------------------------------------- */
 
 static trilha_status break_claims(void *producer, const trilha_envelope *e, trilha_error *error) {
-  trilha_producer_run(producer, "ALTER FUNCTION {p}outbox_claim RENAME TO gone");
+  trilha_producer_run(
+      producer,
+      "DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT oid FROM pg_proc WHERE proname = 'outbox_claim' "
+      "LOOP EXECUTE format('ALTER FUNCTION %s RENAME TO gone', f); END LOOP; END $$");
   return TRILHA_OK;
 }
 
