@@ -2020,6 +2020,7 @@ components:
         file_missing: {type: [string, 'null'], description: The setting whose file the instance can no longer read}
         reloading: {type: boolean}
         reloads: {type: integer}
+        unstored: {$ref: '#/components/schemas/InstanceError', description: Why the answering instance cannot store its report}
         reload:
           description: The last one
           type: [object, 'null']
@@ -2040,6 +2041,13 @@ components:
               cause: {type: [string, 'null']}
               failing: {type: boolean, description: 'Its last run failed, and no later one has lasted yet'}
               settling: {type: boolean, description: It has just been started}
+              retried: {$ref: '#/components/schemas/InstanceError', description: The last error after which it tried again}
+              stalled_seconds: {type: integer, description: 'How long a purge or archive run has made no progress, once that is too long'}
+    InstanceError:
+      type: object
+      additionalProperties: false
+      required: [code, cause, at]
+      properties: {code: {type: string}, cause: {type: [string, 'null']}, at: {type: [string, 'null']}}
     PartStart:
       type: object
       additionalProperties: false

@@ -522,6 +522,7 @@ export interface Instance {
     since: string;
     failures: number;
     last_error: string | null;
+    retried?: { code: string; cause: string | null; at: string };
     cause: string | null;
   }[];
 }

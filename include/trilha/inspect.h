@@ -1,4 +1,4 @@
-/* trilha/inspect.h: facts about a database and an outbox that `trilha doctor` judges. Nothing here writes. */
+/* trilha/inspect.h: facts about a database and an outbox that `trilha doctor` judges. Nothing here changes data. */
 #ifndef TRILHA_INSPECT_H
 #define TRILHA_INSPECT_H
 
@@ -30,6 +30,30 @@ TRILHA_API trilha_status trilha_inspect_url(const char *url, trilha_error *error
  * login, and "transaction_pooler" behind one. Errors are those of trilha_outbox_open(). Thread-safe. */
 TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,
                                                  trilha_error *error) TRILHA_MUST_USE;
+
+/** Connects to the database at `url` and visits what Trilha's sessions wait for. SQLite has no such facts.
+ *
+ * Each value is a process id. In this order: "blocker" (it has held a lock that Trilha needs for some seconds; 0: a
+ * prepared transaction; detail: the table, if known), "session" (the blocker, and each that is writing; detail: role,
+ * application, state and the transaction's age, as far as the login may see them) and "waiting" (Trilha's oldest
+ * statement that waits; detail: its wait event). It reads the server's lock table, so call it only when something is
+ * stalled. Thread-safe. */
+TRILHA_API trilha_status trilha_inspect_waits(const char *url, trilha_fact_visit visit, void *user,
+                                              trilha_error *error) TRILHA_MUST_USE;
+
+/** Receives a destination, its stalled lanes, how long they have waited, and the PostgreSQL process that has locked
+ * them, or 0. */
+typedef trilha_status (*trilha_stall_visit)(void *user, trilha_text destination, int64_t lanes, int64_t seconds,
+                                            int64_t locked_by);
+
+/** Visits the destinations that have a live worker, and due lanes that have not moved for 15 s beyond its time limit.
+ * Held lanes do not count. Not thread-safe on one handle. */
+TRILHA_API trilha_status trilha_inspect_stalls(trilha_outbox *outbox, trilha_stall_visit visit, void *user,
+                                               trilha_error *error) TRILHA_MUST_USE;
+
+/** Tries the write of an instance's report and undoes it, to learn why instances do not report. Returns that write's
+ * error, after five seconds at most. Needs the duty writer or operator. Thread-safe. */
+TRILHA_API trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) TRILHA_MUST_USE;
 
 /** Counts the aggregates whose next sequence number is already taken by a stored message, as after restoring single
  * tables. It reads one index entry for each message. On PostgreSQL only the owner may call it (DENIED). Not

@@ -7,6 +7,7 @@
 
 typedef enum trilha_inspection {
   TRILHA_INSPECT_DATABASE,         /* needs no outbox in the store's schema */
+  TRILHA_INSPECT_WAITS,            /* likewise */
   TRILHA_INSPECT_AGGREGATES,       /* one fact, "aggregates_behind" */
   TRILHA_INSPECT_AGGREGATES_SAMPLE /* the same fact */
 } trilha_inspection;

@@ -180,6 +180,11 @@ enum {
   X(plan_aggregates, false, "nnnnnn") \
   X(purge_inbox_marks, true, "nnnnnn") \
   X(plan_inbox_marks, false, "nnnnnn") \
+  /* Progress, in queries/progress.sql. All but the last run on the log. */ \
+  X(lease_set_limit, true, "n") /* colony, group, token, ms */ \
+  X(lease_limits, false, "ttn") /* colony or NULL: colony, holder, ms */ \
+  X(try_report, true, "n") \
+  X(stalls, false, "tnnn") /* destination, lanes, seconds, the process that has locked them */ \
   /* Tables that grow, in queries/growth.sql: name, estimated rows, bytes; -1: unknown. */ \
   X(log_growth, false, "tnn") \
   X(outbox_growth, false, "tnn") \

@@ -111,7 +111,7 @@ def test_each_process_reports_the_range_that_it_lost():
 
 def test_a_running_handle_refuses_the_former_primary_and_doctor_finds_it():
     s = scene()
-    assert any(f["level"] == "warning" and "accept no connection" in f["text"] for f in s.findings(s.pair.both()))
+    assert any(f["level"] == "warning" and "of the hosts cannot be reached" in f["text"] for f in s.findings(s.pair.both()))
     s.pair.resume("a")
     assert any(f["level"] == "problem" and "2 hosts accept writes" in f["text"] for f in s.findings(s.pair.both()))
     assert s.idle.ask("idle") == "ok" and s.pair.sql("SELECT FROM core.event_log WHERE payload->>'pedido' = 'idle'")

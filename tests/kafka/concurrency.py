@@ -112,11 +112,11 @@ def a_replay_from_the_start_includes_what_was_finished_beyond_the_position(feed)
 def the_doctor_names_what_waits_behind_a_retry(feed):
     with backlog(feed, False, ["FAIL", "a", "b"], keys=10) as s:
         consumer = s.spawn(*consume(*FOUR, *RETRYING, "--window", "5"))
-        until(lambda: "later events of its key wait" in s.run("doctor").out, s.log)
+        until(lambda: "Later events of its key wait" in s.run("doctor").out, s.log)
         s.publish(["c", "d", "e"], keys=10, first=3)
         if feed == "kafka":
             s.ok("kafka", "forward", "--once")
-        until(lambda: "the window is full, so all keys wait" in s.run("doctor").out, s.log)
+        until(lambda: "The window is full, so all keys wait" in s.run("doctor").out, s.log)
         s.stop(consumer)
 
 

@@ -78,21 +78,21 @@ export const causeOf = (errorCode, text) => text && e('div.cause', code(errorCod
 /** @param {Finding} finding */
 export function findingRow(finding) {
   const target = details(finding),
-    subject = e('strong', subjectOf(finding)),
+    subject = subjectOf(finding),
+    rest = finding.text.slice(finding.headline.length + '. '.length),
     buttons = finding.actions.map(({ name }) => remedy(finding, name)).filter(Boolean);
   return e(
     `li.issue.${TONES[finding.level]}`,
     e(
       'div',
+      e('div', badge(finding.level), ' ', e('strong', prose(finding.headline))),
       e(
-        'div',
-        badge(finding.level),
-        ' ',
+        'div.muted',
         target ? link(target, subject) : subject,
-        finding.since && e('span.muted', t(' for ', ' há ') + age(finding.since)),
+        finding.since && t(' · for ', ' · há ') + age(finding.since),
       ),
-      e('div', prose(finding.text)),
       causeOf(finding.code, finding.cause),
+      rest && e('div', prose(rest)),
       buttons.length === 0 && note(code(finding.fix)),
     ),
     buttons.length > 0 && e('div.tools', buttons),

@@ -1,4 +1,4 @@
-// The first screen: the server's health picture, from one request.
+// The first screen: the server's health picture, and plots of what the installation uses.
 /** @import { LogGauges, OutboxGauges, Overview, SourceHealth } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { outbox, use } from '../core/api.js';
@@ -114,8 +114,8 @@ function sourcePlots(source) {
   });
 }
 
-/** Opens and closes the source's plots. @param {SourceHealth} one */
-function sourceTile(one) {
+/** Opens and closes the source's plots. @param {SourceHealth} one @param {boolean} plotted */
+function sourceTile(one, plotted) {
   const open = one.source === query().source,
     backlog = (one.destinations ?? []).reduce((sum, destination) => sum + destination.backlog, 0);
   const figure =
@@ -132,7 +132,7 @@ function sourceTile(one) {
       key: one.source,
       href: one.destinations ? here({ source: open ? null : one.source }) : href('lanes', { source: one.source }),
       title: one.source,
-      'aria-current': open,
+      'aria-current': plotted,
     },
     e('span', one.source),
     e('small', figure),
@@ -176,19 +176,28 @@ function destinationTable(sources) {
 /** @param {SourceHealth[]} sources */
 function sourcesCard(sources) {
   const open = sources.find((one) => one.source === query().source && one.destinations);
+  const few = sources.length <= SOURCES_LISTED ? sources.filter((one) => one.destinations?.length) : [];
+  const plotted = open ?? few.find((one) => one.state === 'broken') ?? few.at(0);
   const listed = sources.filter((one) => sources.length <= SOURCES_LISTED || one.state !== 'fine' || one.warnings > 0);
   return card(
     t('Sources', 'Fontes'),
     [
-      e('div.tiles', sources.map(sourceTile)),
-      open && sourcePlots(open.source),
+      e(
+        'div.tiles',
+        sources.map((one) => sourceTile(one, one === plotted)),
+      ),
+      plotted && sourcePlots(plotted.source),
       destinationTable(open ? [open] : listed),
     ],
     state.me.all_tenants &&
       !open &&
+      sources.length > 1 &&
       e('span.note', t('Choose a source for its plots.', 'Escolha uma fonte para ver os gráficos.')),
   );
 }
+
+/** @param {LogGauges} gauges */
+const hasConsumers = (gauges) => labels(gauges, 'dead_letters').length > 0;
 
 /** @param {LogGauges} gauges */
 const logCard = (gauges) =>
@@ -199,7 +208,13 @@ const logCard = (gauges) =>
       plot(t('Events per second', 'Eventos por segundo'), gauges.times, rate(gauges, 'last_sequence'), {
         tone: 'good',
       }),
-      plot('Dead letters', gauges.times, series(gauges, 'dead_letters'), { tone: 'bad' }),
+      hasConsumers(gauges) &&
+        plot(
+          t('Consumers’ dead letters', 'Dead letters dos consumidores'),
+          gauges.times,
+          series(gauges, 'dead_letters'),
+          { tone: 'bad' },
+        ),
       labels(gauges, 'lag_events').map((colony) =>
         plot(t(`Lag of ${colony}`, `Atraso de ${colony}`), gauges.times, series(gauges, 'lag_events', colony), {
           tone: 'info',
@@ -228,7 +243,9 @@ export function overview() {
     resource.data &&
       loaded({ ...resource, error: resource.error?.transient ? resource.error : undefined }, ({ sources, log }) => [
         sources.length > 0 && sourcesCard(sources),
-        log && logCard(log),
+        log &&
+          (sources.length === 0 || hasConsumers(log) || series(log, 'last_sequence').some(Boolean)) &&
+          logCard(log),
       ]),
   ];
 }

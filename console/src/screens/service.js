@@ -59,7 +59,12 @@ function instanceCard(one, findings) {
             title: t('Last error', 'Último erro'),
             kind: 'text',
             show: (part) => [
-              causeOf(part.last_error, part.cause) || code(part.last_error) || '–',
+              part.retried && part.state === 'running'
+                ? [
+                    causeOf(part.retried.code, part.retried.cause) || code(part.retried.code),
+                    note(when(part.retried.at)),
+                  ]
+                : causeOf(part.last_error, part.cause) || code(part.last_error) || '–',
               part.failures > 0 && note(`${t('Failures', 'Falhas')}: ${number(part.failures)}`),
             ],
           },

@@ -125,6 +125,18 @@ BEGIN
 END
 $$;
 
+-- source: core/instance_try_report.sql 7be98dd8c8d2bc205b7493a36bf83842b619eedbaea8a1e39b69f22e96e5e7d3
+
+-- Writes an instance's report and rolls it back, so that the caller gets the error that keeps the instances from reporting.
+CREATE OR REPLACE FUNCTION core.instance_try_report() RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO core.service_instance (instance, seen_at, report) SELECT 'trial ' || pg_backend_pid(), i.seen_at, i.report FROM core.service_instance i LIMIT 1;
+    RAISE transaction_rollback;
+EXCEPTION WHEN transaction_rollback THEN
+    RETURN true;
+END
+$$;
+
 -- source: core/jump_rule_get.sql 96d471aefbde2ca65861a067a03aded2674fef0628b9916391afbdfac50d281f
 
 -- The rule for jumps that is in force. distance NULL: to the clock. announced_until NULL: no move is announced now. No locks.
@@ -274,6 +286,17 @@ CREATE OR REPLACE FUNCTION core.lease_is_continuous(p_colonia text, p_token bigi
 BEGIN
     RETURN (p_writes = 0 OR EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.token = p_token AND a.writes >= p_writes))
         AND coalesce((SELECT e.sequence_number FROM core.event_position_of(p_event_id) e) = ANY (p_sequences), false);
+END
+$$;
+
+-- source: core/lease_set_limit.sql c540865502e47b26c7ab79d7779210f8a70b53dbf82217ac2818807260ed18f0
+
+-- Records on a lease the time limit of its holder's handler calls; 0: none. False: the token is not the current one.
+CREATE OR REPLACE FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    UPDATE core.consumer_lease SET limit_token = token, limit_ms = p_ms WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
 END
 $$;
 

@@ -637,6 +637,32 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_public_cause.sql dccc3c4a602bfccf739225f6cd3b3364861d3e32f0104a7e6972361efceeb78c
+
+-- What every reader may see of an error text: all of it if Trilha wrote it, which the code shows, and a program's exit status. Applying it twice changes nothing.
+CREATE OR REPLACE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RETURNS text LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+    SELECT CASE WHEN coalesce(p_text, '') = '' OR p_code IN (
+            'WEBHOOK_ADDRESS', 'WEBHOOK_ANSWER', 'WEBHOOK_CLOSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_DESCRIPTORS', 'WEBHOOK_FAILED', 'WEBHOOK_FORBIDDEN',
+            'WEBHOOK_GONE', 'WEBHOOK_HELD', 'WEBHOOK_LATE', 'WEBHOOK_NOT_FOUND', 'WEBHOOK_PROXY', 'WEBHOOK_REDIRECT', 'WEBHOOK_REFUSED', 'WEBHOOK_STATUS',
+            'WEBHOOK_TLS', 'KAFKA_DENIED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_PARTITIONS_CHANGED', 'KAFKA_PARTITION_UNAVAILABLE', 'KAFKA_RECORD_INVALID',
+            'KAFKA_RECORD_REFUSED', 'KAFKA_SETTINGS_INVALID', 'KAFKA_TIMEOUT', 'KAFKA_TOKEN_UNAVAILABLE', 'KAFKA_TOPIC_MISSING', 'KAFKA_TYPE_UNMAPPED',
+            'KAFKA_UNAVAILABLE', 'COMMAND_LATE', 'CREDENTIAL_UNKNOWN', 'HANDLER_TIMED_OUT', 'HANDLERS_STUCK', 'INBOX_CONFLICT', 'INBOX_HELD', 'LEASES_RAN_OUT',
+            'MAPPING_INVALID', 'MESSAGE_MALFORMED', 'NO_MEMORY', 'PATH_HELD', 'REACTION_ROLLED_BACK', 'REACTION_TRANSACTION', 'SERVICE_FORBIDDEN',
+            'SERVICE_UNPROVEN', 'AGGREGATE_SEQUENCE_REUSED', 'EVENT_CONTENT_DIFFERS', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_NOT_FOUND',
+            'EVENT_TYPE_WITHOUT_SCHEMA', 'FIELD_LENGTH', 'NESTED_TOO_DEEP', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT', 'PAYLOAD_TOO_LARGE', 'PAYLOAD_UNDECIDED',
+            'REDACTION_KEY_MISSING', 'REDACTION_SEAL_UNAVAILABLE', 'REDACTION_SUBJECT_MISSING', 'RESTORE_IN_PROGRESS', 'ROOT_KEY_MISSING', 'SCHEMA_MISSING',
+            'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
+            'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
+            'STORE_UNREACHABLE', 'OUTPUT_FAILED', 'OUTBOX_NOT_INSTALLED', 'STORE_FILE_MISSING', 'STORE_FOLDER_MISSING', 'STORE_NEWER',
+            'ASYNC_CLOSED', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
+        OR (p_code = 'SEND_FAILED' AND p_text LIKE 'the transport gave no reason (%)')
+        OR (p_code = 'MAPPING_REFUSED' AND p_text LIKE 'the mapper refused the message (%) and gave no reason')
+        OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
+        OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
+    ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
+        || 'the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`' END
+$$;
+
 -- source: outbox/outbox_quotas.sql 07ac52f7b4856e0557b2ce68faa422e996c0e750732eabe2ac72fed26b13fdc8
 
 -- Of each destination that a worker takes lanes for the smallest configured quota, or else the sum of the threads' defaults,
@@ -935,6 +961,47 @@ BEGIN
         failed_at = CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence THEN o.failed_at END
     FROM unnest(places, rows_at) x (place, row_at) WHERE o.ctid = x.row_at;
     RETURN QUERY SELECT unnest(done);
+END
+$$;
+
+-- source: outbox/outbox_stalls.sql 0fc37005181d53c03acea839b690d0eb31556d62203416e9097275a0c027a44e
+
+-- The destinations whose due lanes do not move although a worker is alive.
+-- A lane is stalled when nothing was delivered or failed for the workers' heartbeat window, which is their time limit plus 15 s, and the lane has either been
+-- due for as long with nothing in flight, or lost its lease. It is also stalled when a transaction of that age has locked it, since claims skip it.
+-- No locks. Reads a destination's lanes only if it has delivered nothing lately, or such a transaction exists.
+CREATE OR REPLACE FUNCTION {{p}}outbox_stalls() RETURNS TABLE (destination text, lanes bigint, seconds bigint, locked_by bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+#variable_conflict use_column
+DECLARE
+    begun constant timestamptz := statement_timestamp();
+    d record;
+    held jsonb;
+    lockers jsonb; -- process ids by transaction id
+    old_lockers jsonb;
+    idle boolean;
+    sending boolean;
+BEGIN
+    FOR d IN SELECT o.destination, o.name, begun - max(w.expected_by - w.seen_at) AS horizon, min(w.started_at) AS started_at
+        FROM {{p}}outbox_destination o JOIN {{p}}outbox_worker w ON w.holds ? o.name AND w.expected_by >= begun GROUP BY o.destination, o.name ORDER BY o.name LOOP
+        CONTINUE WHEN d.started_at > d.horizon OR {{p}}outbox_hold(d.name) IS NOT NULL
+            OR EXISTS (SELECT FROM (SELECT u.action, u.at FROM {{p}}outbox_upkeep u ORDER BY u.id DESC LIMIT 100) u
+                WHERE u.action = 'trilha.outbox-destination.resumed' AND u.at > d.horizon);
+        SELECT jsonb_object_agg(a.backend_xid::text, a.pid), jsonb_object_agg(a.backend_xid::text, a.pid) FILTER (WHERE a.xact_start < d.horizon)
+        INTO lockers, old_lockers FROM pg_stat_activity a WHERE a.backend_xid IS NOT NULL AND a.datname = current_database();
+        idle := (SELECT x.delivered_at FROM {{p}}outbox_delivery x WHERE x.delivered_at > d.horizon AND x.destination = d.destination ORDER BY 1 DESC LIMIT 1) IS NULL;
+        CONTINUE WHEN NOT idle AND old_lockers IS NULL;
+        SELECT idle AND (max(l.failed_at) > d.horizon) IS NOT TRUE, bool_or(l.state = 'L' AND l.due_at > begun) INTO idle, sending
+        FROM {{p}}outbox_lane l WHERE l.destination = d.destination;
+        held := {{p}}outbox_tenant_holds(d.name);
+        RETURN QUERY SELECT d.name, count(*), extract(epoch FROM begun - min(x.since))::bigint, min((lockers ->> x.locker)::bigint)
+        FROM (SELECT l.state, l.xmax::text AS locker, CASE WHEN l.state = 'R' THEN l.due_at
+                -- A lease is longer than the time limit, so its lane is stalled 5 s after the first expiry.
+                ELSE least(l.due_at, (SELECT min(e.at) FROM (SELECT a.at FROM {{p}}outbox_attempt a WHERE a.aggregate_id = l.aggregate_id AND a.destination = l.destination
+                    ORDER BY a.at DESC LIMIT coalesce(l.expired_leases, 0)) e)) - (begun - d.horizon) + interval '5 s' END AS since
+            FROM {{p}}outbox_lane l WHERE l.destination = d.destination AND l.state <> 'X' AND NOT held ? l.tenant_id) x
+        WHERE x.since < d.horizon AND ((idle AND (x.state = 'L' OR NOT sending)) OR old_lockers ? x.locker) HAVING count(*) > 0;
+    END LOOP;
 END
 $$;
 

@@ -32,6 +32,10 @@ VACUUM (FREEZE);
 -- No locks; rolls the transaction back.
 SELECT pg_terminate_backend({{argument}});
 
+-- name: list_prepared
+-- No locks.
+SELECT gid, prepared, owner FROM pg_prepared_xacts;
+
 -- name: roll_back_prepared
 -- Releases its locks. The argument is a quoted literal.
 ROLLBACK PREPARED {{argument}};

@@ -31,6 +31,34 @@ UNION ALL SELECT 'standby', 1, NULL WHERE pg_catalog.pg_is_in_recovery()
 UNION ALL SELECT 'standbys_connected', (SELECT count(*) FROM pg_catalog.pg_stat_replication), NULL
     WHERE pg_catalog.current_setting('synchronous_standby_names') <> '' AND NOT pg_catalog.pg_is_in_recovery();
 
+-- name: waits
+-- No locks; reads pg_locks, so it runs only when something is stalled. Trilha's sessions are those with the application name of this one. The blocker is the
+-- head of the queue in which one of them waits, or else whoever keeps one of Trilha's tables from being written: a session that has timed out waits no more.
+/* acknowledges nothing */
+WITH RECURSIVE session AS MATERIALIZED (
+    SELECT a.*, a.application_name IN ('trilha', pg_catalog.current_setting('application_name')) AS ours FROM pg_catalog.pg_stat_activity a
+    WHERE a.datname = pg_catalog.current_database() AND a.pid <> pg_catalog.pg_backend_pid()),
+lock AS MATERIALIZED (
+    SELECT l.pid, l.granted, l.mode, l.waitstart, l.locktype, s.ours, s.xact_start, n.nspname || '.' || c.relname AS name,
+        n.nspname = 'core' OR c.relname ~ '^(outbox_|inbox_|consumer_offset$)' AS of_trilha
+    FROM pg_catalog.pg_locks l JOIN session s ON s.pid = l.pid LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation LEFT JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace),
+queue (pid, name, waitstart) AS (
+    SELECT pg_catalog.unnest(pg_catalog.pg_blocking_pids(l.pid)), coalesce(l.name, (SELECT min(t.name) FROM lock t WHERE t.pid = l.pid AND t.locktype = 'tuple')), l.waitstart
+    FROM lock l WHERE l.ours AND NOT l.granted
+    UNION SELECT pg_catalog.unnest(pg_catalog.pg_blocking_pids(q.pid)), q.name, q.waitstart FROM queue q),
+blocker AS (
+    SELECT 1 AS rank, q.pid, q.name, q.waitstart FROM queue q LEFT JOIN session s ON s.pid = q.pid
+    WHERE pg_catalog.pg_blocking_pids(q.pid) = '{}' AND coalesce(s.xact_start, q.waitstart) < pg_catalog.clock_timestamp() - interval '3 s'
+    UNION ALL SELECT 2, l.pid, l.name, l.xact_start FROM lock l
+    WHERE l.granted AND l.of_trilha AND l.locktype = 'relation' AND l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+        AND coalesce(l.xact_start < pg_catalog.clock_timestamp() - interval '3 s', l.name <> 'core.event_log_turn')
+    ORDER BY 1, 4, 3 LIMIT 1)
+SELECT 'blocker', b.pid::int8, b.name FROM blocker b
+UNION ALL SELECT 'session', s.pid, pg_catalog.concat_ws(', ', s.usename, nullif(s.application_name, ''), s.state,
+    extract(epoch FROM pg_catalog.clock_timestamp() - s.xact_start)::int8 || ' s') FROM session s WHERE s.backend_xid IS NOT NULL OR s.pid IN (SELECT b.pid FROM blocker b)
+UNION ALL (SELECT 'waiting', s.pid, s.wait_event_type || ':' || s.wait_event FROM session s
+    WHERE s.ours AND s.state = 'active' AND s.wait_event IS NOT NULL AND s.query_start < pg_catalog.clock_timestamp() - interval '3 s' ORDER BY s.query_start LIMIT 1);
+
 -- name: slots
 -- No locks. Apart from the rest, because a hosted server may refuse the WAL position.
 /* acknowledges nothing */

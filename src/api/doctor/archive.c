@@ -28,8 +28,8 @@ static bool check_files(trilha_doctor *d, bool any) {
   const trilha_error *cause = problem.status == TRILHA_OK ? &error : &problem;
   const char *why = d->options->may_name_places ? cause->text : cause->code;
   trilha_doctor_fix(d, "archive verify");
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "archived events cannot be read: %s",
-                       "eventos arquivados não podem ser lidos: %s", why);
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "archived events cannot be read. %s",
+                       "eventos arquivados não podem ser lidos. %s", why);
   return false;
 }
 
@@ -68,13 +68,13 @@ static void check_location(trilha_doctor *d, bool configured) {
   } else if (cause->status != TRILHA_OK) {
     const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0 && !detached;
     fix_at(d, not_owner ? "archive adopt --take-over" : "archive run", "to", place.location);
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "this database cannot archive: %s",
-                         "este banco não pode arquivar: %s", d->options->may_name_places ? cause->text : cause->code);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "this database cannot archive. %s",
+                         "este banco não pode arquivar. %s", d->options->may_name_places ? cause->text : cause->code);
   } else if (strcmp(place.state, "moved") == 0) {
     fix_at(d, "archive adopt --yes", "to", place.location);
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "archive.to names a copy that is not verified and recorded yet; keep the original until it is",
-                         "archive.to indica uma cópia ainda não conferida e registrada; guarde o original até lá");
+                         "archive.to names a copy that is not verified and recorded yet. Keep the original until it is",
+                         "archive.to indica uma cópia ainda não conferida e registrada. Guarde o original até lá");
   }
 }
 
@@ -93,15 +93,15 @@ static trilha_status report_unfinished(void *user, const trilha_archive_part *pa
     trilha_doctor_fix(d, "archive restore --yes");
     trilha_doctor_fix_option(d, "month", trilha_text_of(part->month));
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "moving archived events back is unfinished, and nothing is archived meanwhile; unless it is "
+                         "moving archived events back is unfinished, and nothing is archived meanwhile. Unless it is "
                          "running, finish it. This command leaves earlier months in the archive",
-                         "a devolução de eventos arquivados está inacabada, e nada é arquivado até lá; se não está "
+                         "a devolução de eventos arquivados está inacabada, e nada é arquivado até lá. Se não está "
                          "rodando, conclua-a. Este comando deixa os meses anteriores no arquivamento");
   } else if (strcmp(part->state, "archived") != 0) {
     trilha_doctor_fix(d, "archive list");
     trilha_doctor_report(
-        d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
-        "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
+        d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished. Unless its command is running, run it again",
+        "uma parte do arquivamento está inacabada. Se seu comando não está rodando, execute-o de novo");
   }
   return TRILHA_OK;
 }

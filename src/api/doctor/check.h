@@ -20,6 +20,8 @@ typedef struct trilha_doctor {
   trilha_finding_about about;          /* likewise */
   trilha_buffer evidence, evidence_pt; /* likewise */
   size_t reported;                     /* findings of the running check; raise it to report nothing at all */
+  trilha_error write_error;            /* why the log's database takes no writes, if the service's check found that */
+  trilha_buffer unserved;              /* this outbox's destinations that are stalled or have no worker */
 } trilha_doctor;
 
 /* Reports a finding of the running check, with the fix and the details that were set since the last one. A check that
@@ -32,6 +34,9 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
 /* Adds a sentence, without its full stop, that follows the headline of the next finding. */
 void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4)
     TRILHA_PRINTF(3, 4);
+/* Adds what to do about a database's error code, in the same way. False: it has no advice. */
+bool trilha_doctor_advise(trilha_doctor *d, trilha_text code);
+bool trilha_doctor_may_be_lock(trilha_text code);
 /* Reports a failed call: skipped if the role may not make it, otherwise a problem. Sets a fix unless one is set. */
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
 /* The same for a call whose visitor may have run out of memory, which leaves `error` empty. */
@@ -58,6 +63,20 @@ bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_e
 
 /* connections.c: of the installation, once the instances are read. It frames its own check. */
 void trilha_doctor_connections(trilha_doctor *d);
+
+/* progress.c: work that is due and does not move. */
+typedef struct trilha_stall {
+  const trilha_instance_part *part; /* that should do the work; may be NULL */
+  int64_t seconds;
+  int64_t locked_by; /* the process that has locked the work; 0: none is known */
+} trilha_stall;
+/* Each adds evidence, the action and the fix to the next finding, whose format is then only a headline. The first does
+ * nothing, and returns false, unless another session blocks Trilha. The second always does, and keeps an error that
+ * d->about already has. */
+bool trilha_doctor_explain_by_blocker(trilha_doctor *d, trilha_stall stall);
+void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall);
+/* Seconds since a timestamp; 0 if it is absent. */
+int64_t trilha_doctor_age_s(trilha_text time);
 
 /* partitions.c */
 void trilha_doctor_partitions(trilha_doctor *d);
@@ -91,6 +110,8 @@ void trilha_doctor_subject_keys(trilha_doctor *d);
 /* An outbox. */
 void trilha_doctor_outbox_role(trilha_doctor *d);
 void trilha_doctor_workers(trilha_doctor *d);
+/* Whether that check has reported that nothing is sent to this destination. */
+bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination);
 void trilha_doctor_lanes(trilha_doctor *d);
 /* Only the blocked lanes of one tenant. */
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);

@@ -4,11 +4,16 @@
 #include "base/error.h"
 #include "base/position_name.h"
 #include "doctor/check.h"
+#include "trilha/browse.h"
 #include "trilha/kafka.h"
 #include "trilha/registry.h"
 #include "trilha/subject.h"
 
-enum { LATE_S = 300, STUCK_S = 60 };
+enum {
+  LATE_S = 300,
+  STALLED_S = 25, /* without a handler call; longer than a lease, so that a takeover is no stall */
+  STUCK_S = 60    /* of a handler call, unless its time limit is longer */
+};
 
 static bool is_kafka(const trilha_consumer_state *c) {
   return trilha_position_name_of(c->tipo).feed == TRILHA_FEED_KAFKA;
@@ -53,7 +58,18 @@ void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state
 
 /* --- cursors -------------------------------------------------------------------------------------------------- */
 
-typedef enum condition { FINE, INVALID, STUCK, RETRYING, PAUSED, STOPPED, BEHIND, PATTERN, WINDOW_FULL } condition;
+typedef enum condition {
+  FINE,
+  INVALID,
+  STUCK,
+  RETRYING,
+  PAUSED,
+  STOPPED,
+  BEHIND,
+  PATTERN,
+  WINDOW_FULL,
+  STALLED
+} condition;
 
 /* The cursors of one consumer that are in the same condition. They make one finding. */
 typedef struct trouble {
@@ -68,18 +84,58 @@ static bool window_blocks(const trilha_consumer_details *details) {
   return details->window > 0 && details->window_used >= details->window && details->in_flight < details->concurrency;
 }
 
-static condition condition_of(const trilha_consumer_states *states, size_t i) {
+static int64_t stuck_after_s(const trilha_doctor *d, const trilha_consumer_state *c,
+                             const trilha_consumer_details *details) {
+  const trilha_doctor_consumer *declared = declared_for(d, c);
+  const int64_t limit_s =
+      (declared != NULL ? declared->timeout_ms : details->time_limit_ms) / 1000 + TRILHA_DOCTOR_GRACE_S;
+  return limit_s > STUCK_S ? limit_s : STUCK_S;
+}
+
+static const trilha_instance_part *part_for(const trilha_doctor *d, const trilha_consumer_state *c) {
+  return is_forwarder(c) ? trilha_instances_part(d->instances, "kafka", "forward", NULL)
+                         : part_of(d, declared_for(d, c));
+}
+
+static trilha_status note_recent(void *found, const trilha_dead_letter_group *group) {
+  *(bool *)found |= trilha_doctor_age_s(group->last_at) < STALLED_S;
+  return TRILHA_OK;
+}
+
+/* Events are due, and the consumer has no call under way, has moved no cursor and has written no dead letter. Its calls
+ * show only from its first renewal on, which one that keeps restarting after an error never reaches. */
+static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
+  const trilha_consumer_state *c = &states->items[i];
+  if (is_kafka(c) || c->lag_events <= 0 || c->lag_seconds < STALLED_S) return false;
+  const trilha_instance_part *part = part_for(d, c);
+  const bool restarts =
+      part != NULL && part->retried.at != NULL && trilha_doctor_age_s(trilha_text_of(part->retried.at)) < STALLED_S;
+  if (trilha_consumer_details_at(states, i)->time_limit_ms < 0 && !restarts) return false;
+  bool moves = false;
+  for (size_t k = 0; k < states->count; k++) {
+    const trilha_consumer_state *other = &states->items[k];
+    const trilha_consumer_details *details = trilha_consumer_details_at(states, k);
+    if (strcmp(other->colonia, c->colonia) != 0 || strcmp(other->grupo, c->grupo) != 0) continue;
+    moves |= details->running_sequence != 0 || details->in_flight > 0 || details->retry_failures > 0 ||
+             trilha_doctor_age_s(trilha_text_of(other->updated_at)) < STALLED_S;
+  }
+  if (!moves) (void)!trilha_dead_letter_groups(d->log, trilha_text_of(c->colonia), note_recent, &moves, NULL);
+  return !moves;
+}
+
+static condition condition_of(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
   const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
   const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
   if (health != NULL && health->problem != NULL) return FINE; /* reported with its cause */
   if (details->needs_repair) return INVALID;
-  if (details->running_seconds >= STUCK_S) return STUCK;
+  if (details->running_seconds >= stuck_after_s(d, c, details)) return STUCK;
   if (details->retry_failures != 0) return RETRYING;
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
   if (c->holder == NULL && c->lag_events > 0) return STOPPED;
   if (window_blocks(details) && details->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
+  if (is_stalled(d, states, i)) return STALLED;
   if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
   const char *star = strrchr(c->tipo, '*');
   return c->holder != NULL && star != NULL && star[1] == '\0' ? PATTERN : FINE;
@@ -95,6 +151,28 @@ static bool belongs_to(const trilha_doctor *d, const trouble *t, condition what,
 static void name_types(const trouble *t, trilha_buffer *out) {
   trilha_buffer_add_string(out, t->first->tipo);
   if (t->cursors > 1) trilha_buffer_add_format(out, " (+%lld)", (long long)t->cursors - 1);
+}
+
+static void add_waiting(trilha_doctor *d, const trouble *t) {
+  trilha_doctor_evidence(d, "%lld {event has waited|events wait, the oldest} for %lld s",
+                         "%lld {evento espera|eventos esperam, o mais antigo} há %lld s", (long long)t->lag_events,
+                         (long long)t->lag_seconds);
+}
+
+/* Unless it `runs`, it is reported only if a blocker explains why it has lost its lease. */
+static bool report_stalled(trilha_doctor *d, const trouble *t, const char *types, bool runs) {
+  const trilha_stall stall = {.part = part_for(d, t->first), .seconds = t->lag_seconds};
+  if (d->write_error.status != TRILHA_OK) d->about.code = trilha_text_of(d->write_error.code);
+  if (runs || d->write_error.status != TRILHA_OK)
+    trilha_doctor_explain(d, stall);
+  else if (!trilha_doctor_explain_by_blocker(d, stall))
+    return false;
+  d->about.kind = "consumer_stalled";
+  /* Without a lease and without evidence, it may just have been resumed. */
+  const bool may_be_starting = t->condition == STOPPED && d->fix.size == 0 && t->lag_seconds < LATE_S;
+  trilha_doctor_report(d, may_be_starting ? TRILHA_FINDING_WARNING : TRILHA_FINDING_PROBLEM, "%s is stalled on %s",
+                       "%s está travado em %s", t->first->colonia, types);
+  return true;
 }
 
 static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t,
@@ -120,63 +198,70 @@ static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *st
     trilha_doctor_add_word(&retire, trilha_text_of(c->tipo));
   }
   trilha_doctor_report(
-      d, t->lag_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-      "no process consumes %s for %s; events waiting: %lld, the oldest for %lld s. Start the consumer: "
+      d, t->lag_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+      "no process consumes %s for %s. Start the consumer: "
       "it resumes at its cursor. If it is gone for good, run `trilha consumers retire%s --reason REASON --yes`",
-      "nenhum processo consome %s para %s; eventos esperando: %lld, o mais antigo há %lld s. Inicie o "
+      "nenhum processo consome %s para %s. Inicie o "
       "consumidor: ele retoma do cursor. Se ele não existe mais, execute `trilha consumers retire%s "
       "--reason MOTIVO --yes`",
-      types, c->colonia, (long long)t->lag_events, (long long)t->lag_seconds, trilha_buffer_text(&retire).data);
+      types, c->colonia, trilha_buffer_text(&retire).data);
 }
 
 static void report_stopped(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t,
                            const char *types) {
   const trilha_consumer_state *c = t->first;
   const trilha_doctor_consumer *declared = declared_for(d, c);
-  const trilha_instance_part *part = part_of(d, declared);
-  if (declared == NULL && !is_forwarder(c)) {
+  const trilha_instance_part *part = part_for(d, c);
+  const bool is_declared = declared != NULL || is_forwarder(c);
+  /* A failing part is reported with its cause. */
+  if (is_declared && ((part != NULL && part->failing) || trilha_instances_settling(d->instances, part))) return;
+  /* One that runs is between two leases, and starting it cannot help. */
+  const bool runs = part != NULL && !trilha_instance_part_ended(part);
+  if (runs && t->lag_seconds < STALLED_S) return;
+  add_waiting(d, t);
+  if (t->lag_seconds >= STALLED_S && report_stalled(d, t, types, runs)) return;
+  if (!is_declared) {
     report_undeclared(d, states, t, types);
     return;
   }
-  /* A failing part is reported with its cause. */
-  if ((part != NULL && part->failing) || trilha_instances_settling(d->instances, part)) return;
   if (trilha_instance_part_ended(part))
     trilha_doctor_fix_by_part(d, part);
   else
     (void)trilha_doctor_fix_by_serving(d);
-  trilha_doctor_report(d, t->lag_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "no process consumes %s for %s; events waiting: %lld, the oldest for %lld s. Start the "
+  trilha_doctor_report(d, t->lag_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                       "no process consumes %s for %s. Start the "
                        "consumer: it resumes at its cursor",
-                       "nenhum processo consome %s para %s; eventos esperando: %lld, o mais antigo há %lld s. Inicie "
+                       "nenhum processo consome %s para %s. Inicie "
                        "o consumidor: ele retoma do cursor",
-                       types, c->colonia, (long long)t->lag_events, (long long)t->lag_seconds);
+                       types, c->colonia);
 }
 
 static void report_retry(trilha_doctor *d, const trouble *t) {
   const trilha_consumer_details *details = t->details;
-  const trilha_finding_level level = details->retry_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
+  const trilha_finding_level level =
+      details->retry_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
   const char *colony = t->first->colonia;
   const long long event = details->retry_sequence, seconds = details->retry_seconds, failures = details->retry_failures;
   if (window_blocks(details))
     trilha_doctor_report(d, level,
-                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and the window is "
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld). The window is "
                          "full, so all keys wait. Check what the handler depends on",
-                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e a janela está "
-                         "cheia, então todas as chaves esperam. Verifique as dependências do handler",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld). A janela está cheia, "
+                         "então todas as chaves esperam. Verifique as dependências do handler",
                          colony, event, seconds, failures);
   else if (details->concurrency > 1)
     trilha_doctor_report(d, level,
-                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
-                         "of its key wait. Check what the handler depends on",
-                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
-                         "seguintes da sua chave esperam. Verifique as dependências do handler",
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld). Later events of "
+                         "its key wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld). Os eventos seguintes "
+                         "da sua chave esperam. Verifique as dependências do handler",
                          colony, event, seconds, failures);
   else
     trilha_doctor_report(d, level,
-                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
-                         "wait. Check what the handler depends on",
-                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
-                         "seguintes esperam. Verifique as dependências do handler",
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld). Later events wait. "
+                         "Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld). Os eventos seguintes "
+                         "esperam. Verifique as dependências do handler",
                          colony, event, seconds, failures);
 }
 
@@ -228,7 +313,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
                                       "consumer_stopped",
                                       "consumer_behind",
                                       "type_unknown",
-                                      "window_full"};
+                                      "window_full",
+                                      "consumer_stalled"};
   const trilha_consumer_state *c = t->first;
   TRILHA_BUFFER_SCOPED named = {0};
   name_types(t, &named);
@@ -248,10 +334,16 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
     d->about.cause = trilha_text_of(t->details->pause_reason);
     d->about.since = trilha_text_of(t->details->paused_at);
     d->about.actions = TRILHA_ACTION_RESUME_CONSUMER;
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s is paused; events of %s waiting: %lld",
-                         "%s está pausado; eventos de %s esperando: %lld", c->colonia, types, (long long)t->lag_events);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "%s is paused. %lld {event|events} of %s {is|are} waiting. Resume it when the pause is over",
+        "%s está pausado. %lld {evento|eventos} de %s {espera|esperam}. Retome-o quando a pausa terminar", c->colonia,
+        (long long)t->lag_events, types);
   } else if (t->condition == STOPPED) {
     report_stopped(d, states, t, types);
+  } else if (t->condition == STALLED) {
+    add_waiting(d, t);
+    (void)report_stalled(d, t, types, true);
   } else if (t->condition == BEHIND) {
     report_behind(d, t, types);
   } else if (t->condition == PATTERN) {
@@ -267,7 +359,7 @@ static size_t gather(const trilha_doctor *d, const trilha_consumer_states *state
   size_t count = 0;
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
-    const condition what = condition_of(states, i);
+    const condition what = condition_of(d, states, i);
     if (what == FINE) continue;
     trouble *t = troubles;
     while (t < troubles + count && !belongs_to(d, t, what, c)) t++;
@@ -288,13 +380,15 @@ void trilha_doctor_cursors(trilha_doctor *d) {
   }
   trouble *troubles = calloc(states->count + 1, sizeof *troubles);
   const size_t count = troubles == NULL ? 0 : gather(d, states, troubles);
-  for (size_t i = 0; i < count; i++) report_trouble(d, states, &troubles[i]);
+  trilha_doctor_forwarder(d);
+  const bool is_held = d->reported > 0; /* then that finding has the cause of its stall */
+  for (const trouble *t = troubles; t != NULL && t < troubles + count; t++)
+    if (!is_held || t->condition != STALLED || !is_forwarder(t->first)) report_trouble(d, states, t);
   trilha_buffer_clear(&d->fix);
   d->about = (trilha_finding_about){0};
   if (troubles == NULL && trilha_error_no_memory(&error) != TRILHA_OK) trilha_doctor_report_error(d, &error);
   free(troubles);
   trilha_consumer_states_free(states);
-  trilha_doctor_forwarder(d);
 }
 
 /* --- declared consumers --------------------------------------------------------------------------------------- */
@@ -318,7 +412,7 @@ static presence presence_of(const trilha_doctor *d, const trilha_consumer_states
       if (from_kafka ? !is_kafka(c) : strcmp(c->tipo, consumer->types[k]) != 0) continue;
       found = true;
       p.runs |= c->holder != NULL;
-      p.is_reported |= condition_of(states, i) != FINE || strcmp(c->state, "held") == 0;
+      p.is_reported |= condition_of(d, states, i) != FINE || strcmp(c->state, "held") == 0;
     }
     if (!found && !from_kafka && p.without_cursor == NULL) p.without_cursor = consumer->types[k];
   }

@@ -89,12 +89,12 @@ static void check_read_only(trilha_doctor *d, const fact *f) {
   trilha_doctor_fix_sql(d, trilha_sql_fix_allow_writes, f->detail);
   if (of_server) trilha_doctor_fix_sql(d, trilha_sql_fix_reload, NULL);
   d->about = (trilha_finding_about){.kind = "read_only", .code = TRILHA_TEXT("STORE_READ_ONLY")};
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "the database is read-only (default_transaction_read_only is on), so publishing and enqueueing "
-                       "fail. Hosted servers do this when the disk is nearly full. Free space, then reset the setting",
-                       "o banco está somente para leitura (default_transaction_read_only ligado), e publicar e "
-                       "enfileirar falham. Servidores gerenciados fazem isso quando o disco está quase cheio. Libere "
-                       "espaço e redefina o ajuste");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "the database is read-only. The setting default_transaction_read_only is on, so publishing and enqueueing fail. "
+      "Hosted servers do this when the disk is nearly full. Free space, then reset the setting",
+      "o banco está somente para leitura. O ajuste default_transaction_read_only está ligado, e publicar e enfileirar "
+      "falham. Servidores gerenciados fazem isso quando o disco está quase cheio. Libere espaço e redefina o ajuste");
 }
 
 static void check_server(trilha_doctor *d, const fact *facts) {
@@ -103,18 +103,20 @@ static void check_server(trilha_doctor *d, const fact *facts) {
     if (!f->known || f->value != 0) continue;
     trilha_doctor_fix_sql(d, trilha_sql_fix_enable_setting, f->name);
     trilha_doctor_fix_sql(d, trilha_sql_fix_reload, NULL);
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "%s is off: a power failure can lose acknowledged data, unless the storage makes up for it",
-                         "%s está desligado: uma queda de energia pode perder dados confirmados, salvo se o "
-                         "armazenamento compensar",
-                         f->name);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "%s is off. A power failure can lose acknowledged data, unless the storage makes up for it",
+        "%s está desligado. Uma queda de energia pode perder dados confirmados, salvo se o armazenamento compensar",
+        f->name);
   }
   if (facts[CONNECTIONS].known && facts[CONNECTIONS].value < FEW_CONNECTIONS) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_list_connections, NULL);
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "free connections: %lld. Close idle ones, add a pooler or raise max_connections",
-                         "conexões livres: %lld. Feche as ociosas, use um pooler ou aumente max_connections",
-                         (long long)facts[CONNECTIONS].value);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "the server is running out of connections. It has %lld left. Close idle ones, add a pooler or raise "
+        "max_connections",
+        "o servidor está ficando sem conexões. Restam %lld. Feche as ociosas, use um pooler ou aumente max_connections",
+        (long long)facts[CONNECTIONS].value);
   }
   if (facts[XID_AGE].value > OLD_XID_AGE) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_freeze, NULL);
@@ -141,8 +143,8 @@ static void check_hosts(trilha_doctor *d, const fact *facts) {
     trilha_buffer_add_string(&d->fix, "pg_isready --help");
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING,
-        "hosts that accept no connection: %lld (%s). Start them as standbys, or remove them from the URL",
-        "hosts que não aceitam conexão: %lld (%s). Inicie-os como standby ou remova-os da URL",
+        "%lld of the hosts cannot be reached (%s). Start them as standbys, or remove them from the URL",
+        "não há conexão com %lld dos hosts (%s). Inicie-os como standby ou remova-os da URL",
         (long long)facts[UNREACHABLE].value, hosts_of(d, &facts[UNREACHABLE]));
   }
   if (facts[STANDBYS].known && facts[STANDBYS].value == 0) {

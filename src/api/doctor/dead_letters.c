@@ -75,21 +75,20 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
 static void report(trilha_doctor *d, const colony *one) {
   if (one->pending.count > 0) {
     describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
-    trilha_doctor_report(
-        d, TRILHA_FINDING_PROBLEM,
-        "events that %s failed to handle: %lld. Read them with `trilha dlq list`, fix the handler and "
-        "retry them, or give them up with `trilha dlq dismiss`",
-        "eventos que %s não conseguiu tratar: %lld. Leia-os com `trilha dlq list`, corrija o handler e "
-        "tente-os de novo, ou desista deles com `trilha dlq dismiss`",
-        one->name, (long long)one->pending.count);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "%s failed to handle %lld {event|events}. Read {it|them} with `trilha dlq list`, fix the "
+                         "handler and retry {it|them}, or give {it|them} up with `trilha dlq dismiss`",
+                         "%s não conseguiu tratar %lld {evento|eventos}. Leia-{o|os} com `trilha dlq list`, corrija o "
+                         "handler e tente-{o|os} de novo, ou desista {dele|deles} com `trilha dlq dismiss`",
+                         one->name, (long long)one->pending.count);
   }
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha retry`, "
-                       "or give them up with `trilha dlq dismiss`",
-                       "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha "
-                       "retry`, ou desista delas com `trilha dlq dismiss`",
+                       "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and run `trilha "
+                       "retry`, or give {it|them} up with `trilha dlq dismiss`",
+                       "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e execute "
+                       "`trilha retry`, ou desista {dela|delas} com `trilha dlq dismiss`",
                        one->name, (long long)one->exhausted.count);
 }
 

@@ -17,19 +17,19 @@ void trilha_doctor_delayed(trilha_doctor *d) {
         (trilha_finding_about){.kind = "delayed_overdue", .count = late, .since = trilha_text_of(counts.next_due_at)};
     trilha_doctor_fix(d, "outbox delayed --overdue");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "delayed messages that are overdue: %lld. Run a worker of version 0.3.0 or later, finish the "
-                         "restore, or end the transaction that holds their aggregate",
-                         "mensagens adiadas em atraso: %lld. Execute um worker da versão 0.3.0 ou posterior, conclua a "
-                         "restauração ou encerre a transação que retém o agregado",
+                         "%lld delayed {message is|messages are} overdue. Run a worker of version 0.3.0 or later, "
+                         "finish the restore, or end the transaction that holds their aggregate",
+                         "%lld {mensagem adiada está|mensagens adiadas estão} em atraso. Execute um worker da versão "
+                         "0.3.0 ou posterior, conclua a restauração ou encerre a transação que retém o agregado",
                          late);
   }
   if (counts.id_taken == 0) return;
   d->about = (trilha_finding_about){.kind = "delayed_id_taken", .count = counts.id_taken};
   trilha_doctor_fix(d, "outbox delayed --overdue");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "delayed messages that are never sent, because another message got their id: %lld. Enqueue them "
-                       "again if they are needed, and cancel them",
-                       "mensagens adiadas que nunca serão enviadas, pois outra ficou com o id: %lld. Enfileire-as de "
-                       "novo se forem necessárias e cancele-as",
+                       "%lld delayed {message|messages} will never be sent. Another message got the same id. Enqueue "
+                       "them again if they are needed, and cancel them",
+                       "%lld {mensagem adiada nunca será enviada|mensagens adiadas nunca serão enviadas}. Outra ficou "
+                       "com o mesmo id. Enfileire-as de novo se forem necessárias e cancele-as",
                        (long long)counts.id_taken);
 }

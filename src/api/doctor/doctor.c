@@ -113,6 +113,7 @@ static walk walk_of(const trilha_doctor_options *options) {
 
 static void walk_done(walk *w) {
   trilha_buffer_done(&w->d.fix);
+  trilha_buffer_done(&w->d.unserved);
   trilha_buffer_done(&w->databases);
   trilha_instances_free(w->read);
 }
@@ -264,5 +265,16 @@ void trilha_doctor_run_unaudited(const trilha_doctor_options *options, const cha
                        "a auditoria não pode ser gravada (%s), e as ações dos operadores são recusadas. Libere espaço "
                        "em disco",
                        code);
+  walk_done(&w);
+}
+
+void trilha_doctor_run_unlisted(const trilha_doctor_options *options) {
+  walk w = walk_of(options);
+  trilha_doctor_begin(&w.d, "outboxes");
+  w.d.about.kind = "hidden";
+  trilha_doctor_report(
+      &w.d, TRILHA_FINDING_SKIPPED,
+      "the outboxes were not checked. Use a token that also has the role of serve.access.sources_role",
+      "os outboxes não foram verificados. Use um token que também tenha o papel de serve.access.sources_role");
   walk_done(&w);
 }

@@ -12,7 +12,10 @@
 
 /* --- findings ------------------------------------------------------------------------------------------------- */
 
-enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
+enum {
+  TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000,
+  TRILHA_DOCTOR_GRACE_S = 15 /* work is stalled when it has not moved for this long beyond its time limit */
+};
 
 typedef enum trilha_finding_level {
   TRILHA_FINDING_OK,
@@ -84,6 +87,7 @@ typedef struct trilha_doctor_consumer {
   const char *const *types;
   size_t type_count;
   bool from_start;
+  int64_t timeout_ms; /* of one call; 0: none */
 } trilha_doctor_consumer;
 
 /* The connections that one instance of the service shares for one PostgreSQL connection string. */
@@ -153,6 +157,8 @@ void trilha_doctor_run_tenant(const trilha_doctor_options *options, const trilha
 /* Reports a store that failed with `error`, or with NULL one whose checks have not finished in time. */
 void trilha_doctor_run_failure(const trilha_doctor_options *options, const trilha_doctor_outbox *where,
                                const trilha_error *error);
+/* Reports that the outboxes are left out, because the reader may not list them. */
+void trilha_doctor_run_unlisted(const trilha_doctor_options *options);
 /* Reports that the caller, a service, cannot write to the audit trail. */
 void trilha_doctor_run_unaudited(const trilha_doctor_options *options, const char *code);
 

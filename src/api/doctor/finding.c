@@ -91,8 +91,7 @@ static void report_denied(trilha_doctor *d) {
                        "este papel não pode consultar; como dono, conceda-lhe a função reader");
 }
 
-/* For a reader that may not see the error's own text, which has the advice. */
-static void report_code(trilha_doctor *d, const char *code) {
+bool trilha_doctor_advise(trilha_doctor *d, trilha_text code) {
   static const struct {
     const char *code, *en, *pt;
   } advice[] = {
@@ -105,12 +104,18 @@ static void report_code(trilha_doctor *d, const char *code) {
       {"STORE_BUSY", ". Another transaction holds a lock: end it", ". Outra transação mantém um lock: encerre-a"},
       {"STORE_TIMEOUT", ". The database does not answer in time: check its locks, its load and the network",
        ". O banco não responde a tempo: verifique seus locks, sua carga e a rede"},
-      {NULL, "", ""}};
-  size_t i = 0;
-  while (advice[i].code != NULL && strcmp(advice[i].code, code) != 0) i++;
-  /* Both formats take the same arguments, and each prints only its own advice. */
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the check failed with %s%s%.0s", "a verificação falhou com %s%.0s%s",
-                       code, advice[i].en, advice[i].pt);
+      {"STORE_FULL", ". The database's disk is full: free some space", ". O disco do banco está cheio: libere espaço"}};
+  for (size_t i = 0; i < sizeof advice / sizeof advice[0]; i++) {
+    if (!trilha_text_is(code, advice[i].code)) continue;
+    trilha_buffer_add_string(&d->evidence, advice[i].en);
+    trilha_buffer_add_string(&d->evidence_pt, advice[i].pt);
+    return true;
+  }
+  return false;
+}
+
+bool trilha_doctor_may_be_lock(trilha_text code) {
+  return trilha_text_is(code, "STORE_BUSY") || trilha_text_is(code, "STORE_TIMEOUT");
 }
 
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
@@ -121,10 +126,18 @@ void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
     return;
   }
   if (d->fix.size == 0) trilha_buffer_add_format(&d->fix, "trilha errors explain %s", error->code);
-  if (d->options->may_name_places)
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s (%s)", "%s (%s)", error->text, error->code);
+  const bool is_blocked =
+      trilha_doctor_may_be_lock(d->about.code) && trilha_doctor_explain_by_blocker(d, (trilha_stall){0});
+  if (!is_blocked && d->options->may_name_places)
+    trilha_doctor_evidence(d, "%s", "%s", error->text); /* it has the advice */
+  else if (!is_blocked)
+    (void)trilha_doctor_advise(d, d->about.code);
+  if (strcmp(d->check, "connection") == 0)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the database cannot be used (%s)",
+                         "o banco não pode ser usado (%s)", error->code);
   else
-    report_code(d, error->code);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the check failed with %s", "a verificação falhou com %s",
+                         error->code);
 }
 
 void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error) {

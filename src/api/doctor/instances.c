@@ -1,9 +1,11 @@
 /* doctor/instances: the check of the service's instances and parts, and what other checks ask about them. */
 #include <stdio.h>
 
+#include "base/error.h"
 #include "doctor/check.h"
+#include "trilha/inspect.h"
 
-enum { PART_NAME_SIZE = 256 };
+enum { PART_NAME_SIZE = 256, REPORT_OVERDUE_S = 8 /* instances report every 5 s */ };
 
 static bool is_of_kind(const trilha_instance_part *part, const char *prefix) {
   return strncmp(part->name, prefix, strlen(prefix)) == 0;
@@ -12,6 +14,13 @@ static bool is_of_kind(const trilha_instance_part *part, const char *prefix) {
 /* A source's setup ends when it has succeeded. */
 bool trilha_instance_part_ended(const trilha_instance_part *part) {
   return part != NULL && strcmp(part->state, "ended") == 0 && !is_of_kind(part, "setup/");
+}
+
+trilha_text trilha_instance_part_source(const trilha_instance_part *part) {
+  if (part == NULL || !(is_of_kind(part, "worker/") || is_of_kind(part, "purge/") || is_of_kind(part, "setup/")))
+    return (trilha_text){0};
+  const char *source = strchr(part->name, '/') + 1;
+  return (trilha_text){source, strcspn(source, "/")};
 }
 
 const trilha_instance_state *trilha_instances_running(const trilha_instances *instances) {
@@ -85,10 +94,9 @@ static bool fix_by_granting(trilha_doctor *d, const trilha_instance_part *part) 
   if (is_of_kind(part, "consumer/")) {
     trilha_doctor_fix(d, "grant LOGIN --duty writer");
   } else if (is_worker || is_of_kind(part, "purge/")) {
-    const char *source = strchr(part->name, '/') + 1;
     trilha_doctor_fix_configured(d,
                                  is_worker ? "outbox grant LOGIN --duty relay" : "outbox grant LOGIN --duty operator");
-    trilha_doctor_fix_option(d, "source", (trilha_text){source, strcspn(source, "/")});
+    trilha_doctor_fix_option(d, "source", trilha_instance_part_source(part));
   } else {
     return false;
   }
@@ -110,6 +118,14 @@ static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
                                       .code = trilha_text_of(part->code),
                                       .cause = trilha_text_of(part->cause),
                                       .count = part->failures};
+    /* A reload changes nothing in the database. */
+    if (trilha_doctor_may_be_lock(d->about.code) || trilha_text_is(d->about.code, "STORE_FULL") ||
+        trilha_text_is(d->about.code, "STORE_REFUSED")) {
+      trilha_doctor_explain(d, (trilha_stall){.part = part});
+      trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the part %s of %s fails with %s",
+                           "a parte %s de %s falha com %s", part->name, instance, code);
+      return;
+    }
     trilha_doctor_fix_by_part(d, part);
     if (d->about.actions == 0) {
       trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
@@ -127,6 +143,11 @@ static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
                          "a parte %s de %s falha com %s. Corrija a causa: a parte reinicia sozinha, e uma recarga "
                          "aplica um arquivo alterado",
                          part->name, instance, code);
+  } else if (part->stalled_s > 0) {
+    d->about = (trilha_finding_about){.kind = "part_stalled"};
+    trilha_doctor_explain(d, (trilha_stall){.part = part, .seconds = part->stalled_s});
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s has made no progress for %lld s", "%s não avança há %lld s",
+                         part->name, (long long)part->stalled_s);
   } else if (trilha_instance_part_ended(part)) {
     d->about = (trilha_finding_about){.kind = "part_ended", .since = trilha_text_of(part->since)};
     trilha_doctor_fix_by_part(d, part);
@@ -154,6 +175,18 @@ static void check_reload(trilha_doctor *d, const trilha_instance_state *instance
                                       .code = trilha_text_of(instance->reload_code),
                                       .cause = trilha_text_of(instance->reload_cause),
                                       .since = trilha_text_of(instance->reload_at)};
+    /* The code is that of any invalid file, also from instances of earlier releases. */
+    if (instance->reload_cause != NULL && strstr(instance->reload_cause, "needs a restart") != NULL) {
+      d->about.instance = trilha_text_of(instance->name);
+      trilha_buffer_add_string(&d->fix, "systemctl restart trilha-serve");
+      trilha_doctor_report(
+          d, TRILHA_FINDING_PROBLEM,
+          "%s needs a restart. A reload cannot apply this change, so the old configuration runs. Restart the process",
+          "%s precisa ser reiniciada. Uma recarga não aplica esta mudança, e a configuração antiga está em uso. "
+          "Reinicie o processo",
+          instance->name);
+      return;
+    }
     fix_by_reloading(d, instance, TRILHA_ACTION_RELOAD_INSTANCE);
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
@@ -197,11 +230,37 @@ static void check_silent(trilha_doctor *d) {
   trilha_doctor_fix_configured(d, "serve");
   trilha_doctor_report(
       d, TRILHA_FINDING_WARNING,
-      "%s has not reported since %s, and no other instance runs its parts. It was killed, or cannot write to the "
-      "database",
-      "%s não informa seu estado desde %s, e nenhuma outra instância executa suas partes. Ela foi "
-      "encerrada à força, ou não consegue gravar no banco",
+      "%s has not reported since %s. No other instance runs its parts. It was killed, hangs, or cannot reach the "
+      "database, as after a change of password. Start or restart it",
+      "%s não informa seu estado desde %s. Nenhuma outra instância executa suas partes. Ela foi encerrada à força, "
+      "travou, ou não alcança o banco, como após uma troca de senha. Inicie-a ou reinicie-a",
       last->name, last->seen_at);
+}
+
+/* An instance that cannot store its report knows why. Anyone else sees only that no report arrives, and tries the same
+ * write. */
+static bool check_writes(trilha_doctor *d) {
+  trilha_error error = {0};
+  bool is_overdue = true;
+  for (size_t i = 0; i < d->instances->count; i++) {
+    const trilha_instance_state *instance = d->instances->items[i];
+    const trilha_instance_error own = instance->unstored;
+    is_overdue &= instance->silent || trilha_doctor_age_s(trilha_text_of(instance->seen_at)) >= REPORT_OVERDUE_S;
+    if (own.code != NULL)
+      trilha_error_set(&error, TRILHA_UNAVAILABLE, own.code, "%s", own.cause == NULL ? "" : own.cause);
+  }
+  if (is_overdue) (void)!trilha_inspect_writable(d->log, &error);
+  /* A login may be meant only to read, and the server's check reports a read-only database. */
+  if (error.status == TRILHA_OK || strcmp(error.code, "STORE_DENIED") == 0 ||
+      strcmp(error.code, "STORE_READ_ONLY") == 0)
+    return true;
+  d->write_error = error;
+  d->about = (trilha_finding_about){
+      .kind = "writes_failing", .code = trilha_text_of(error.code), .cause = trilha_text_of(error.text)};
+  trilha_doctor_explain(d, (trilha_stall){0});
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the service cannot write to the database (%s)",
+                       "o serviço não consegue gravar no banco (%s)", error.code);
+  return false;
 }
 
 void trilha_doctor_service(trilha_doctor *d) {
@@ -209,7 +268,7 @@ void trilha_doctor_service(trilha_doctor *d) {
     d->reported++; /* a library needs no service, and a failure to read the instances was reported */
     return;
   }
-  check_silent(d);
+  if (check_writes(d)) check_silent(d);
   for (size_t i = 0; i < d->instances->count; i++) {
     const trilha_instance_state *instance = d->instances->items[i];
     if (instance->silent) continue;

@@ -7,15 +7,21 @@
 
 typedef struct trilha_instance_state trilha_instance_state;
 
+typedef struct trilha_instance_error {
+  const char *code, *cause, *at; /* all NULL: none */
+} trilha_instance_error;
+
 /* All strings are terminated. One that a report lacks is NULL, except for names and states. */
 typedef struct trilha_instance_part {
   const char *name;
   const char *state; /* starting, running, waiting, failed, ended or stopping */
   const char *since;
   int64_t failures;
-  const char *code, *cause; /* of the last failure */
-  bool failing;             /* its last run failed, and no later one has lasted yet */
-  bool settling;            /* it has just been started, so its leases and heartbeats may be missing */
+  const char *code, *cause;      /* of the last failure */
+  bool failing;                  /* its last run failed, and no later one has lasted yet */
+  bool settling;                 /* it has just been started, so its leases and heartbeats may be missing */
+  trilha_instance_error retried; /* the last error that it met and tried again after */
+  int64_t stalled_s;             /* how long a periodic run has made no progress, once that is too long; else 0 */
   const trilha_instance_state *instance;
 } trilha_instance_part;
 
@@ -29,6 +35,7 @@ struct trilha_instance_state {
   bool reloading;
   int64_t reloads;                                    /* tried so far */
   const char *reload_at, *reload_code, *reload_cause; /* of the last; no code: it was applied */
+  trilha_instance_error unstored; /* why it cannot store this report; only the instance itself knows */
   trilha_instance_part *parts;
   size_t part_count;
 };
@@ -63,5 +70,7 @@ const trilha_instance_part *trilha_instances_part(const trilha_instances *instan
 /* Whether `part`, which may be NULL, is about to work, or an instance is applying a new file. */
 bool trilha_instances_settling(const trilha_instances *instances, const trilha_instance_part *part);
 bool trilha_instance_part_ended(const trilha_instance_part *part);
+/* Absent: it works in the log. */
+trilha_text trilha_instance_part_source(const trilha_instance_part *part);
 
 #endif

@@ -20,9 +20,9 @@ static void check_replication(trilha_doctor *d, const trilha_kafka_topic *t) {
     set_command(d, t->replicas < SAFE_REPLICAS ? "topics" : "configs", t->name,
                 t->replicas < SAFE_REPLICAS ? "--describe" : "--alter --add-config min.insync.replicas=2");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "%s has replication factor %lld and min.insync.replicas %lld: losing one broker can lose "
+                         "%s has replication factor %lld and min.insync.replicas %lld. Losing one broker can lose "
                          "acknowledged events or stop writes. Production needs 3 and 2",
-                         "%s tem fator de replicação %lld e min.insync.replicas %lld: perder um broker pode perder "
+                         "%s tem fator de replicação %lld e min.insync.replicas %lld. Perder um broker pode perder "
                          "eventos confirmados ou parar as escritas. Produção precisa de 3 e 2",
                          t->name, (long long)t->replicas, (long long)t->min_insync_replicas);
   }
@@ -32,12 +32,12 @@ static void check_partitions(trilha_doctor *d, const trilha_kafka_topic *t) {
   if (t->declared_partitions == t->partitions) return;
   trilha_doctor_fix_configured(d, "kafka lag");
   if (t->declared_partitions == 0)
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "set `partitions: %lld` for %s; without it, a change of the count between two starts moves "
-                         "keys unnoticed",
-                         "defina `partitions: %lld` para %s; sem isso, uma mudança da contagem entre duas execuções "
-                         "move chaves sem aviso",
-                         (long long)t->partitions, t->name);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "set `partitions: %lld` for %s. Without it, a change of the count between two starts moves keys unnoticed",
+        "defina `partitions: %lld` para %s. Sem isso, uma mudança da contagem entre duas execuções move chaves sem "
+        "aviso",
+        (long long)t->partitions, t->name);
   else
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%s has %lld partitions and the settings declare %lld, so producers hold. Change the setting "

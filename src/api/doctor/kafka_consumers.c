@@ -15,14 +15,13 @@ static void fix_by_moving(trilha_doctor *d, const trilha_consumer_state *c) {
 static void check_position(trilha_doctor *d, const trilha_consumer_state *c, const trilha_kafka_health *h) {
   if (strcmp(h->problem, "KAFKA_OFFSET_LOST") == 0) {
     fix_by_moving(d, c);
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%lld records of %s were deleted before %s read them, so it does not read this partition "
-                         "(KAFKA_OFFSET_LOST). Accept the loss, and have their producer send them again. If the group "
-                         "no longer runs, use --after forget",
-                         "%lld registros de %s foram apagados antes que %s os lesse, e a partição não é lida "
-                         "(KAFKA_OFFSET_LOST). Aceite a perda, e peça ao produtor que os envie de novo. Se o grupo não "
-                         "roda mais, use --after forget",
-                         (long long)h->lost_records, c->tipo, c->colonia);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%lld records of %s were deleted before %s read them. It does not read this partition (KAFKA_OFFSET_LOST). "
+        "Accept the loss, and have their producer send them again. If the group no longer runs, use --after forget",
+        "%lld registros de %s foram apagados antes que %s os lesse. A partição não é lida (KAFKA_OFFSET_LOST). Aceite "
+        "a perda, e peça ao produtor que os envie de novo. Se o grupo não roda mais, use --after forget",
+        (long long)h->lost_records, c->tipo, c->colonia);
   } else if (strcmp(h->problem, "KAFKA_PARTITION_UNREAD") == 0) {
     trilha_doctor_fix_by_starting(d, c);
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
@@ -61,8 +60,8 @@ static void check_waiting(trilha_doctor *d, const trilha_consumer_state *c, cons
     trilha_doctor_fix_by_starting(d, c);
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING,
-        "%lld earlier records of %s are due again; a consumer of %s with their types delivers them",
-        "%lld registros anteriores de %s estão pendentes; um consumidor de %s com esses tipos os entrega",
+        "%lld earlier records of %s are due again. A consumer of %s with their types delivers them",
+        "%lld registros anteriores de %s estão pendentes. Um consumidor de %s com esses tipos os entrega",
         (long long)h->waiting_records, c->tipo, c->colonia);
   }
 }
@@ -159,9 +158,9 @@ void trilha_doctor_set_aside(trilha_doctor *d) {
   if (t.gone > 0) {
     trilha_doctor_fix(d, "kafka set-aside --discard --code KAFKA_RECORD_GONE --reason 'loss accepted'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%lld records were removed from Kafka before they could be delivered; `trilha kafka "
+                         "%lld records were removed from Kafka before they could be delivered. `trilha kafka "
                          "set-aside` lists them. Have their producer send them again",
-                         "%lld registros foram removidos do Kafka antes de serem entregues; `trilha kafka set-aside` "
+                         "%lld registros foram removidos do Kafka antes de serem entregues. `trilha kafka set-aside` "
                          "os lista. Peça ao produtor que os envie de novo",
                          t.gone);
   }

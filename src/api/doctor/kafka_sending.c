@@ -7,9 +7,10 @@ static trilha_status report_hold(void *user, const trilha_kafka_forward_hold *ho
   trilha_doctor_fix_configured(d, "kafka forward --once");
   d->about =
       (trilha_finding_about){.kind = "forwarder_held", .code = hold->code, .cause = hold->reason, .since = hold->since};
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the Kafka forwarder is held since %.*s with %.*s: %.*s",
-                       "o encaminhador para o Kafka está retido desde %.*s com %.*s: %.*s", TEXT_ARGUMENTS(hold->since),
-                       TEXT_ARGUMENTS(hold->code), TEXT_ARGUMENTS(hold->reason));
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "the Kafka forwarder is held. It has waited since %.*s with %.*s: %.*s",
+                       "o encaminhador para o Kafka está retido. Ele espera desde %.*s com %.*s: %.*s",
+                       TEXT_ARGUMENTS(hold->since), TEXT_ARGUMENTS(hold->code), TEXT_ARGUMENTS(hold->reason));
   return TRILHA_OK;
 }
 

@@ -8,7 +8,7 @@
 
 enum {
   LATE_S = 300,
-  FAILING_S = 240,   /* a message that has failed for this long is a problem */
+  FAILING_S = 25,    /* a message that has failed for this long is a problem */
   TENANTS_NAMED = 10 /* failing tenants with a finding of their own, at each destination */
 };
 
@@ -56,11 +56,6 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   return s->items[s->count - 1].name.data == NULL ? TRILHA_NO_MEMORY : TRILHA_OK;
 }
 
-static int64_t age_s(trilha_text time) {
-  int64_t us = 0;
-  return time.data != NULL && trilha_timestamp_parse(time, &us) ? (trilha_clock_wall_us() - us) / 1000000 : 0;
-}
-
 /* --- wording -------------------------------------------------------------------------------------------------- */
 
 static void fix_for(trilha_doctor *d, const char *subcommand) {
@@ -102,7 +97,7 @@ static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group
 
 static void add_next_try(trilha_doctor *d) {
   if (d->about.next_at.data == NULL) return;
-  const long long wait_s = -age_s(d->about.next_at);
+  const long long wait_s = -trilha_doctor_age_s(d->about.next_at);
   if (wait_s > 0)
     trilha_doctor_evidence(d, "The next try is at %.19sZ, in %lld s", "A próxima tentativa é às %.19sZ, em %lld s",
                            d->about.next_at.data, wait_s);
@@ -255,7 +250,8 @@ static void report_dead(trilha_doctor *d, const trilha_outbox_blocked_group *gro
 
 /* A failing Kafka topic opens no breaker and uses up no attempts, so it never becomes another finding. */
 static void report_failing(trilha_doctor *d, const trilha_outbox_blocked_group *group, const destination *to) {
-  const bool of_topic = is_of_kafka(group->code), lasts = of_topic || age_s(group->failing_since) >= FAILING_S;
+  const bool of_topic = is_of_kafka(group->code),
+             lasts = of_topic || trilha_doctor_age_s(group->failing_since) >= FAILING_S;
   d->about.kind = of_topic ? "topic_failing" : "lanes_failing";
   d->about.next_at = group->next_at;
   if (group->failing_since.data != NULL) d->about.since = group->failing_since;
@@ -323,8 +319,8 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
 }
 
 static void check_late(trilha_doctor *d, const destination *to) {
-  const long long waited_s = age_s(to->head_at);
-  if (to->is_explained || waited_s < LATE_S) return;
+  const long long waited_s = trilha_doctor_age_s(to->head_at);
+  if (to->is_explained || trilha_doctor_is_unserved(d, to->name) || waited_s < LATE_S) return;
   d->about = (trilha_finding_about){
       .kind = "backlog_late", .destination = to->name, .since = to->head_at, .count = to->sendable};
   fix_for(d, "outbox lanes");

@@ -7,18 +7,18 @@ static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
   if (loss->messages > 0) {
     trilha_doctor_fix(d, "outbox resend --lost --reason 'destination went back in time' --yes");
     trilha_doctor_fix_option(d, "destination", loss->destination);
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "delivered messages that %s has lost: %lld. Send them again",
-                         "mensagens entregues que %s perdeu: %lld. Reenvie-as", loss->destination.data,
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s has lost %lld of the delivered messages. Send them again",
+                         "%s perdeu %lld das mensagens entregues. Reenvie-as", loss->destination.data,
                          (long long)loss->messages);
   }
   if (loss->purged == 0) return TRILHA_OK;
   trilha_doctor_fix(d, "outbox resend --lost --abandon-purged --reason 'repaired at the destination' --yes");
   trilha_doctor_fix_option(d, "destination", loss->destination);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "aggregates with purged messages that %s may have lost: %lld. `trilha restore reconcile` names "
+                       "%s may have lost purged messages in %lld of the aggregates. `trilha restore reconcile` names "
                        "them. Repair their effects at the destination, then abandon them",
-                       "agregados com mensagens removidas que %s pode ter perdido: %lld. `trilha restore reconcile` "
-                       "os lista. Repare seus efeitos no destino e então abandone-as",
+                       "%s pode ter perdido mensagens removidas em %lld dos agregados. `trilha restore reconcile` os "
+                       "lista. Repare seus efeitos no destino e então abandone-as",
                        loss->destination.data, (long long)loss->purged);
   return TRILHA_OK;
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "doctor/check.h"
+#include "trilha/inspect.h"
 
 enum { DESTINATION_SIZE = 64 };
 
@@ -30,10 +31,22 @@ void trilha_doctor_outbox_role(trilha_doctor *d) {
 
 /* --- workers -------------------------------------------------------------------------------------------------- */
 
+/* A destination to which nothing is sent. */
+typedef struct stuck {
+  char name[DESTINATION_SIZE];
+  int64_t lanes;
+  bool has_worker;
+  trilha_stall stall;
+} stuck;
+
 typedef struct staffing {
   trilha_doctor *d;
-  trilha_buffer served, routed, known; /* destinations, each followed by ", " */
-  trilha_buffer routes;                /* destination and pattern of each, both terminated */
+  trilha_buffer served, routed, known;         /* destinations, each followed by ", " */
+  trilha_buffer silent;                        /* likewise, those of workers whose heartbeat has stopped */
+  int64_t silent_s;                            /* the longest such silence */
+  trilha_buffer routes;                        /* destination and pattern of each, both terminated */
+  stuck stuck[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* reported afterwards, because that asks the database */
+  size_t stuck_count;
 } staffing;
 
 static bool lists(const trilha_buffer *buffer, trilha_text item) {
@@ -51,6 +64,11 @@ static trilha_status note_worker(void *user, const trilha_outbox_worker *worker)
   staffing *s = user;
   if (trilha_text_is(worker->status, "running"))
     trilha_buffer_add_format(&s->served, "%.*s, ", TEXT_ARGUMENTS(worker->destinations));
+  if (trilha_text_is(worker->status, "silent")) {
+    const int64_t silent_s = trilha_doctor_age_s(worker->seen_at);
+    trilha_buffer_add_format(&s->silent, "%.*s, ", TEXT_ARGUMENTS(worker->destinations));
+    if (silent_s > s->silent_s) s->silent_s = silent_s;
+  }
   return s->served.failed;
 }
 
@@ -68,35 +86,88 @@ static bool is_declared(const trilha_doctor *d, const char *name) {
   return false;
 }
 
+bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination) {
+  return lists(&d->unserved, destination);
+}
+
+static void keep_stuck(staffing *s, trilha_text destination, stuck one) {
+  trilha_doctor *d = s->d;
+  if (s->stuck_count == TRILHA_OUTBOX_DESTINATIONS_MAX || lists(&d->unserved, destination)) return;
+  snprintf(one.name, sizeof one.name, "%.*s", TEXT_ARGUMENTS(destination));
+  one.stall.part = trilha_instances_part(d->instances, "worker", d->where->name, one.name);
+  trilha_buffer_add_format(&d->unserved, "%s, ", one.name);
+  s->stuck[s->stuck_count++] = one;
+}
+
+static trilha_status keep_stall(void *user, trilha_text destination, int64_t lanes, int64_t seconds,
+                                int64_t locked_by) {
+  keep_stuck(user, destination,
+             (stuck){.lanes = lanes, .has_worker = true, .stall = {.seconds = seconds, .locked_by = locked_by}});
+  return TRILHA_OK;
+}
+
 static trilha_status check_served(void *user, const trilha_outbox_standing *standing) {
   staffing *s = user;
-  trilha_doctor *d = s->d;
   const int64_t lanes = standing->ready + standing->waiting + standing->leased + standing->held;
-  char name[DESTINATION_SIZE];
-  snprintf(name, sizeof name, "%.*s", TEXT_ARGUMENTS(standing->destination));
-  trilha_buffer_add_format(&s->known, "%s, ", name);
-  if (lists(&s->served, standing->destination)) return s->known.failed;
-  if (lanes + standing->dead == 0 && !lists(&s->routed, standing->destination)) return s->known.failed;
-  const trilha_instance_part *part = trilha_instances_part(d->instances, "worker", d->where->name, name);
-  const bool ended = trilha_instance_part_ended(part), failing = part != NULL && part->failing;
-  /* With nothing waiting, the part's own state is enough: one that runs may be slow to write its first heartbeat. */
-  if (trilha_instances_settling(d->instances, part) || (lanes == 0 && part != NULL)) return s->known.failed;
-  d->about = (trilha_finding_about){.kind = "no_worker", .destination = standing->destination, .count = lanes};
-  if (ended || failing) {
+  trilha_buffer_add_format(&s->known, "%.*s, ", TEXT_ARGUMENTS(standing->destination));
+  if (!lists(&s->served, standing->destination) &&
+      (lanes + standing->dead > 0 || lists(&s->routed, standing->destination)))
+    keep_stuck(s, standing->destination, (stuck){.lanes = lanes, .stall.seconds = s->silent_s});
+  return s->known.failed;
+}
+
+static void report_no_worker(trilha_doctor *d, const stuck *to) {
+  const trilha_instance_part *part = to->stall.part;
+  d->about.kind = "no_worker";
+  if (part != NULL) {
     trilha_doctor_fix_by_part(d, part);
-    if (failing) d->about.code = trilha_text_of(part->code);
-    if (failing) d->about.cause = trilha_text_of(part->cause);
-  } else if (is_declared(d, name)) {
+  } else if (is_declared(d, to->name)) {
     (void)trilha_doctor_fix_by_serving(d);
   } else {
     trilha_doctor_fix(d, "worker run");
-    trilha_doctor_fix_option(d, "destination", standing->destination);
+    trilha_doctor_fix_option(d, "destination", d->about.destination);
     trilha_buffer_add_string(&d->fix, " --webhook URL");
   }
-  trilha_doctor_report(d, lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "no worker delivers to %s; lanes waiting: %lld",
-                       "nenhum worker entrega para %s; faixas esperando: %lld", name, (long long)lanes);
-  return s->known.failed;
+  if (part != NULL && part->failing) {
+    d->about.code = trilha_text_of(part->code);
+    d->about.cause = trilha_text_of(part->cause);
+    trilha_doctor_evidence(d, "Its worker keeps failing. Fix the cause of that error",
+                           "Seu worker continua falhando. Corrija a causa desse erro");
+  } else {
+    trilha_doctor_evidence(d, "Start a worker", "Inicie um worker");
+  }
+  trilha_doctor_report(d, to->lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING, "no worker delivers to %s",
+                       "nenhum worker entrega para %s", to->name);
+}
+
+/* A worker that waits for its database writes no heartbeat either, and starting another would not help. */
+static void report_stuck(const staffing *s, const stuck *to) {
+  trilha_doctor *d = s->d;
+  const trilha_instance_part *part = to->stall.part;
+  const bool runs = part != NULL && !part->failing && !trilha_instance_part_ended(part);
+  const bool is_silent = to->lanes > 0 && lists(&s->silent, trilha_text_of(to->name));
+  /* With nothing waiting, the part's own state is enough: one that runs may be slow to write its first heartbeat. */
+  if (!to->has_worker && (trilha_instances_settling(d->instances, part) || (to->lanes == 0 && part != NULL))) return;
+  d->about =
+      (trilha_finding_about){.kind = "delivery_stalled", .destination = trilha_text_of(to->name), .count = to->lanes};
+  if (to->has_worker)
+    trilha_doctor_evidence(d, "%lld due {lane has|lanes have} not moved for %lld s",
+                           "%lld {faixa pronta não anda|faixas prontas não andam} há %lld s", (long long)to->lanes,
+                           (long long)to->stall.seconds);
+  else
+    trilha_doctor_evidence(d, "%lld {lane is|lanes are} waiting", "%lld {faixa está|faixas estão} esperando",
+                           (long long)to->lanes);
+  const bool is_unwritable =
+      is_silent && d->write_error.status != TRILHA_OK && strcmp(d->where->url, d->options->store_url) == 0;
+  if (is_unwritable) d->about.code = trilha_text_of(d->write_error.code);
+  if (to->has_worker || runs || is_unwritable) {
+    trilha_doctor_explain(d, to->stall);
+  } else if (!is_silent || !trilha_doctor_explain_by_blocker(d, to->stall)) {
+    report_no_worker(d, to);
+    return;
+  }
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "delivery to %s is stalled", "a entrega para %s está travada",
+                       to->name);
 }
 
 /* A wider pattern serves too. */
@@ -124,9 +195,9 @@ static void check_routed(const staffing *s, const trilha_doctor_destination *dec
     trilha_doctor_add_word(&d->fix, trilha_text_of(declared->types[i]));
     trilha_doctor_add_word(&d->fix, d->about.destination);
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "the file sends %s to %s, but that route is missing and the service cannot add it, so the "
+                         "the file sends %s to %s, but that route is missing and the service cannot add it. The "
                          "destination misses what is enqueued now. Add it as the outbox's owner",
-                         "o arquivo envia %s para %s, mas essa rota não existe e o serviço não consegue criá-la, e o "
+                         "o arquivo envia %s para %s, mas essa rota não existe e o serviço não consegue criá-la. O "
                          "destino perde o que for enfileirado agora. Crie-a como dono do outbox",
                          declared->types[i], declared->name);
     return;
@@ -134,9 +205,9 @@ static void check_routed(const staffing *s, const trilha_doctor_destination *dec
   const bool serves = trilha_doctor_fix_by_serving(d);
   if (setup != NULL && d->about.actions == 0) trilha_doctor_fix_by_part(d, setup);
   trilha_doctor_report(d, serves ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "the file sends %s to %s, but that route is missing, so the destination misses what is enqueued "
+                       "the file sends %s to %s, but that route is missing. The destination misses what is enqueued "
                        "now. Start or reload the service",
-                       "o arquivo envia %s para %s, mas essa rota não existe, e o destino perde o que for enfileirado "
+                       "o arquivo envia %s para %s, mas essa rota não existe. O destino perde o que for enfileirado "
                        "agora. Inicie ou recarregue o serviço",
                        declared->types[i], declared->name);
 }
@@ -157,15 +228,19 @@ static void check_expected(const staffing *s, trilha_text name) {
 void trilha_doctor_workers(trilha_doctor *d) {
   const trilha_doctor_outbox *where = d->where;
   staffing s = {.d = d};
+  trilha_buffer_clear(&d->unserved);
   trilha_error error = {0};
   trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_status(d->outbox, check_served, &s, &error);
+  if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
+  for (size_t i = 0; i < s.stuck_count; i++) report_stuck(&s, &s.stuck[i]);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)
     check_routed(&s, &where->destinations[i]);
   for (size_t i = 0; status == TRILHA_OK && i < where->expected_count; i++) check_expected(&s, where->expected[i]);
   trilha_buffer_done(&s.served);
+  trilha_buffer_done(&s.silent);
   trilha_buffer_done(&s.routed);
   trilha_buffer_done(&s.routes);
   trilha_buffer_done(&s.known);
@@ -178,10 +253,10 @@ static trilha_status report_conflict(void *user, const trilha_inbox_conflict *co
   trilha_doctor_fix(d, "inbox conflicts");
   d->about = (trilha_finding_about){.kind = "inbox_conflict", .since = conflict->received_at};
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "a message id came again with other content, last at %.*s, and was not applied. It was "
-                       "corrected, its id was reused, or its producer was restored",
-                       "um id de mensagem voltou com outro conteúdo, por último em %.*s, e não foi aplicado. Ela foi "
-                       "corrigida, o id foi reutilizado ou o produtor foi restaurado",
+                       "a message id came again with other content. The last one came at %.*s, and was not applied. It "
+                       "was corrected, its id was reused, or its producer was restored",
+                       "um id de mensagem voltou com outro conteúdo. O último veio em %.*s, e não foi aplicado. Ela "
+                       "foi corrigida, o id foi reutilizado ou o produtor foi restaurado",
                        TEXT_ARGUMENTS(conflict->received_at));
   return TRILHA_OK;
 }

@@ -13,6 +13,16 @@ static void view_cause(trilha_buffer *out, const char *code, const char *cause, 
   trilha_view_text(out, "cause", trilha_doctor_shown_cause(trilha_text_of(code), trilha_text_of(cause), causes));
 }
 
+static void view_error(trilha_buffer *out, const char *name, trilha_instance_error error, trilha_causes causes) {
+  if (error.code == NULL) return;
+  trilha_view_name(out, name);
+  trilha_view_open(out);
+  trilha_view_string(out, "code", error.code);
+  view_cause(out, error.code, error.cause, causes);
+  trilha_view_string(out, "at", error.at);
+  trilha_view_close(out);
+}
+
 void trilha_instance_part_view(trilha_buffer *out, const trilha_instance_part *part, trilha_causes causes) {
   trilha_view_string(out, "name", part->name);
   trilha_view_string(out, "state", part->state);
@@ -22,6 +32,8 @@ void trilha_instance_part_view(trilha_buffer *out, const trilha_instance_part *p
   view_cause(out, part->code, part->cause, causes);
   trilha_view_bool(out, "failing", part->failing);
   trilha_view_bool(out, "settling", part->settling);
+  view_error(out, "retried", part->retried, causes);
+  if (part->stalled_s > 0) trilha_view_number(out, "stalled_seconds", part->stalled_s);
 }
 
 static void view_reload(trilha_buffer *out, const trilha_instance_state *instance, trilha_causes causes) {
@@ -44,6 +56,7 @@ void trilha_instance_view(trilha_buffer *out, const trilha_instance_state *insta
   trilha_view_string(out, "file_missing", instance->file_missing);
   trilha_view_bool(out, "reloading", instance->reloading);
   trilha_view_number(out, "reloads", instance->reloads);
+  view_error(out, "unstored", instance->unstored, causes);
   trilha_view_name(out, "reload");
   if (instance->reload_at == NULL)
     trilha_buffer_add_string(out, "null");
@@ -100,6 +113,12 @@ static bool is_true(const trilha_json_value *object, const char *name) {
   return member(object, name, TRILHA_JSON_TRUE) != NULL;
 }
 
+static trilha_instance_error error_of(reader *r, const trilha_json_value *object, const char *name) {
+  const trilha_json_value *v = member(object, name, TRILHA_JSON_OBJECT);
+  return (trilha_instance_error){string_of(r, v, "code", NULL), string_of(r, v, "cause", NULL),
+                                 string_of(r, v, "at", NULL)};
+}
+
 static void read_parts(reader *r, const trilha_json_value *parts, trilha_instance_state *instance) {
   if (parts == NULL) return;
   instance->parts = trilha_arena_array(&r->all->arena, parts->size, sizeof *instance->parts);
@@ -114,6 +133,8 @@ static void read_parts(reader *r, const trilha_json_value *parts, trilha_instanc
                                                                      .cause = string_of(r, v, "cause", NULL),
                                                                      .failing = is_true(v, "failing"),
                                                                      .settling = is_true(v, "settling"),
+                                                                     .retried = error_of(r, v, "retried"),
+                                                                     .stalled_s = number_of(v, "stalled_seconds"),
                                                                      .instance = instance};
 }
 
@@ -138,6 +159,7 @@ static trilha_instance_state *read_instance(reader *r, const trilha_json_value *
                                       .file_missing = string_of(r, v, "file_missing", NULL),
                                       .reloading = is_true(v, "reloading"),
                                       .reloads = number_of(v, "reloads"),
+                                      .unstored = error_of(r, v, "unstored"),
                                       .reload_at = string_of(r, reload, "at", NULL),
                                       .reload_code = string_of(r, reload, "code", NULL),
                                       .reload_cause = string_of(r, reload, "cause", NULL)};

@@ -31,8 +31,9 @@ static bool outbox_is_current(trilha_doctor *d) {
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
   if (pending > 0) {
     fix_by_installing(d);
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "migrations that are not applied: %d",
-                         "migrações não aplicadas: %d", pending);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "the outbox needs an upgrade. It lacks %d of the migrations. Install them",
+                         "o outbox precisa ser atualizado. Faltam %d das migrações. Instale-as", pending);
   }
   return (status == TRILHA_OK || status == TRILHA_DENIED) && pending == 0;
 }
@@ -216,22 +217,19 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
   if (strstr(identity, "timeline ") == NULL)
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING,
-        "a failover or a recovery to a point in time cannot be noticed: the server refuses "
-        "pg_walfile_name(), pg_control_recovery() and "
-        "pg_control_checkpoint() to the schema's owner. Grant pg_walfile_name(), or run `trilha restore "
-        "begin` after each failover that may have lost data",
-        "um failover ou uma recuperação a um ponto no tempo não pode ser percebido: o servidor recusa "
-        "pg_walfile_name(), pg_control_recovery() e "
-        "pg_control_checkpoint() ao dono do schema. Conceda pg_walfile_name(), ou execute `trilha restore "
-        "begin` após cada failover que possa ter perdido dados");
+        "a failover or a recovery to a point in time cannot be noticed. The server refuses pg_walfile_name(), "
+        "pg_control_recovery() and pg_control_checkpoint() to the schema's owner. Grant pg_walfile_name(), or run "
+        "`trilha restore begin` after each failover that may have lost data",
+        "um failover ou uma recuperação a um ponto no tempo não pode ser percebido. O servidor recusa "
+        "pg_walfile_name(), pg_control_recovery() e pg_control_checkpoint() ao dono do schema. Conceda "
+        "pg_walfile_name(), ou execute `trilha restore begin` após cada failover que possa ter perdido dados");
   if (strstr(identity, "system ") == NULL)
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "a restore into another cluster may not be noticed: the server refuses pg_control_system() to "
-                         "the schema's owner. Grant it, or run `trilha "
-                         "restore begin` after each restore",
-                         "uma restauração em outro cluster pode não ser percebida: o servidor recusa "
-                         "pg_control_system() ao dono do schema. Conceda-a, ou execute `trilha "
-                         "restore begin` após cada restauração");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "a restore into another cluster may not be noticed. The server refuses pg_control_system() to the schema's "
+        "owner. Grant it, or run `trilha restore begin` after each restore",
+        "uma restauração em outro cluster pode não ser percebida. O servidor recusa pg_control_system() ao dono do "
+        "schema. Conceda-a, ou execute `trilha restore begin` após cada restauração");
 }
 
 void trilha_doctor_restore(trilha_doctor *d) {
@@ -259,17 +257,15 @@ void trilha_doctor_restore(trilha_doctor *d) {
                          state.started_at);
   } else if (state.identity_changed) {
     fix_by_restore_step(d, "restore begin --reason 'database restored'");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "the database was restored, promoted or moved, and what was written after %s may be lost. "
-                         "Delivery goes on. "
-                         "To list what was lost, begin a restore, reconcile each destination and finish it. If nothing "
-                         "was lost, run `trilha restore acknowledge` instead",
-                         "o banco foi restaurado, promovido ou movido, e o que foi gravado após %s pode ter sido "
-                         "perdido. A entrega continua. "
-                         "Para listar o que foi perdido, inicie uma restauração, concilie cada destino e "
-                         "conclua-a. Se nada foi perdido, execute `trilha restore "
-                         "acknowledge` em vez disto",
-                         state.newest_at);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "the database was restored, promoted or moved. What was written after %s may be lost. Delivery goes on. To "
+        "list what was lost, begin a restore, reconcile each destination and finish it. If nothing was lost, run "
+        "`trilha restore acknowledge` instead",
+        "o banco foi restaurado, promovido ou movido. O que foi gravado após %s pode ter sido perdido. A entrega "
+        "continua. Para listar o que foi perdido, inicie uma restauração, concilie cada destino e conclua-a. Se nada "
+        "foi perdido, execute `trilha restore acknowledge` em vez disto",
+        state.newest_at);
   }
   report_unreadable_identity(d, state.current_identity);
 }
@@ -279,11 +275,12 @@ void trilha_doctor_counters(trilha_doctor *d) {
   if (!read_restore_state(d, &state)) return;
   if (state.sequences_behind > 0) {
     trilha_doctor_fix(d, "restore acknowledge --reason 'sequences were behind'");
-    trilha_doctor_report(
-        d, TRILHA_FINDING_PROBLEM,
-        "sequences behind their tables, as after logical replication or a data-only restore: %lld",
-        "sequências atrás de suas tabelas, como após replicação lógica ou restauração só de dados: %lld",
-        (long long)state.sequences_behind);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "sequences are behind their tables. That affects %lld of them, as after logical replication "
+                         "or a data-only restore",
+                         "há sequências atrás de suas tabelas. Isso afeta %lld delas, como após replicação lógica ou "
+                         "restauração só de dados",
+                         (long long)state.sequences_behind);
   }
   if (d->outbox == NULL || d->options->quick) return;
   trilha_error error = {0};
@@ -294,7 +291,7 @@ void trilha_doctor_counters(trilha_doctor *d) {
   if (behind == 0) return;
   trilha_doctor_fix(d, "restore begin --reason 'counters were behind'");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "aggregates whose counter is behind their messages, so that their next enqueue fails: %lld",
-                       "agregados com o contador atrás de suas mensagens, cujo próximo enqueue falhará: %lld",
+                       "the next enqueue fails for %lld of the aggregates. Their counter is behind their messages",
+                       "o próximo enqueue falhará em %lld dos agregados. O contador está atrás de suas mensagens",
                        (long long)behind);
 }

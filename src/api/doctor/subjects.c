@@ -14,23 +14,23 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
                          "nenhum livro de apagamentos está configurado: defina erasure_ledger em trilha.yaml");
   } else if (s->ledger_pending != 0) {
     trilha_doctor_fix(d, "subject reapply");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "erasures of the ledger that are not applied: %lld",
-                         "apagamentos do livro que não estão aplicados: %lld", (long long)s->ledger_pending);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM, "the database lacks %lld of the erasures in the ledger. Apply the ledger again",
+        "faltam no banco %lld dos apagamentos do livro. Reaplique o livro", (long long)s->ledger_pending);
   } else if (s->erased_keys_kept != 0) {
     trilha_doctor_fix(d, "subject reapply");
-    trilha_doctor_report(
-        d, TRILHA_FINDING_PROBLEM,
-        "erased keys that a restore brought back and that are not destroyed yet: %lld; reapply the ledger in "
-        "each service of this key database. If one is gone, erase those subjects again",
-        "chaves apagadas que uma restauração trouxe de volta e ainda não foram destruídas: %lld; reaplique o livro em "
-        "cada serviço deste banco de chaves. Se algum não existe mais, apague esses titulares de novo",
-        (long long)s->erased_keys_kept);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "a restore brought back %lld of the erased keys. Reapply the ledger in each service of this "
+                         "key database. If one is gone, erase those subjects again",
+                         "uma restauração trouxe de volta %lld das chaves apagadas. Reaplique o livro em cada serviço "
+                         "deste banco de chaves. Se algum não existe mais, apague esses titulares de novo",
+                         (long long)s->erased_keys_kept);
   } else if (s->ledger_entries < s->erased) {
     trilha_doctor_fix(d, REBUILD);
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
-        "erasures that the ledger %s lacks, and a restore would undo: %lld; put back its newest copy, or rebuild it",
-        "apagamentos que faltam no livro %s, e que uma restauração desfaria: %lld; reponha a cópia mais nova ou "
+        "the ledger %s lacks %lld of the erasures. A restore would undo them. Put back its newest copy, or rebuild it",
+        "faltam no livro %s %lld dos apagamentos. Uma restauração os desfaria. Reponha a cópia mais nova ou "
         "reconstrua-o",
         s->ledger, (long long)(s->erased - s->ledger_entries));
   } else if (strcmp(s->ledger_state, "foreign") == 0) {
@@ -56,8 +56,8 @@ static void check_lost_keys(trilha_doctor *d, const trilha_subject_keys_state *s
   if (s->events_without_key == 0) return;
   trilha_doctor_report(
       d, TRILHA_FINDING_PROBLEM,
-      "subject keys are lost, so at least %lld events cannot be opened; restore a newer backup of the key store",
-      "chaves de titulares se perderam, e ao menos %lld eventos não podem ser abertos; restaure um backup mais novo "
+      "subject keys are lost, so at least %lld events cannot be opened. Restore a newer backup of the key store",
+      "chaves de titulares se perderam, e ao menos %lld eventos não podem ser abertos. Restaure um backup mais novo "
       "das chaves",
       (long long)s->events_without_key);
 }
@@ -66,15 +66,15 @@ static void check_key_copies(trilha_doctor *d, const trilha_subject_keys_state *
   if (s->keys_logged)
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING,
-        "the key store's server logs statement parameters, so its log keeps subject keys after their "
-        "erasure: set log_parameter_max_length and log_parameter_max_length_on_error to 0",
-        "o servidor das chaves registra parâmetros de comandos, e seu log guarda chaves de titulares "
-        "após o apagamento: defina log_parameter_max_length e log_parameter_max_length_on_error como 0");
+        "the key store's server logs statement parameters. So its log keeps subject keys after their erasure: set "
+        "log_parameter_max_length and log_parameter_max_length_on_error to 0",
+        "o servidor das chaves registra parâmetros de comandos. Seu log guarda chaves de titulares após o apagamento: "
+        "defina log_parameter_max_length e log_parameter_max_length_on_error como 0");
   if (!s->old_format) return;
   trilha_doctor_fix(d, "subject rotate --upgrade");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "subject keys have the format of release 0.2.0; upgrade it once no process of that release runs",
-                       "as chaves de titulares têm o formato da versão 0.2.0; atualize-o quando nenhum processo dessa "
+                       "subject keys have the format of release 0.2.0. Upgrade it once no process of that release runs",
+                       "as chaves de titulares têm o formato da versão 0.2.0. Atualize-o quando nenhum processo dessa "
                        "versão estiver rodando");
 }
 
@@ -84,8 +84,8 @@ static trilha_status report_outbox(void *user, const trilha_subject_record *reco
   trilha_doctor_fix(user, "subject reapply");
   trilha_doctor_report(
       user, TRILHA_FINDING_WARNING,
-      "the outbox %s may still hold payloads of erased people; erasures that are not applied there: %lld",
-      "o outbox %s ainda pode ter payloads de pessoas apagadas; apagamentos não aplicados nele: %lld", record->source,
+      "the outbox %s may still hold payloads of erased people. Erasures that are not applied there: %lld",
+      "o outbox %s ainda pode ter payloads de pessoas apagadas. Apagamentos não aplicados nele: %lld", record->source,
       (long long)record->count);
   return TRILHA_OK;
 }
@@ -133,15 +133,16 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
   } else {
     if (s.missing_root != 0)
       trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                           "subject keys under a root key that the keyring lacks: %lld; use the complete keyring or, "
+                           "the keyring lacks the root key for %lld of the subject keys. Use the complete keyring or, "
                            "if it is lost, `trilha subject rotate --abandon-lost`",
-                           "chaves de titulares sob uma chave raiz que falta: %lld; use o arquivo de chaves completo "
-                           "ou, se ele se perdeu, `trilha subject rotate --abandon-lost`",
+                           "falta a chave raiz de %lld das chaves de titulares. Use o arquivo de chaves completo ou, "
+                           "se ele se perdeu, `trilha subject rotate --abandon-lost`",
                            (long long)s.missing_root);
     if (s.old_root != 0) {
       trilha_doctor_fix(d, "subject rotate");
-      trilha_doctor_report(d, TRILHA_FINDING_WARNING, "subject keys under an older root key: %lld",
-                           "chaves de titulares sob uma chave raiz antiga: %lld", (long long)s.old_root);
+      trilha_doctor_report(
+          d, TRILHA_FINDING_WARNING, "an older root key still protects %lld of the subject keys. Rotate them",
+          "uma chave raiz antiga ainda protege %lld das chaves de titulares. Faça a rotação", (long long)s.old_root);
     }
     check_key_copies(d, &s);
     check_lost_keys(d, &s);

@@ -30,16 +30,17 @@ bool trilha_picture_narrow(trilha_picture *narrow, const trilha_picture *of_sour
     narrow->tally.passed++;
     return has_blocked_lanes;
   }
-  add_unknown(
-      narrow,
-      (trilha_finding){.check = "source",
-                       .subject = hidden->subject,
-                       .text = "this source has a fault that your login may not see, and it may delay your "
-                               "messages. Ask an operator of all tenants",
-                       .text_pt = "esta fonte tem uma falha que o seu login não pode ver, e que pode atrasar as "
-                                  "suas mensagens. Procure um operador de todos os tenants",
-                       .about = {.source = hidden->about.source}},
-      "hidden");
+  add_unknown(narrow,
+              (trilha_finding){.check = "source",
+                               .subject = hidden->subject,
+                               .headline = "this source has a fault that your login may not see",
+                               .headline_pt = "esta fonte tem uma falha que o seu login não pode ver",
+                               .text = "this source has a fault that your login may not see. It may delay your "
+                                       "messages. Ask an operator of all tenants",
+                               .text_pt = "esta fonte tem uma falha que o seu login não pode ver. Ela pode atrasar as "
+                                          "suas mensagens. Procure um operador de todos os tenants",
+                               .about = {.source = hidden->about.source}},
+              "hidden");
   return has_blocked_lanes;
 }
 
@@ -48,6 +49,8 @@ void trilha_picture_without_tenants(trilha_picture *picture) {
       picture,
       (trilha_finding){.check = "login",
                        .subject = "installation",
+                       .headline = "your login names no tenant, so nothing was checked",
+                       .headline_pt = "o seu login não indica nenhum tenant, e nada foi verificado",
                        .text = "your login names no tenant, so nothing was checked. Have the identity provider "
                                "add the claim that serve.access.tenant_claim names",
                        .text_pt = "o seu login não indica nenhum tenant, e nada foi verificado. Faça o provedor "

@@ -22,14 +22,50 @@ trilha_status trilha_inspect_url(const char *url, trilha_error *error) {
 }
 
 /* An outbox handle connects without looking at its schema, so any name will do. */
-trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user, trilha_error *error) {
+enum { TRIAL_MS = 5000 };
+
+static trilha_status connect_and_inspect(const char *url, trilha_inspection what, trilha_fact_visit visit, void *user,
+                                         trilha_error *error) {
   if (url == NULL || visit == NULL) return trilha_outbox_missing(error, "url and visit");
-  const trilha_outbox_options options = {.url = url, .schema = "unused"};
+  const trilha_outbox_options options = {
+      .url = url, .schema = "unused", .lock_timeout_ms = what == TRILHA_INSPECT_WAITS ? TRIAL_MS : 0};
   trilha_outbox *database = NULL;
   trilha_status status = trilha_outbox_open(&options, &database, error);
-  if (status == TRILHA_OK) status = inspect(database, TRILHA_INSPECT_DATABASE, visit, user, error);
+  if (status == TRILHA_OK) status = inspect(database, what, visit, user, error);
   trilha_outbox_close(database);
   return status;
+}
+
+trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user, trilha_error *error) {
+  return connect_and_inspect(url, TRILHA_INSPECT_DATABASE, visit, user, error);
+}
+
+trilha_status trilha_inspect_waits(const char *url, trilha_fact_visit visit, void *user, trilha_error *error) {
+  return connect_and_inspect(url, TRILHA_INSPECT_WAITS, visit, user, error);
+}
+
+typedef struct stall_list {
+  trilha_stall_visit visit;
+  void *user;
+} stall_list;
+
+static trilha_status visit_stall(void *user, const trilha_cell *row, trilha_error *err) {
+  const stall_list *list = user;
+  return list->visit(list->user, row[0].text, row[1].number, row[2].number, row[3].is_null ? 0 : row[3].number);
+}
+
+trilha_status trilha_inspect_stalls(trilha_outbox *outbox, trilha_stall_visit visit, void *user, trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  stall_list list = {visit, user};
+  const trilha_statement_call call = {TRILHA_STATEMENT_stalls, .visit = visit_stall, .user = &list};
+  return trilha_statement_on_outbox(outbox->store, &call, error);
+}
+
+trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) {
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRIAL_MS);
+  const trilha_statement_call call = {TRILHA_STATEMENT_try_report, .deadline = &deadline};
+  const trilha_status status = trilha_handle_check(log, error);
+  return status == TRILHA_OK ? trilha_statement_on_log(log->store, &call, error) : status;
 }
 
 static trilha_status keep_value(void *user, const char *name, int64_t value, trilha_text detail) {

@@ -72,7 +72,8 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_retry retry; /* with concurrency: a copy of the oldest retry, for operators */
+  trilha_retry retry;  /* with concurrency: a copy of the oldest retry, for operators */
+  int64_t limit_token; /* of the lease that has the time limit; the heartbeat's own */
   trilha_concurrency concurrency;
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */
@@ -161,6 +162,8 @@ trilha_status trilha_consumer_lease_lost(trilha_error *err);
 trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
 /* The handler call under way, if it has lasted long enough to be shown. Any thread. */
 trilha_running trilha_consumer_running(const trilha_consumer *c);
+/* limit.c. Call it after each renewal: it writes once for each lease. */
+void trilha_consumer_publish_limit(trilha_consumer *c);
 trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err);
 trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error *err);
 

@@ -26,6 +26,10 @@ trilha_status trilha_retirement_describe(trilha_store *store, trilha_text coloni
                                          size_t count, trilha_error *err) TRILHA_MUST_USE;
 
 /* retry.c */
+/* Adds the time limits of their holders to a list of consumers. */
+trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
+                                    trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+
 /* Records on the lease which event its holder retries, and since when. `failures` 0: none any more. */
 trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
                                    trilha_running event, int64_t failures, trilha_error *err) TRILHA_MUST_USE;

@@ -275,6 +275,7 @@ static trilha_interval renew(void *user) {
   int64_t lease_ms = c->options.lease_ms;
   trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, trilha_consumer_running(c),
                                                          trilha_deadline_in_ms(lease_ms / 3), &error);
+  if (status == TRILHA_OK) trilha_consumer_publish_limit(c);
   /* A paused colony's lease is not renewed, but its token stays valid. */
   if (status == TRILHA_CONFLICT && trilha_consumer_check_pause(c, NULL) != TRILHA_OK)
     return (trilha_interval){.ms = lease_ms / 3};

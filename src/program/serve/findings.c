@@ -16,6 +16,10 @@ trilha_finding_style trilha_api_finding_style(const trilha_call *call) {
                                 .without_actions = call->caller.identity.read_only};
 }
 
+static void note_outbox(void *found, const trilha_doctor_outbox *outbox) {
+  *(bool *)found = true;
+}
+
 static void run_doctor(trilha_call *call) {
   trilha_round round;
   trilha_error error = {0};
@@ -27,6 +31,9 @@ static void run_doctor(trilha_call *call) {
     trilha_view_open(&call->answer->body);
     trilha_view_open_array(&call->answer->body, "findings");
     trilha_doctor_run(round.options);
+    bool has_outbox = false;
+    if (round.options->without_outboxes) trilha_doctor_each_outbox(round.options, note_outbox, &has_outbox);
+    if (has_outbox) trilha_doctor_run_unlisted(round.options);
     trilha_view_close_list(&call->answer->body);
     trilha_answer_json(call);
   } else {

@@ -9,7 +9,7 @@
 #include "config/node.h"
 #include "serve/serve_internal.h"
 
-enum { REST = 20, REST_WHEN_WOKEN = 2, STALE_MS = 90000, AWAIT_MS = 2000, AWAIT_POLL_MS = 10, WATCHED_MS = 60000 };
+enum { REST = 10, REST_WHEN_WOKEN = 2, STALE_MS = 90000, AWAIT_MS = 2000, AWAIT_POLL_MS = 10, WATCHED_MS = 60000 };
 #define NS_PER_MS INT64_C(1000000)
 
 struct trilha_monitor {

@@ -35,8 +35,8 @@ static bool declare_lists(trilha_arena *arena, const trilha_config *config, tril
   for (size_t i = 0; i < source_count; i++)
     if (!declare_outbox(arena, config, &sources[i], &outboxes[i])) return false;
   for (size_t i = 0; i < count; i++)
-    consumers[i] =
-        (trilha_doctor_consumer){all[i].colony, all[i].group, all[i].types, all[i].type_count, all[i].from_start};
+    consumers[i] = (trilha_doctor_consumer){all[i].colony,     all[i].group,      all[i].types,
+                                            all[i].type_count, all[i].from_start, all[i].timeout_ms};
   declared->outboxes = outboxes;
   declared->outbox_count = source_count;
   declared->consumers = consumers;

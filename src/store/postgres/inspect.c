@@ -55,10 +55,23 @@ static trilha_status visit_database(trilha_pg_store *s, trilha_fact_visit visit,
   return status == TRILHA_OK ? trilha_pg_inspect_hosts(s->target, visit, user, err) : status;
 }
 
+/* On the connection for inspections, because the others may all be waiting. */
+static trilha_status visit_waits(trilha_pg_store *s, trilha_fact_visit visit, void *user, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  trilha_status status = trilha_pg_take(s, TRILHA_PG_INSPECT, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
+  if (status != TRILHA_OK) return status;
+  status = ask(s, c, trilha_sql_postgres_inspect_waits, &r, err);
+  trilha_pg_disconnect(c);
+  trilha_pg_give_back(s, c);
+  return status == TRILHA_OK ? visit_rows(r, visit, user) : status;
+}
+
 trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
                                       void *user, trilha_error *err) {
   trilha_pg_outbox *o = trilha_pg_outbox_of(store);
   if (what == TRILHA_INSPECT_DATABASE) return visit_database(o->s, visit, user, err);
+  if (what == TRILHA_INSPECT_WAITS) return visit_waits(o->s, visit, user, err);
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   const char *sql = what == TRILHA_INSPECT_AGGREGATES ? trilha_sql_postgres_inspect_aggregates
                                                       : trilha_sql_postgres_inspect_aggregates_sample;

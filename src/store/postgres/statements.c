@@ -130,6 +130,8 @@ static trilha_status write_call(trilha_pg_store *s, const trilha_statement_call 
     steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_keys_hide_parameters};
   if (pair[0] != NULL) steps[count++] = step_of(q, pair[0], p);
   steps[count++] = step_of(q, pair[0] != NULL ? pair[1] : q->sql, p);
+  /* A heartbeat writes this, also while the store's writer is blocked. */
+  steps[0].renews = call->statement == TRILHA_STATEMENT_lease_set_limit;
   const size_t with_rows = count - 1;
   if (call->audit != NULL) {
     add_audit(&audit, call->audit);

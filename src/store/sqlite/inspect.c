@@ -17,6 +17,7 @@ static trilha_status visit_row(sqlite3_stmt *row, void *user) {
 
 trilha_status trilha_sqlite_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
                                     void *user, trilha_error *err) {
+  if (what == TRILHA_INSPECT_WAITS) return TRILHA_OK;
   listener l = {visit, user};
   trilha_sqlite_reading reading = {.tell = visit_row, .user = &l};
   reading.query = what == TRILHA_INSPECT_DATABASE     ? trilha_sql_sqlite_inspect_database

@@ -63,6 +63,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227234000_registry_applied.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
     '../../../sql/sqlite/migrations/20261231120000_kafka_handover.sql',
+    '../../../sql/sqlite/migrations/20261231123000_lease_limit.sql',
     '../../../sql/sqlite/migrations/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -118,6 +119,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261231110000_outbox_tenant_breakers.sql',
     '../../../sql/sqlite/outbox/20261231120000_outbox_tenant_views.sql',
     '../../../sql/sqlite/outbox/20261231120100_outbox_worker_quota.sql',
+    '../../../sql/sqlite/outbox/20261231123000_outbox_public_causes.sql',
     '../../../sql/sqlite/outbox/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -149,6 +151,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/kafka_handover.sql',
+    '../../../sql/sqlite/queries/progress.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/repair.sql', '../../../sql/sqlite/queries/growth.sql',

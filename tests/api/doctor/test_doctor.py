@@ -94,7 +94,7 @@ def outbox_faults_are_found_and_repaired(kind):
         assert i.findings("workers", level="warning") and not i.findings("workers")
         i.enqueue()
         i.enqueue()
-        assert "no worker delivers to erp; lanes waiting: 1" in i.findings("workers")[0]["text"]
+        assert "no worker delivers to erp. 1 lane is waiting" in i.findings("workers")[0]["text"]
         i.run("worker", "run", "--schema", "billing", "-d", "erp", "--attempts", "1", "--once", "--exec", "false")
         dead, = i.findings("lanes")
         row, = json.loads(i.ok("status", "--json"))["destinations"]

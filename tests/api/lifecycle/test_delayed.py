@@ -114,7 +114,7 @@ def test_operators_list_count_reveal_and_cancel_and_are_shown_what_is_overdue():
         assert listed(db, "--count") == [{"waiting": 6, "overdue": 1, "next_due_at": PAST}] and overdue["state"] == "overdue"
         assert "6 waiting, 1 overdue" in db.run("outbox", "status", *BILLING).err
         doctor = db.folder.run("doctor", TRILHA_STORE=db.url)
-        assert doctor.status == 1 and "delayed messages that are overdue: 1" in " ".join(doctor.out.split()), doctor
+        assert doctor.status == 1 and "1 delayed message is overdue" in " ".join(doctor.out.split()), doctor
         message = overdue["message_id"]
         assert parsed(db.run("outbox", "show", *BILLING, message, "--json").out) == [overdue]
         assert "secret" in db.run("outbox", "show", *BILLING, message, "--reveal", "--reason", "check").out

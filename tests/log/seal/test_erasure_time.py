@@ -418,7 +418,7 @@ def test_a_restored_key_is_kept_until_a_second_service_without_the_ledger_has_sa
             site.db = service
             site.run("subject", "reapply")
             assert site.keys()["erased_keys_kept"] == kept and len(site.tombstones()) == 1
-            assert ("not destroyed yet" in site.run("doctor", status=kept).out) == bool(kept)
+            assert ("a restore brought back" in site.run("doctor", status=kept).out) == bool(kept)
             site.db = second
             assert site.opened() == [ERASED, whole("ana", "after")]
         assert restored.number("SELECT count(*) FROM {core}resealed_value") == 1

@@ -1,5 +1,5 @@
 // The console's pages in headless Chromium, on both stores: pages.mjs PROGRAM [POSTGRES_URL ADMIN_URL]. Prints TAP.
-// With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, on a phone, and in Portuguese.
+// With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, narrow, on a phone, and in Portuguese.
 // With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too. TRILHA_TEST=PATTERN picks cases.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -238,7 +238,7 @@ const cases = {
 
   async a_probe_asks_for_a_reason_and_is_audited(site, page) {
     site.write('down', '');
-    for (const key of 'pqrst') site.enqueue('acme', key, '{}');
+    for (const key of 'pqrst') for (const tenant of ['acme', 'initech']) site.enqueue(tenant, key, '{}');
     await show(page, 'workers');
     await refresh(page, 'Breaker open');
     await button(page, 'Probe now').click();
@@ -388,7 +388,7 @@ const cases = {
       return ['WEBHOOK_REFUSED: the receiver answered 422: it refuses the message', 'division by zero'].map(localText);
     }), ['WEBHOOK_REFUSED: o receptor respondeu 422: ele recusa a mensagem', 'division by zero']);
     await show(viewer, '');
-    await see(viewer.locator('.verdict'), 'eventos que ledger');
+    await see(viewer.locator('.verdict'), 'ledger não conseguiu tratar');
     assert.equal(await viewer.locator('main button').count(), 0);
     await viewer.context().close();
     const tenant = await logIn(site, 'tito');
@@ -545,6 +545,39 @@ async function manySources() {
   }
 }
 
+async function onlyAnOutbox() {
+  const site = new Site(program);
+  const receiver = createServer((request, response) => request.once('data', (body) => response.writeHead(JSON.parse(body).status).end('{"error": "no"}'))).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  try {
+    site.consumer = '';
+    site.destination = `{name: erp, types: ['invoice.*'], webhook: {url: 'http://127.0.0.1:${receiver.address().port}/', allow_networks: [127.0.0.0/8]}}`;
+    await site.start('An invoice was issued');
+    const id = site.enqueue('beta', '1', '{"status": 422}'), page = await logIn(site, 'ana', { viewport: { width: 850, height: 600 } });
+    await show(page, '');
+    await see(page.locator('.issue strong'), '1 message refused by erp (422)');
+    for (const key of 'abcdef') site.enqueue('acme', key, '{"status": 503}');
+    await see(page.locator('.issue strong'), 'tenant acme keeps failing at erp (503)');
+    await see(page.locator('figure').first(), 'Backlog');
+    assert.doesNotMatch((await page.locator('figure').allInnerTexts()).join(), /dead letters|events/i);
+    for (const [route, text] of [['', 'next try'], ['lanes', 'Next try'], ['workers', '1 tenant is failing'], ['tenants', 'Failing']]) {
+      await show(page, route);
+      await see(page, text);
+      await capture(page, `outbox-${route}`);
+    }
+    await show(page, `message?id=${id}`);
+    await button(page, 'Correct').click();
+    await confirm(page, 'Open the editor', 'typo', 'keeps its id');
+    const box = await button(page, 'Preview').boundingBox();
+    assert.ok(box.y + box.height <= 600, 'the buttons are in view');
+    await capture(page, 'outbox-correct');
+    await page.context().close();
+  } finally {
+    receiver.close();
+    await site.stop();
+  }
+}
+
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
 for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
   if (/^(times_are|a_day_keeps|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
@@ -552,10 +585,10 @@ for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
 async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');
   await page.locator('.toast').waitFor({ state: 'detached' });
-  for (const [variant, width, colorScheme, language] of [['dark', 1280, 'dark', 'en'], ['pt', 1280, 'light', 'pt-BR'], ['phone', 390, 'light', 'pt-BR'], ['light', 1280, 'light', 'en']]) {
+  for (const [variant, width, colorScheme, language] of [['dark', 1280, 'dark', 'en'], ['pt', 1280, 'light', 'pt-BR'], ['phone', 390, 'light', 'pt-BR'], ['light', 1400, 'light', 'en'], ['narrow', 850, 'light', 'en']]) {
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.locator('.preferences select').first().selectOption(language);
-    await page.setViewportSize({ width, height: width < 1280 ? 1400 : 800 });
+    await page.setViewportSize({ width, height: width < 850 ? 1400 : 800 });
     await page.emulateMedia({ colorScheme });
     for (const [i, route] of Object.keys(routes).entries()) {
       await show(page, route);
@@ -606,6 +639,7 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     await site.stop();
   }
 }
+if ('only_an_outbox'.match(process.env.TRILHA_TEST)) await report('with_only_an_outbox_its_plots_show_and_failures_have_headlines', onlyAnOutbox);
 if ('fifty_sources'.match(process.env.TRILHA_TEST)) await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
 await browser.close();
 console.log(`1..${number}`);

@@ -147,6 +147,21 @@ const cases = {
     assert.equal(site.read('serve.log').match(/serve\.reloaded/g).length, 2);
   },
 
+  async a_tenant_is_paused_on_its_screen_and_resumed_on_the_overview() {
+    await show(page, 'tenants?tenant=zeta');
+    await button(page, 'Pause everywhere').click();
+    await confirm('Pause');
+    await see(page, 'Check the spelling');
+    site.enqueue('zeta', '1', '{"n": 77}');
+    await reload('tenants?tenant=zeta');
+    await see(page.locator('tbody'), 'Paused');
+    await show(page, '?all=1');
+    assert.ok(!delivered().includes(77));
+    await button(page.locator('li.issue', { hasText: 'tenant zeta is paused at erp' }), 'Resume').click();
+    await confirm('Resume');
+    await until(() => delivered().includes(77));
+  },
+
   async an_instance_that_cannot_verify_the_login_does_not_end_it() {
     const problem = { status: 503, contentType: 'application/problem+json', body: '{"code":"LOGIN_UNVERIFIED"}' }, banner = page.locator('.banner');
     await page.route('**/api/v1/overview*', (route) => route.fulfill(problem));

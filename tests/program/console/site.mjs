@@ -48,6 +48,7 @@ export class Site {
     this.options = { cwd: this.folder, env: { PATH: process.env.PATH, HOME: this.folder, LC_ALL: 'C.UTF-8', TRILHA_STORE: this.url } };
     this.children = [];
     this.prefix = this.moreSources = '';
+    this.consumer = '{colony: ledger, types: [invoice.issued], from: start, each: true, command: [sh, handle, ledger.got]}';
     this.destination = "{name: erp, types: ['invoice.*'], exec: {command: [sh, handle, erp.got]}}";
   }
 
@@ -131,7 +132,7 @@ serve:
   access: {keys: [dev.pem.pub], role_claim: roles, role: operator, viewer_role: viewer, tenant_claim: tenant}
 sources: [{name: billing, store: '${this.url}', schema: billing, scan_ms: 100}${this.moreSources}]
 destinations: [${this.destination}]
-consumers: [{colony: ledger, types: [invoice.issued], from: start, each: true, command: [sh, handle, ledger.got]}]
+consumers: [${this.consumer}]
 ${more}`);
   }
 

@@ -12,6 +12,8 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve tenants ' + store, python, args : [files('test_tenants.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  test('serve progress ' + store, python, args : [files('test_progress.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'], priority : 1,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('serve outboxes ' + store, python, args : [files('test_outboxes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve outbox routes ' + store, python, args : [files('test_outbox_routes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,

@@ -116,11 +116,11 @@ def test_a_message_that_keeps_failing_becomes_a_problem() -> None:
         site.start().stop()
         send(site, "acme", "bad")
         site.run("worker", "run", "--source", "billing", "-d", "erp", "--once", "--exec", "false")
-        instance = site.start("--only", "api")
         assert {f["kind"]: f for f in site.doctor()}["lanes_failing"]["level"] == "warning"
         site.ask(f"UPDATE {LANES} SET " + ("failing_since = failing_since - interval '4 min'" if KIND == "postgresql" else "failing_since_us = failing_since_us - 240000000"))
         found = {f["kind"]: f for f in site.doctor()}["lanes_failing"]
         assert (found["level"], found["headline"]) == ("problem", "1 message keeps failing at erp (COMMAND_FAILED)") and found["next_at"], found
+        instance = site.start("--only", "api")
         instance.until(lambda: (gauge(instance, "failing_age_seconds") or 0) >= 240)
 
 

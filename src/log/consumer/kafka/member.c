@@ -33,6 +33,8 @@ static trilha_interval renew(void *user) {
   if (c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, running, trilha_deadline_in_ms(lease_ms / 3),
                                       NULL) == TRILHA_CONFLICT)
     atomic_store(&c->lost, true);
+  else
+    trilha_consumer_publish_limit(c);
   return (trilha_interval){.ms = lease_ms / 3, .never = atomic_load(&c->lost)};
 }
 

@@ -77,12 +77,20 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
   trilha_buffer_add_format(&text, "%s, %s: ", finding->subject, finding->check);
-  trilha_cli_escape(&text, trilha_text_of(finding->text));
+  const char *headline = finding->headline == NULL ? finding->text : finding->headline;
+  const size_t rest = strlen(headline) + strlen(". ");
+  trilha_cli_escape(&text, trilha_text_of(headline));
   trilha_cli_style_set(&cli->out, styles[finding->level]);
   trilha_cli_putf(&cli->out, "%-*s", LEVEL_COLUMNS, trilha_cli_choose(cli, names[finding->level]));
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
   put_cause(cli, finding);
+  if (strlen(finding->text) > rest) {
+    trilha_buffer_clear(&text);
+    trilha_cli_escape(&text, trilha_text_of(finding->text + rest));
+    trilha_cli_putf(&cli->out, "%*s", LEVEL_COLUMNS, "");
+    trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
+  }
   if (!with_fix || finding->fix == NULL) return;
   trilha_cli_putf(&cli->out, "%*s$ ", LEVEL_COLUMNS, "");
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_BOLD);

@@ -39,15 +39,24 @@ void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t 
   trilha_cli_table_done(table);
 }
 
+enum { OF_PROBLEM, OF_UNKNOWN, OF_WORK, OF_SETUP, RANKS };
+
+/* A warning with a kind is about a consumer, a destination or the service, and comes before the server's settings. */
+static int rank_of(const trilha_finding *finding) {
+  if (finding->level == TRILHA_FINDING_PROBLEM) return OF_PROBLEM;
+  return finding->about.is_unknown ? OF_UNKNOWN : finding->about.kind != NULL ? OF_WORK : OF_SETUP;
+}
+
 static void put_findings(trilha_cli *cli, const trilha_picture *picture) {
   const trilha_tally *t = &picture->tally;
   const trilha_finding *finding;
   size_t shown = 0;
-  for (size_t i = 0; shown < FINDINGS_SHOWN && (finding = trilha_picture_at(picture, i)) != NULL; i++) {
-    if (t->problems > 0 ? finding->level != TRILHA_FINDING_PROBLEM : !finding->about.is_unknown) continue;
-    trilha_cli_put_finding(cli, finding, false);
-    shown++;
-  }
+  for (int rank = 0; rank < RANKS; rank++)
+    for (size_t i = 0; shown < FINDINGS_SHOWN && (finding = trilha_picture_at(picture, i)) != NULL; i++) {
+      if (rank_of(finding) != rank) continue;
+      trilha_cli_put_finding(cli, finding, false);
+      shown++;
+    }
   if (t->problems == 0 && t->unknown > 0)
     trilha_cli_tell(cli, "Cannot tell whether anything is stuck; checks that could not run: %lld.\n",
                     "Não é possível saber se há algo travado; verificações que não puderam ser feitas: %lld.\n",

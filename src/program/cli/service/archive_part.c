@@ -22,7 +22,7 @@ static trilha_status plan_archive(trilha_plan *plan, const trilha_config *config
 }
 
 static bool should_stop(void *user) {
-  return trilha_part_stopping(user);
+  return trilha_part_step(user);
 }
 
 static trilha_status log_part(void *user, const trilha_archive_part *archived) {
@@ -70,4 +70,5 @@ static trilha_status run_archive(trilha_part *part, trilha_error *error) {
   return status == TRILHA_CANCELLED ? TRILHA_OK : status;
 }
 
-const trilha_part_kind trilha_part_kind_archive = {.name = "archive", .plan = plan_archive, .run = run_archive};
+const trilha_part_kind trilha_part_kind_archive = {
+    .name = "archive", .plan = plan_archive, .run = run_archive, .step_limit_s = 300};

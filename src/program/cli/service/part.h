@@ -36,6 +36,8 @@ typedef struct trilha_part_kind {
   void (*close)(trilha_part *part);
   /* Its parts exist although the configuration does not ask for them, so they do not decide how the service starts. */
   bool is_implicit;
+  /* Of a periodic part: the longest time between two of its calls of trilha_part_step(). 0: it is not watched. */
+  int64_t step_limit_s;
 } trilha_part_kind;
 
 /* A reload restarts a part when `settings`, the source's entry or a file that `settings` names has changed. */
@@ -75,6 +77,8 @@ trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, t
 
 /* Whether the part was asked to stop. Thread-safe. */
 bool trilha_part_stopping(const trilha_part *part);
+/* The same, and notes that the part has made progress. */
+bool trilha_part_step(trilha_part *part);
 /* Sets part->log to the event log, with the configured keyring and telemetry. Call it in `run`. The handle stays open
  * until `close` has returned. */
 trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) TRILHA_MUST_USE;

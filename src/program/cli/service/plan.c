@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "access/token.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "cli/core/archive_settings.h"
 #include "cli/core/sealing.h"
@@ -18,8 +19,27 @@ static const char API[] = "api";
 
 /* --- what a part may call --------------------------------------------------------------------------------------- */
 
+/* A part that retries by itself stays running, and only its log says what it meets. */
+static void remember_error(trilha_planned_part *planned, const trilha_diagnostic *diagnostic) {
+  if (diagnostic->level != TRILHA_WARNING && diagnostic->level != TRILHA_ERROR) return;
+  trilha_error error = {0};
+  for (const trilha_field *f = diagnostic->fields; f != NULL && f < diagnostic->fields + diagnostic->field_count; f++) {
+    if (strcmp(f->name, "code") == 0) snprintf(error.code, sizeof error.code, "%.*s", (int)f->text.size, f->text.data);
+    if (strcmp(f->name, "error") == 0) snprintf(error.text, sizeof error.text, "%.*s", (int)f->text.size, f->text.data);
+  }
+  /* The errors of single sends and handler calls, and those of telemetry, stop nothing. */
+  if (error.text[0] == '\0' || fnmatch("webhook.*", diagnostic->name, 0) == 0 ||
+      fnmatch("event.*", diagnostic->name, 0) == 0 || fnmatch("otlp.*", diagnostic->name, 0) == 0)
+    return;
+  pthread_mutex_lock(&planned->mutex);
+  planned->retried = error;
+  planned->retried_us = trilha_clock_wall_us();
+  pthread_mutex_unlock(&planned->mutex);
+}
+
 static void emit_with_name(void *user, const trilha_diagnostic *diagnostic) {
-  const trilha_planned_part *planned = user;
+  trilha_planned_part *planned = user;
+  remember_error(planned, diagnostic);
   if (planned->sink.emit == NULL) return;
   trilha_field fields[FIELDS_MAX] = {{"part", trilha_text_of(planned->part.name), false}};
   trilha_diagnostic named = *diagnostic;
@@ -32,6 +52,11 @@ static void emit_with_name(void *user, const trilha_diagnostic *diagnostic) {
 
 bool trilha_part_stopping(const trilha_part *part) {
   return atomic_load(&((const trilha_planned_part *)part)->stopping);
+}
+
+bool trilha_part_step(trilha_part *part) {
+  atomic_store(&((trilha_planned_part *)part)->stepped_ns, trilha_clock_monotonic_ns());
+  return trilha_part_stopping(part);
 }
 
 trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) {
@@ -64,6 +89,13 @@ void trilha_planned_close(trilha_planned_part *planned) {
   if (planned->part.foreground == NULL) trilha_close(planned->part.log);
   planned->part.state = NULL;
   planned->part.log = NULL;
+}
+
+void trilha_planned_free(trilha_planned_part *planned) {
+  if (planned == NULL) return;
+  trilha_planned_close(planned);
+  pthread_mutex_destroy(&planned->mutex);
+  free(planned);
 }
 
 /* --- digests ---------------------------------------------------------------------------------------------------- */
@@ -117,6 +149,7 @@ trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, t
   trilha_planned_part *planned = calloc(1, sizeof *planned);
   if (planned == NULL) return trilha_error_no_memory(error);
   parts[plan->count++] = planned;
+  pthread_mutex_init(&planned->mutex, NULL);
   planned->kind = plan->kind;
   planned->sink = plan->sink;
   trilha_part *part = &planned->part;
@@ -206,7 +239,7 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
     if (is_selected(plan->config, plan->parts[i]->part.name))
       plan->parts[kept++] = plan->parts[i];
     else
-      free(plan->parts[i]);
+      trilha_planned_free(plan->parts[i]);
   }
   plan->is_partial = kept < plan->count;
   plan->count = kept;
@@ -214,10 +247,7 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
 }
 
 void trilha_plan_done(trilha_plan *plan) {
-  for (size_t i = 0; i < plan->count; i++) {
-    if (plan->parts[i] != NULL) trilha_planned_close(plan->parts[i]);
-    free(plan->parts[i]);
-  }
+  for (size_t i = 0; i < plan->count; i++) trilha_planned_free(plan->parts[i]);
   free((void *)plan->parts);
   plan->parts = NULL;
   plan->count = 0;

@@ -2,6 +2,7 @@
 #ifndef TRILHA_CLI_SERVICE_PLAN_H
 #define TRILHA_CLI_SERVICE_PLAN_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "base/hash.h"
@@ -13,6 +14,10 @@ typedef struct trilha_planned_part {
   unsigned char digest[TRILHA_SHA256_SIZE]; /* of everything whose change restarts it */
   trilha_diagnostics sink;
   atomic_bool stopping;
+  _Atomic int64_t stepped_ns;
+  pthread_mutex_t mutex; /* guards what follows */
+  trilha_error retried;  /* the last error that the part handled by trying again */
+  int64_t retried_us;    /* 0: none */
 } trilha_planned_part;
 
 struct trilha_plan {
@@ -21,7 +26,7 @@ struct trilha_plan {
   trilha_diagnostics sink;
   trilha_foreground *foreground; /* NULL in the service */
   const trilha_part_kind *kind;  /* the one that is planning */
-  trilha_planned_part **parts;   /* set an entry to NULL to take it over; free it with free() */
+  trilha_planned_part **parts;   /* set an entry to NULL to take it over; see trilha_planned_free() */
   size_t count;
   bool declares_parts; /* including those that are switched off */
   bool configures_api, runs_api;
@@ -40,5 +45,7 @@ void trilha_plan_done(trilha_plan *plan);
 /* Calls the kind's `open`, unless the part is open. Call trilha_planned_close() afterwards, also on failure. */
 trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *error) TRILHA_MUST_USE;
 void trilha_planned_close(trilha_planned_part *planned);
+/* Closes and frees it. Takes NULL. */
+void trilha_planned_free(trilha_planned_part *planned);
 
 #endif

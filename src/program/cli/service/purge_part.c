@@ -21,7 +21,7 @@ static trilha_status check_retention(trilha_part *part, trilha_error *error) {
 }
 
 static bool goes_on(void *user, const trilha_retention_result *so_far) {
-  return !trilha_part_stopping(user);
+  return !trilha_part_step(user);
 }
 
 static trilha_status run_purge(trilha_part *part, trilha_error *error) {
@@ -47,4 +47,4 @@ static trilha_status run_purge(trilha_part *part, trilha_error *error) {
 }
 
 const trilha_part_kind trilha_part_kind_purge = {
-    .name = "purge", .plan = plan_purges, .open = check_retention, .run = run_purge};
+    .name = "purge", .plan = plan_purges, .open = check_retention, .run = run_purge, .step_limit_s = 30};

@@ -25,7 +25,8 @@ typedef struct reload_state {
   char missing[SETTING_SIZE]; /* the first setting whose file can no longer be read; "": none */
   int64_t count;
   char at[TRILHA_TIMESTAMP_SIZE];
-  trilha_error refusal; /* of the last one */
+  trilha_error refusal;  /* of the last one */
+  trilha_error unstored; /* why the last report could not be stored */
 } reload_state;
 
 struct trilha_reporter {
@@ -123,25 +124,29 @@ const char *trilha_reporter_name(const trilha_reporter *r) {
 }
 
 /* Returns whether the instance waits for an operator. */
-static bool write_report(trilha_reporter *r, trilha_buffer *out) {
+static bool write_report(trilha_reporter *r, bool to_store, trilha_buffer *out) {
   const reload_state reload = reload_of(r);
   const bool refused = reload.refusal.status != TRILHA_OK;
   char now[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  const trilha_instance_state state = {.name = r->name,
-                                       .host = r->host,
-                                       .version = trilha_version(),
-                                       .started_at = r->started_at,
-                                       .seen_at = now,
-                                       .pid = getpid(),
-                                       .partial = reload.partial,
-                                       .file_changed = reload.file_changed,
-                                       .file_missing = reload.missing[0] == '\0' ? NULL : reload.missing,
-                                       .reloading = reload.under_way,
-                                       .reloads = reload.count,
-                                       .reload_at = reload.count == 0 ? NULL : reload.at,
-                                       .reload_code = refused ? reload.refusal.code : NULL,
-                                       .reload_cause = refused ? reload.refusal.text : NULL};
+  const trilha_instance_state state = {
+      .name = r->name,
+      .host = r->host,
+      .version = trilha_version(),
+      .started_at = r->started_at,
+      .seen_at = now,
+      .pid = getpid(),
+      .unstored = to_store || reload.unstored.status == TRILHA_OK
+                      ? (trilha_instance_error){0}
+                      : (trilha_instance_error){reload.unstored.code, reload.unstored.text, now},
+      .partial = reload.partial,
+      .file_changed = reload.file_changed,
+      .file_missing = reload.missing[0] == '\0' ? NULL : reload.missing,
+      .reloading = reload.under_way,
+      .reloads = reload.count,
+      .reload_at = reload.count == 0 ? NULL : reload.at,
+      .reload_code = refused ? reload.refusal.code : NULL,
+      .reload_cause = refused ? reload.refusal.text : NULL};
   trilha_view_open(out);
   trilha_instance_view(out, &state, TRILHA_CAUSES_ALL);
   const bool all_work = trilha_supervisor_write_parts(r->supervisor, TRILHA_CAUSES_ALL, out);
@@ -150,7 +155,7 @@ static bool write_report(trilha_reporter *r, trilha_buffer *out) {
 }
 
 void trilha_reporter_write(trilha_reporter *r, trilha_buffer *out) {
-  (void)write_report(r, out);
+  (void)write_report(r, false, out);
 }
 
 /* --- the thread ----------------------------------------------------------------------------------------------- */
@@ -206,7 +211,7 @@ static void take_request(void *user, trilha_text request) {
 static int64_t report(trilha_reporter *r) {
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_error error = {0};
-  const bool waits = write_report(r, &text);
+  const bool waits = write_report(r, true, &text);
   trilha_status status = trilha_buffer_check(&text, &error);
   if (status == TRILHA_OK)
     status =
@@ -218,6 +223,10 @@ static int64_t report(trilha_reporter *r) {
                 "the state of this instance cannot be stored, so trilha doctor and other instances do not see it",
                 &fields);
   }
+  pthread_mutex_lock(&r->mutex);
+  r->reload.unstored = error;
+  pthread_mutex_unlock(&r->mutex);
+  if (r->failing != (status != TRILHA_OK)) trilha_serve_check_again(r->server);
   r->failing = status != TRILHA_OK;
   return waits && !r->failing ? TRILHA_REPORT_WAITING_MS : TRILHA_REPORT_MS;
 }

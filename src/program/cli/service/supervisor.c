@@ -205,8 +205,7 @@ trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_e
 
 static void runner_free(runner *r) {
   if (r->has_thread) pthread_join(r->thread, NULL);
-  trilha_planned_close(r->planned);
-  free(r->planned);
+  trilha_planned_free(r->planned);
   trilha_config_free(r->config);
   free(r);
 }
@@ -420,11 +419,23 @@ void trilha_supervisor_write_metrics(trilha_supervisor *s, trilha_buffer *out) {
   pthread_mutex_unlock(&s->mutex);
 }
 
+static int64_t stalled_seconds(const runner *r) {
+  const int64_t stepped_ns = atomic_load(&r->planned->stepped_ns), limit_s = r->planned->kind->step_limit_s;
+  const int64_t idle_s =
+      (trilha_clock_monotonic_ns() - (stepped_ns > r->since_ns ? stepped_ns : r->since_ns)) / 1000000000;
+  return r->state == RUNNING && limit_s > 0 && idle_s >= limit_s + TRILHA_DOCTOR_GRACE_S ? idle_s : 0;
+}
+
 /* Returns whether the part works. */
 static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out) {
   static const char *const states[] = {"starting", "running", "waiting", "failed", "ended"};
   const int64_t age_ms = (trilha_clock_monotonic_ns() - r->since_ns) / 1000000;
-  char since[TRILHA_TIMESTAMP_SIZE];
+  char since[TRILHA_TIMESTAMP_SIZE], retried_at[TRILHA_TIMESTAMP_SIZE];
+  pthread_mutex_lock(&r->planned->mutex);
+  const trilha_error retried = r->planned->retried;
+  const int64_t retried_us = r->planned->retried_us;
+  pthread_mutex_unlock(&r->planned->mutex);
+  trilha_timestamp_format(retried_us, retried_at);
   trilha_timestamp_format(r->since_us, since);
   const trilha_instance_part part = {
       .name = r->planned->part.name,
@@ -433,6 +444,9 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
       .failures = r->failures,
       .code = r->failures == 0 ? NULL : r->error.code,
       .cause = r->failures == 0 ? NULL : r->error.text,
+      .retried = retried_us == 0 ? (trilha_instance_error){0}
+                                 : (trilha_instance_error){retried.code, retried.text, retried_at},
+      .stalled_s = stalled_seconds(r),
       .failing =
           !is_stopping(r) && r->last_failed && (r->state == FAILED || age_ms < r->failed_after_ms + RECOVERED_MS),
       .settling = !is_stopping(r) && (r->state == STARTING || r->state == RUNNING) && age_ms < SETTLED_MS};

@@ -1,0 +1,3 @@
+-- The time limit of the holder's handler calls, valid while limit_token is the lease's token. The holder writes it at its first renewal.
+ALTER TABLE core_consumer_lease ADD COLUMN limit_token INTEGER;
+ALTER TABLE core_consumer_lease ADD COLUMN limit_ms INTEGER;

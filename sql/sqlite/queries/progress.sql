@@ -1,0 +1,37 @@
+-- What the health checks need to judge progress. src/store/operator.h lists the parameters and columns; ?20 is the wall clock in microseconds.
+
+-- name: lease_set_limit
+-- Needs the write transaction. Index: the primary key.
+UPDATE core_consumer_lease SET limit_token = token, limit_ms = ?4 WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_limits
+-- No locks. Reads the leases, one for each colony and group.
+SELECT l.colonia, l.holder, l.limit_ms FROM core_consumer_lease l WHERE l.limit_token = l.token AND (?1 IS NULL OR l.colonia = ?1);
+
+-- name: try_report
+-- Needs the write transaction, and changes no row.
+INSERT INTO core_service_instance (instance, seen_us, report) SELECT 'trial report', seen_us, report FROM core_service_instance LIMIT 1;
+DELETE FROM core_service_instance WHERE instance = 'trial report';
+
+-- name: stalls
+-- No locks. The rule is that of PostgreSQL's outbox_stalls. Reads a destination's lanes only if it has delivered nothing lately.
+WITH served AS MATERIALIZED (
+    SELECT d.destination, d.name, ?20 - max(w.expected_us - w.seen_us) AS horizon FROM {{p}}outbox_worker w, json_each(w.holds) j
+    JOIN {{p}}outbox_destination d ON d.name = j.key WHERE w.expected_us >= ?20 GROUP BY d.destination HAVING min(j.value) = '' AND min(w.started_us) <= horizon),
+undelivered AS MATERIALIZED (
+    SELECT s.* FROM served s JOIN {{p}}outbox_hold h ON h.name = s.name
+    WHERE h.dispatch IS NULL AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_outage u WHERE u.name = s.name AND u.holds_all)
+        AND NOT EXISTS (SELECT 1 FROM (SELECT action, at_us FROM {{p}}outbox_upkeep ORDER BY id DESC LIMIT 100) u
+            WHERE u.action = 'trilha.outbox-destination.resumed' AND u.at_us > s.horizon)
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_delivery x WHERE x.delivered_us > s.horizon AND +x.destination = s.destination)),
+idle AS MATERIALIZED (
+    SELECT s.*, max(l.state = 'L' AND l.due_us > ?20) AS sending FROM undelivered s CROSS JOIN {{p}}outbox_lane l ON l.destination = s.destination
+    GROUP BY s.destination HAVING coalesce(max(l.failed_us), 0) <= s.horizon)
+SELECT x.name, count(*), (?20 - min(x.since)) / 1000000, NULL
+FROM (SELECT s.name, s.horizon, CASE WHEN l.state = 'R' THEN l.due_us
+        ELSE coalesce((SELECT e.at_us FROM (SELECT a.at_us, row_number() OVER (ORDER BY a.at_us DESC) AS n FROM {{p}}outbox_attempt a
+            WHERE a.aggregate_id = l.aggregate_id AND a.destination = l.destination) e WHERE e.n <= l.expired_leases ORDER BY 1), l.due_us)
+            - (?20 - s.horizon) + 5000000 END AS since
+    FROM idle s CROSS JOIN {{p}}outbox_lane l ON l.destination = s.destination WHERE (l.state = 'L' OR (l.state = 'R' AND NOT s.sending))
+        AND (SELECT t.code FROM {{p}}outbox_tenant_hold t WHERE t.destination = l.destination AND t.tenant_id = l.tenant_id) IS NULL) x
+WHERE x.since < x.horizon GROUP BY x.name ORDER BY x.name;

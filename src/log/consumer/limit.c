@@ -1,0 +1,42 @@
+/* consumer/limit: the time limit of a consumer's handler calls, recorded on its lease for the health checks. */
+#include "bus/deferred.h"
+#include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
+#include "store/operator.h"
+
+void trilha_consumer_publish_limit(trilha_consumer *c) {
+  if (c->limit_token == c->lease.token) return;
+  const trilha_value values[] = {trilha_value_text(c->lease.colonia), trilha_value_text(c->lease.grupo),
+                                 trilha_value_number(c->lease.token),
+                                 trilha_value_number(trilha_bus_timeout_ms(c->bus, c->options.colonia))};
+  const trilha_deadline deadline =
+      trilha_deadline_in_ms(c->options.lease_ms / 6); /* the next renewal must be on time */
+  const trilha_statement_call call = {TRILHA_STATEMENT_lease_set_limit, values, sizeof values / sizeof values[0],
+                                      .deadline = &deadline};
+  if (trilha_statement_on_log(c->store, &call, NULL) == TRILHA_OK) c->limit_token = c->lease.token;
+}
+
+typedef struct consumer_list {
+  const trilha_consumer_state *items;
+  trilha_consumer_details *details;
+  size_t count;
+} consumer_list;
+
+static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+  const consumer_list *list = user;
+  for (size_t i = 0; i < list->count; i++) {
+    const trilha_consumer_state *item = &list->items[i];
+    if (item->holder != NULL && trilha_text_is(row[0].text, item->colonia) && trilha_text_is(row[1].text, item->holder))
+      list->details[i].time_limit_ms = row[2].number;
+  }
+  return TRILHA_OK;
+}
+
+trilha_status trilha_limit_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
+                                    trilha_consumer_details *details, size_t count, trilha_error *err) {
+  consumer_list list = {items, details, count};
+  const trilha_value value = trilha_value_text(colonia);
+  const trilha_statement_call call = {TRILHA_STATEMENT_lease_limits, &value, 1, describe, &list};
+  for (size_t i = 0; i < count; i++) details[i].time_limit_ms = -1;
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+}
