@@ -2725,7 +2725,10 @@ CREATE FUNCTION billing.outbox_public_cause(p_code text, p_text text) RETURNS te
             'REDACTION_KEY_MISSING', 'REDACTION_SEAL_UNAVAILABLE', 'REDACTION_SUBJECT_MISSING', 'RESTORE_IN_PROGRESS', 'ROOT_KEY_MISSING', 'SCHEMA_MISSING',
             'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
             'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
-            'STORE_UNREACHABLE')
+            'STORE_UNREACHABLE', 'OUTPUT_FAILED', 'OUTBOX_NOT_INSTALLED', 'STORE_FILE_MISSING', 'STORE_FOLDER_MISSING', 'STORE_NEWER',
+            'ASYNC_CLOSED', 'THREAD_FAILED', 'REACTION_BATCH', 'REACTION_RESULT')
+        OR (p_code = 'SEND_FAILED' AND p_text LIKE 'the transport gave no reason (%)')
+        OR (p_code = 'MAPPING_REFUSED' AND p_text LIKE 'the mapper refused the message (%) and gave no reason')
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
         OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
@@ -3636,6 +3639,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_tenant_backlogs(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenant_states(text, bigint)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_set_tenant_paused(text, text, boolean, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_stalls()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_claim(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz)', 'relay', 'EXECUTE', ''),
@@ -3733,6 +3737,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_blocked(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_stalls()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked_groups(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_tenant_backlogs(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_tenant_states(text, bigint)', 'reader', 'EXECUTE', ''),
@@ -4308,6 +4313,44 @@ BEGIN
         failed_at = CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence THEN o.failed_at END
     FROM unnest(places, rows_at) x (place, row_at) WHERE o.ctid = x.row_at;
     RETURN QUERY SELECT unnest(done);
+END
+$$;
+CREATE FUNCTION billing.outbox_stalls() RETURNS TABLE(destination text, lanes bigint, seconds bigint, locked_by bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    begun constant timestamptz := statement_timestamp();
+    d record;
+    held jsonb;
+    lockers jsonb; -- process ids by transaction id
+    old_lockers jsonb;
+    idle boolean;
+    sending boolean;
+BEGIN
+    FOR d IN SELECT o.destination, o.name, begun - max(w.expected_by - w.seen_at) AS horizon, min(w.started_at) AS started_at
+        FROM "billing".outbox_destination o JOIN "billing".outbox_worker w ON w.holds ? o.name AND w.expected_by >= begun GROUP BY o.destination, o.name ORDER BY o.name LOOP
+        CONTINUE WHEN d.started_at > d.horizon OR "billing".outbox_hold(d.name) IS NOT NULL
+            OR EXISTS (SELECT FROM (SELECT u.action, u.at FROM "billing".outbox_upkeep u ORDER BY u.id DESC LIMIT 100) u
+                WHERE u.action = 'trilha.outbox-destination.resumed' AND u.at > d.horizon);
+        SELECT jsonb_object_agg(a.backend_xid::text, a.pid), jsonb_object_agg(a.backend_xid::text, a.pid) FILTER (WHERE a.xact_start < d.horizon)
+        INTO lockers, old_lockers FROM pg_stat_activity a WHERE a.backend_xid IS NOT NULL AND a.datname = current_database();
+        idle := (SELECT x.delivered_at FROM "billing".outbox_delivery x WHERE x.delivered_at > d.horizon AND x.destination = d.destination ORDER BY 1 DESC LIMIT 1) IS NULL;
+        CONTINUE WHEN NOT idle AND old_lockers IS NULL;
+        SELECT idle AND (max(l.failed_at) > d.horizon) IS NOT TRUE, bool_or(l.state = 'L' AND l.due_at > begun) INTO idle, sending
+        FROM "billing".outbox_lane l WHERE l.destination = d.destination;
+        held := "billing".outbox_tenant_holds(d.name);
+        RETURN QUERY SELECT d.name, count(*), extract(epoch FROM begun - min(x.since))::bigint, min((lockers ->> x.locker)::bigint)
+        FROM (SELECT l.state, l.xmax::text AS locker, CASE WHEN l.state = 'R' THEN l.due_at
+                -- A lease is longer than the time limit, so its lane is stalled 5 s after the first expiry.
+                ELSE least(l.due_at, (SELECT min(e.at) FROM (SELECT a.at FROM "billing".outbox_attempt a WHERE a.aggregate_id = l.aggregate_id AND a.destination = l.destination
+                    ORDER BY a.at DESC LIMIT coalesce(l.expired_leases, 0)) e)) - (begun - d.horizon) + interval '5 s' END AS since
+            FROM "billing".outbox_lane l WHERE l.destination = d.destination AND l.state <> 'X' AND NOT held ? l.tenant_id) x
+        WHERE x.since < d.horizon AND ((idle AND (x.state = 'L' OR NOT sending)) OR old_lockers ? x.locker) HAVING count(*) > 0;
+    END LOOP;
 END
 $$;
 CREATE FUNCTION billing.outbox_state_copy() RETURNS trigger

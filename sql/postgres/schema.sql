@@ -1714,6 +1714,17 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.instance_try_report() RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO core.service_instance (instance, seen_at, report) SELECT 'trial ' || pg_backend_pid(), i.seen_at, i.report FROM core.service_instance i LIMIT 1;
+    RAISE transaction_rollback;
+EXCEPTION WHEN transaction_rollback THEN
+    RETURN true;
+END
+$$;
 CREATE FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) RETURNS record
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2444,6 +2455,15 @@ BEGIN
         running_sequence = nullif(p_running_sequence, 0),
         running_since = CASE WHEN p_running_sequence <> 0 THEN clock_timestamp() - p_running_ms * interval '1 millisecond' END
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.consumer_lease SET limit_token = token, limit_ms = p_ms WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
 END
 $$;
@@ -4098,6 +4118,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'console_login', 'operator', 'SELECT', ''),
     ('function', 'console_login_store(text, text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_set_limit(text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'consumer_progress', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'window_begin(text, text, bigint, jsonb, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'window_store(text, text, bigint, bigint, jsonb, jsonb, jsonb)', 'writer', 'EXECUTE', ''),
@@ -4175,6 +4196,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'service_instance', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'instance_report(text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'instance_request(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'instance_try_report()', 'writer,operator', 'EXECUTE', ''),
     ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
@@ -4605,7 +4627,9 @@ CREATE TABLE core.consumer_lease (
     concurrency bigint,
     in_flight bigint,
     oldest_sequence bigint,
-    oldest_since timestamp with time zone
+    oldest_since timestamp with time zone,
+    limit_token bigint,
+    limit_ms bigint
 );
 CREATE TABLE core.consumer_pause (
     colonia character varying(100) NOT NULL,
@@ -5377,6 +5401,9 @@ GRANT ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) TO t
 REVOKE ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.instance_try_report() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.instance_try_report() TO trilha_operator;
+GRANT ALL ON FUNCTION core.instance_try_report() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) TO trilha_operator;
 GRANT ALL ON FUNCTION core.jump_rule_get(OUT distance bigint, OUT announced_until timestamp with time zone) TO trilha_reader;
@@ -5469,6 +5496,8 @@ GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_
 REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_set_limit(p_colonia text, p_grupo text, p_token bigint, p_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.log_attachments(p_operation text) FROM PUBLIC;

@@ -437,6 +437,8 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
   pthread_mutex_unlock(&r->planned->mutex);
   trilha_timestamp_format(retried_us, retried_at);
   trilha_timestamp_format(r->since_us, since);
+  const bool is_before_first_step =
+      r->planned->kind->step_limit_s > 0 && atomic_load(&r->planned->stepped_ns) < r->since_ns;
   const trilha_instance_part part = {
       .name = r->planned->part.name,
       .state = is_stopping(r) ? "stopping" : states[r->state],
@@ -447,8 +449,8 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
       .retried = retried_us == 0 ? (trilha_instance_error){0}
                                  : (trilha_instance_error){retried.code, retried.text, retried_at},
       .stalled_s = stalled_seconds(r),
-      .failing =
-          !is_stopping(r) && r->last_failed && (r->state == FAILED || age_ms < r->failed_after_ms + RECOVERED_MS),
+      .failing = !is_stopping(r) && r->last_failed &&
+                 (r->state == FAILED || is_before_first_step || age_ms < r->failed_after_ms + RECOVERED_MS),
       .settling = !is_stopping(r) && (r->state == STARTING || r->state == RUNNING) && age_ms < SETTLED_MS};
   TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &part, causes);
   return !part.failing && !trilha_instance_part_ended(&part);
