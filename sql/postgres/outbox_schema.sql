@@ -813,7 +813,7 @@ BEGIN
     IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
         left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
-    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 32 END) LOOP
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
@@ -976,8 +976,9 @@ BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
-    PERFORM FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND left_over IS DISTINCT FROM 0
-        AND b.tenant_id = ANY (ARRAY(SELECT e ->> 'tenant' FROM jsonb_array_elements(p_grants) e)) ORDER BY b.tenant_id FOR UPDATE;
+    -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
+    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
@@ -4617,7 +4618,7 @@ CREATE FUNCTION billing.outbox_throttled_tenants(p_destination smallint, p_limit
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
-    SET enable_sort TO 'on'
+    SET enable_sort TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off'
     AS $$
@@ -5532,7 +5533,8 @@ CREATE INDEX outbox_receipt_message ON billing.outbox_receipt USING btree (messa
 CREATE UNIQUE INDEX outbox_receipt_once ON billing.outbox_receipt USING btree (aggregate_id, aggregate_sequence, destination, revision, fact) WHERE (fact = ANY (ARRAY['Received'::text, 'Applied'::text]));
 CREATE INDEX outbox_revision_message ON billing.outbox_revision USING btree (message_id);
 CREATE INDEX outbox_service_change_key ON billing.outbox_service_change USING btree (credential, destination, tenant_id, company_id, operation, id);
-CREATE INDEX outbox_tenant_breaker_throttled ON billing.outbox_tenant_breaker USING btree (destination, throttled_until);
+CREATE INDEX outbox_tenant_breaker_throttled ON billing.outbox_tenant_breaker USING btree (destination, throttled_until) WHERE (throttled_until IS NOT NULL);
+CREATE INDEX outbox_tenant_breaker_turn ON billing.outbox_tenant_breaker USING btree (destination, ((state = 'passing'::text)), served_at) WHERE (throttled_until IS NOT NULL);
 CREATE INDEX outbox_upkeep_purges ON billing.outbox_upkeep USING btree (action, older_than) WHERE (older_than IS NOT NULL);
 CREATE TRIGGER inbox_message_purged AFTER DELETE ON billing.inbox_message REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.inbox_mark_purged();
 CREATE TRIGGER inbox_repeat_sequence BEFORE INSERT ON billing.inbox_repeat FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();

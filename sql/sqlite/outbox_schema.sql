@@ -1191,6 +1191,8 @@ CREATE TABLE billing_outbox_tenant_breaker (
 
 CREATE INDEX billing_outbox_tenant_breaker_throttled ON billing_outbox_tenant_breaker (destination, throttled_until_us);
 
+CREATE INDEX billing_outbox_tenant_breaker_turn ON billing_outbox_tenant_breaker (destination, state = 'passing', served_us);
+
 CREATE VIEW billing_outbox_tenant_hold AS
 SELECT p.destination, p.tenant_id, 'TENANT_PAUSED' AS code FROM billing_outbox_tenant_pause p
 UNION ALL

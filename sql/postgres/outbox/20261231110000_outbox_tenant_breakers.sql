@@ -17,7 +17,9 @@ CREATE TABLE {{p}}outbox_tenant_breaker (
     CONSTRAINT outbox_tenant_breaker_pkey PRIMARY KEY (destination, tenant_id),
     CONSTRAINT outbox_tenant_breaker_state_known CHECK (state IN ('passing', 'failing', 'open', 'held'))
 ) WITH (fillfactor = 50);
-CREATE INDEX outbox_tenant_breaker_throttled ON {{p}}outbox_tenant_breaker (destination, throttled_until);
+-- Both are partial, so that no plan uses them to look up one tenant.
+CREATE INDEX outbox_tenant_breaker_throttled ON {{p}}outbox_tenant_breaker (destination, throttled_until) WHERE throttled_until IS NOT NULL;
+CREATE INDEX outbox_tenant_breaker_turn ON {{p}}outbox_tenant_breaker (destination, (state = 'passing'), served_at) WHERE throttled_until IS NOT NULL;
 
 -- Marks a breaker that holds its whole destination. Workers of 0.2.0 and 0.3.0 set outbox_breaker.probe_at for one tenant's failures too, so later
 -- workers obey that time only beside this row.

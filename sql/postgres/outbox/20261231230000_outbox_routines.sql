@@ -106,7 +106,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim.sql 0e98d8abadd8c33318404a41de5edd479c42577444fe7115584dfa9b7c536ec2
+-- source: outbox/outbox_claim.sql 4d3db03e55f88f367e362a9db35ed6c3d5b61599ce7909006d6cd71293371bfa
 
 -- Leases a destination's due lanes to a worker.
 -- A short transaction of its own. Tenants take turns: beginning behind p_after, each gives up to its share, until there
@@ -181,7 +181,7 @@ BEGIN
     IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
-    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 32 END) LOOP
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;
@@ -342,7 +342,7 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_claim_throttled.sql 79c5af0f0e6319412ba13fc4afdc0226858dcec97c9c340ee372d0d260b1f706
+-- source: outbox/outbox_claim_throttled.sql 5caeefedaacaf919e877fa58bb0c27819426a49b6c2c0937edb855f5b9b77983
 
 -- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
 -- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
@@ -370,8 +370,9 @@ BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
-    PERFORM FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND left_over IS DISTINCT FROM 0
-        AND b.tenant_id = ANY (ARRAY(SELECT e ->> 'tenant' FROM jsonb_array_elements(p_grants) e)) ORDER BY b.tenant_id FOR UPDATE;
+    -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
+    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();
@@ -1005,14 +1006,14 @@ BEGIN
 END
 $$;
 
--- source: outbox/outbox_throttled_tenants.sql 5ad150cf6fc985d8e694a5369911430eca82057f9ac426859932639ebbdaaeb9
+-- source: outbox/outbox_throttled_tenants.sql 5e53b86caf11e8ea913dd0ca3a2b66ba08a00887643a9f4d4f9ee0430bd5616e
 
 -- The throttled tenants that have a lane to send, those that have waited longest for a turn first. It returns up to p_limit that are recovering and as many
 -- that are failing, so that neither kind hides the other. p_started: see outbox_claim_gate. p_failed_before: see outbox_claim.
--- No locks. Reads the throttled tenants' breakers, and the first entry of some in outbox_lane_due.
+-- No locks. Indexes: outbox_tenant_breaker_turn, and a tenant's first entry in outbox_lane_due.
 CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamptz, p_failed_before timestamptz)
     RETURNS TABLE (tenant_id text, version bigint, state text, failing_since timestamptz, slow boolean, probe_due boolean)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = on
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
 DECLARE

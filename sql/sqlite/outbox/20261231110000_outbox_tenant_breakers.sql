@@ -18,6 +18,7 @@ CREATE TABLE {{p}}outbox_tenant_breaker (
     CONSTRAINT outbox_tenant_breaker_state_known CHECK (state IN ('passing', 'failing', 'open', 'held'))
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX {{p}}outbox_tenant_breaker_throttled ON {{p}}outbox_tenant_breaker (destination, throttled_until_us);
+CREATE INDEX {{p}}outbox_tenant_breaker_turn ON {{p}}outbox_tenant_breaker (destination, state = 'passing', served_us);
 
 -- Marks a breaker that holds its whole destination. Workers of 0.2.0 and 0.3.0 set outbox_breaker.probe_us for one tenant's failures too, so later
 -- workers obey that time only beside this row.

@@ -64,16 +64,18 @@ SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = ?1 AND b.thrott
 
 -- name: throttled_tenants
 -- ?1 destination's name, ?2 limit, ?3 with slow ones, ?4 the worker's start, ?5 failed before or 0, ?6 now_us. See outbox_throttled_tenants on PostgreSQL.
-WITH throttled AS NOT MATERIALIZED (SELECT b.*, coalesce(b.probe_us, 0) <= ?6 OR b.changed_us < ?4 AS probe_due FROM {{p}}outbox_tenant_breaker b
+WITH throttled AS NOT MATERIALIZED (SELECT b.*, coalesce(b.probe_us, 0) <= ?6 OR b.changed_us < ?4 AS probe_due
+    FROM {{p}}outbox_tenant_breaker b INDEXED BY {{p}}outbox_tenant_breaker_turn
     WHERE b.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND b.throttled_until_us > ?6 AND coalesce(b.retry_us, 0) <= ?6
-        AND (?3 OR b.slow_until_us IS NULL) ORDER BY b.served_us LIMIT -1 OFFSET 0),
+        AND (?3 OR b.slow_until_us IS NULL)),
 sendable AS NOT MATERIALIZED (SELECT t.* FROM throttled t WHERE (t.state <> 'held' OR t.probe_due)
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_tenant_pause p WHERE p.destination = t.destination AND p.tenant_id = t.tenant_id)
     AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X'
         AND l.due_us <= iif(t.probe_due AND t.state IN ('open', 'held'), 253402214399999999, ?6)
         AND (l.due_us <= ?6 OR (l.state = 'R' AND l.failed_us IS NOT NULL)) AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)))
 SELECT x.tenant_id, x.changed_us, x.state, x.failing_since_us, x.slow_until_us IS NOT NULL, x.probe_due
-FROM (SELECT * FROM (SELECT * FROM sendable WHERE state = 'passing' LIMIT ?2) UNION ALL SELECT * FROM (SELECT * FROM sendable WHERE state <> 'passing' LIMIT ?2)) x
+FROM (SELECT * FROM (SELECT * FROM sendable WHERE (state = 'passing') = 1 ORDER BY served_us LIMIT ?2)
+    UNION ALL SELECT * FROM (SELECT * FROM sendable WHERE (state = 'passing') = 0 ORDER BY served_us LIMIT ?2)) x
 ORDER BY x.served_us;
 
 -- name: tenant_probed

@@ -15,7 +15,7 @@
 #include "policy/policy.h"
 
 typedef enum event {
-  ACCEPTED, /* a message that was sent after the first failure */
+  ACCEPTED, /* a message that was sent after the first failure, and after the one that opened the breaker */
   FAILED,
   OUTAGE,  /* a failure, and there have been enough of them */
   HOLD,    /* an answer asked for it, or an outage has made the destination unreachable */
@@ -93,7 +93,7 @@ static void move(const context *c, trilha_breaker *b, event e, const trilha_resu
   if (b->state != PASSING && b->failing_since_us == 0)
     b->failing_since_us = most(r->begun_us, c->destination->failing_since_us);
   if (!trilha_breaker_is_outage(b->state)) b->opened_us = 0;
-  if (trilha_breaker_is_outage(b->state) && b->opened_us == 0) b->opened_us = c->now_us;
+  if (trilha_breaker_is_outage(b->state) && b->opened_us == 0) b->opened_us = most(r->begun_us, b->failing_since_us);
 
   if (e == HOLD && r->retry_after_ms > 0) b->retry_us = most(b->retry_us, c->now_us + r->retry_after_ms * 1000);
   if (b->state != from) b->probes = 0;
@@ -115,8 +115,11 @@ static void reach(const context *c, trilha_breaker *b, const trilha_result *r) {
   if (r->probe && b->state == HELD && b->retry_us <= c->now_us) move(c, b, REACHED, r);
 }
 
+/* Concurrent requests overtake each other. If the last one from before an outage ended it, the refusals until its
+ * answer would count as their messages' own. */
 static void accept_in(const context *c, trilha_breaker *b, const trilha_result *r) {
-  const bool sent_before = !r->probe && r->begun_us < b->failing_since_us && b->failing_since_us <= c->now_us;
+  const int64_t since_us = most(b->failing_since_us, b->opened_us);
+  const bool sent_before = !r->probe && r->begun_us < since_us && since_us <= c->now_us;
   if (b->state == PASSING || sent_before || b->retry_us > c->now_us) return;
   /* Waking a destination reads all of its lanes. After a brief outage, each tenant's own probe does the job. */
   const bool brief = b == c->destination && c->now_us - b->opened_us < trilha_policy_probe_ms(c->policy) * 1000;

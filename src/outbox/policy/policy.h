@@ -17,7 +17,7 @@ enum {
 };
 
 enum {
-  TRILHA_POLICY_SLOW_MS = 1000,      /* a failure that takes this long is slow */
+  TRILHA_POLICY_SLOW_MS = 1000,      /* a quicker failure is never slow */
   TRILHA_POLICY_THROTTLE_MS = 60000, /* a tenant stays throttled so long after its trouble */
   TRILHA_POLICY_RETRY_MS = 86400000, /* by default a message dies after failing for this long, */
   TRILHA_POLICY_RETRY_ATTEMPTS = 20  /* and at least this often */
@@ -141,6 +141,9 @@ typedef enum trilha_lane_use {
   TRILHA_LANE_WASTED
 } trilha_lane_use;
 void trilha_budget_return(trilha_budget *budget, const trilha_ticket *ticket, trilha_lane_use use, int64_t now_ms);
+/* A failure is slow if it occupies its lane for much longer than the tenant's accepted requests lately did. */
+void trilha_ticket_note_accepted(const trilha_ticket *ticket, int64_t took_ms);
+bool trilha_ticket_is_slow(const trilha_ticket *ticket, int64_t took_ms, int64_t now_ms);
 /* Returns true for the first slow failure in a while. */
 bool trilha_budget_note_slow(trilha_budget *budget, const trilha_ticket *ticket, int64_t now_ms);
 

@@ -120,11 +120,13 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
 static void follow(trilha_relay_round *round, size_t lanes, trilha_text after) {
   if (!round->barren) {
     round->floored = round->wrapped = false;
+    round->barren_ns = trilha_clock_monotonic_ns();
     memcpy(round->barren_from, round->after, sizeof round->barren_from);
   }
   round->barren = lanes == 0;
   round->floored = round->floored || round->floors.floored;
   round->wrapped = round->wrapped || trilha_text_compare(after, trilha_text_of(round->after)) <= 0;
+  if (after.data == round->after) return; /* a claim without room stays where it was */
   snprintf(round->after, sizeof round->after, "%.*s", (int)after.size, after.data);
 }
 
@@ -266,6 +268,12 @@ static void plan_after_nothing(trilha_relay_round *round, int64_t now) {
       round->floors.all_first ? 0 : trilha_relay_idle_pause_ms((now - round->busy_ns) / 1000000, o->scan_ms));
   if (round->floored)
     round->claim_by = trilha_deadline_earlier(round->claim_by, trilha_relay_floors_next(&round->floors));
+  if (!round->gate.any_throttled || o->once) return;
+  /* A round past thousands of throttled tenants takes many claims, and must not keep the database busy. */
+  enum { REST_FACTOR = 4, REST_MS = 1000 };
+  const int64_t rest_ms = REST_FACTOR * ((now - round->barren_ns) / 1000000);
+  if (rest_ms > trilha_deadline_left_ms(round->claim_by, REST_MS))
+    round->claim_by = trilha_deadline_in_ms(rest_ms < REST_MS ? rest_ms : REST_MS);
 }
 
 static void plan_next(trilha_relay_round *round, size_t lanes) {

@@ -53,12 +53,15 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
   trilha_relay_round *round = lane->round;
   const int64_t now_ns = trilha_clock_monotonic_ns();
   lane->failure = kind_of(lane, status);
-  lane->slow = !lane->deferred && now_ns - lane->begun_ns >= TRILHA_POLICY_SLOW_MS * INT64_C(1000000);
+  lane->slow =
+      !lane->deferred && trilha_ticket_is_slow(&lane->ticket, (now_ns - lane->begun_ns) / 1000000, now_ns / 1000000);
   /* The waiting lanes may hang too. Given back, they return one for each tenant. */
   if (lane->slow && trilha_budget_note_slow(&round->budget, &lane->ticket, now_ns / 1000000))
     trilha_relay_give_back(round);
   if (lane->failure == TRILHA_RESULT_REACHED || (!lane->result.held && trilha_relay_asked_pause_ms(lane) == 0)) return;
   lane->hold = lane->holds_only_tenant ? TRILHA_HOLD_TENANT : TRILHA_HOLD_DESTINATION;
+  /* A rate limiter rejects quickly, which would pass for spare capacity and make each burst larger. */
+  if (!lane->probe) trilha_relay_window_init(round);
   if (lane->holds_only_tenant)
     trilha_ticket_hold(&lane->ticket, now_ns);
   else

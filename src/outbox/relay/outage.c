@@ -10,13 +10,22 @@ enum { STORE_TRIES_MAX = 100 }; /* each conflict means that another worker store
 
 /* --- the worker's log --------------------------------------------------------------------------------------------- */
 
+/* Thousands of tenants can fail together, and a rate limit opens a breaker every second. */
+enum { LOG_LINES = 10, LOG_PERIOD_MS = 60000 };
+
 static void log_state(trilha_relay_round *round, const trilha_breaker *b) {
   const trilha_diagnostics *sink = &round->worker->relay->options.outbox.diagnostics;
   const bool of_tenant = b->tenant_id.data != NULL, out = trilha_breaker_is_outage(b->state);
+  struct trilha_relay_log_limit *limit = of_tenant ? &round->tenant_log : &round->destination_log;
+  if (limit->lines == 0 || trilha_deadline_passed(limit->until))
+    *limit = (struct trilha_relay_log_limit){.until = trilha_deadline_in_ms(LOG_PERIOD_MS)};
+  if (++limit->lines > LOG_LINES) return;
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "destination", round->transport->destination);
   if (of_tenant) trilha_fields_text(&fields, "tenant", b->tenant_id);
   if (out) trilha_fields_text(&fields, "code", b->code);
+  if (limit->lines == LOG_LINES)
+    trilha_fields_i64(&fields, "muted_ms", trilha_deadline_left_ms(limit->until, LOG_PERIOD_MS));
   if (of_tenant && out)
     trilha_emit(sink, TRILHA_WARNING, "relay.tenant_failing",
                 "a tenant's messages keep failing: they are retried without using attempts, and other tenants go on",

@@ -171,6 +171,7 @@ struct trilha_relay_round {
   bool floored;           /* … and looked at one tenant at least from behind its floor */
   bool wrapped;           /* … and came by the end of the list */
   char barren_from[1024]; /* … beginning behind this tenant */
+  int64_t barren_ns;      /* … at this time */
   bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
   trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
   bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
@@ -179,9 +180,14 @@ struct trilha_relay_round {
   trilha_budget budget;
   trilha_tenant_share *shares;  /* of the claim under way */
   trilha_deadline throttled_by; /* the next claim for throttled tenants */
+  trilha_deadline yield_until;  /* with a single lane, the other tenants go first until then */
   bool throttled_dry;           /* the last one gave nothing */
   int64_t breakers_changed_ns;  /* when it last stored a breaker */
   int64_t settled_ms;           /* when it last settled lanes */
+  struct trilha_relay_log_limit {
+    trilha_deadline until;
+    int lines;
+  } tenant_log, destination_log; /* of breakers that open or close */
   trilha_relay_senders senders;
 };
 
@@ -298,6 +304,7 @@ int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms);
 /* throttled.c */
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_claim_throttled_soon(trilha_relay_round *round);
+void trilha_relay_yield_to_healthy(trilha_relay_round *round);
 
 /* failure.c */
 /* Classifies the failed send whose result the lane holds. */

@@ -277,6 +277,8 @@ static void advance(trilha_sending *lane, size_t count) {
 }
 
 void trilha_relay_accepted(trilha_sending *lane, size_t count) {
+  if (lane->at == 0)
+    trilha_ticket_note_accepted(&lane->ticket, (trilha_clock_monotonic_ns() - lane->begun_ns) / 1000000);
   advance(lane, count);
   if (lane->at < lane->count)
     trilha_relay_put(&lane->round->waiting, lane);

@@ -131,6 +131,7 @@ static void close_settled(trilha_relay_round *round) {
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished)) {
     *(lane->ticket.paid == TRILHA_PAID_NOTHING ? &others : &throttled) = true;
+    if (lane->slow) trilha_relay_yield_to_healthy(round);
     trilha_relay_close_lane(lane);
   }
   if (others) trilha_relay_claim_soon(round);

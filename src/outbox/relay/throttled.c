@@ -31,13 +31,30 @@ static trilha_status claim_granted(trilha_relay_round *round, const trilha_lanes
   return claim.grant_count == 0 ? TRILHA_OK : trilha_relay_lease(round, &claim, ret_taken, err);
 }
 
+void trilha_relay_yield_to_healthy(trilha_relay_round *round) {
+  round->yield_until = trilha_deadline_in_ms(TRILHA_BREAKER_PAUSE_MS_MAX);
+}
+
+/* A single lane cannot be divided. Healthy tenants get it first, except once in each pause between probes. */
+static trilha_status offer_single_lane(trilha_relay_round *round, trilha_error *err) {
+  if ((round->window > 1 && round->max_in_flight != 1) || round->open > 0) return TRILHA_OK;
+  if (trilha_deadline_passed(round->yield_until)) {
+    trilha_relay_yield_to_healthy(round);
+    return TRILHA_OK;
+  }
+  trilha_relay_claim_soon(round);
+  return trilha_relay_claim(round, err);
+}
+
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) {
   if (!round->gate.any_throttled || round->open >= round->window || !trilha_deadline_passed(round->throttled_by))
     return TRILHA_OK;
+  trilha_status status = offer_single_lane(round, err);
+  if (status != TRILHA_OK || round->open >= round->window) return status;
   const trilha_lanes lanes = trilha_relay_lanes(round);
   const int64_t scan_ms = round->worker->relay->options.scan_ms;
   size_t taken = 0;
-  const trilha_status status = claim_granted(round, &lanes, &taken, err);
+  status = claim_granted(round, &lanes, &taken, err);
   round->throttled_dry = taken == 0;
   round->throttled_by = trilha_deadline_in_ms(taken > 0 ? 0 : scan_ms < POLL_MS ? scan_ms : POLL_MS);
   return status;

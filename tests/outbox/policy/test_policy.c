@@ -188,6 +188,38 @@ static void a_wrong_secret_kills_nothing_although_each_tenant_has_one_message(vo
   world_free(w);
 }
 
+/* One request overtakes a few others, still meets the right secret, and takes longer than the refusals. */
+static void a_wrong_secret_that_begins_among_concurrent_requests_kills_nothing(void **state) {
+  for (int seed = 0; seed < SEEDS; seed++) {
+    world *w = world_new((uint64_t)seed, seed % 7 < 4 ? 1 : 10, 1 + seed % WORKERS_MOST, 20);
+    const int overtaken = 1 + seed % 3;
+    for (int sent = 0; sent <= overtaken; sent++) {
+      break_all(w, REFUSED_400, sent < overtaken ? 100 : 0);
+      w->latency = sent < overtaken ? 20 : 200;
+      world_enqueue(w, 0, 1, OK);
+      w->workers[0].poll = 0;
+      world_run(w, 1);
+    }
+    w->latency = 20;
+    break_all(w, REFUSED_400, 100);
+    for (int t = 0; t < w->tenant_count; t++) world_enqueue(w, t, 300, OK);
+    world_run(w, 2 * MINUTE);
+    expect_all_delivered(w, MINUTE, seed);
+    world_free(w);
+  }
+}
+
+static void rare_errors_of_a_slow_receiver_cost_little_throughput(void **state) {
+  world *w = world_new(1, 10, 1, 1500);
+  for (int t = 0; t < w->tenant_count; t++) world_enqueue(w, t, 2000, OK);
+  world_run(w, 10 * MINUTE);
+  const int64_t healthy = w->delivered;
+  break_all(w, ERROR_500, 10);
+  world_run(w, 10 * MINUTE);
+  assert_in_range((w->delivered - healthy) * 100 / healthy, 85, 95);
+  world_free(w);
+}
+
 static void a_message_that_fails_while_others_pass_dies_after_a_day(void **state) {
   for (int number = 0; number < 6; number++) {
     world *w = world_new(1, 1, 1, 20);
@@ -265,6 +297,8 @@ int main(void) {
       cmocka_unit_test(a_receiver_that_fails_everything_gets_a_burst_and_then_under_twenty_requests_a_second),
       cmocka_unit_test(an_unsteady_receiver_kills_no_good_message),
       cmocka_unit_test(a_wrong_secret_kills_nothing_although_each_tenant_has_one_message),
+      cmocka_unit_test(a_wrong_secret_that_begins_among_concurrent_requests_kills_nothing),
+      cmocka_unit_test(rare_errors_of_a_slow_receiver_cost_little_throughput),
       cmocka_unit_test(a_message_that_fails_while_others_pass_dies_after_a_day),
       cmocka_unit_test(configured_attempts_end_a_bad_message_but_none_in_an_outage),
       cmocka_unit_test(four_workers_deliver_four_times_as_much_of_one_tenant),

@@ -173,6 +173,21 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
             assert site.receiver.requests["bad"] <= 1000 + len(tenants) + 32 + 20 * (time.monotonic() - began)
             site.deliver_good(3)
             assert site.count("outbox_lane WHERE error_code IS NULL") > 1000
+            assert 1 <= site.read("worker0.err").count("relay.tenant_failing") <= 10 * (1 + (time.monotonic() - began) // 60)
+
+
+@tap.only_if(STORE == "postgresql")
+def test_a_turn_reads_few_breakers_although_it_was_planned_before_thousands_of_tenants_failed():
+    turn = """PERFORM FROM {p}outbox_claim_throttled(erp, 'w', (SELECT jsonb_agg(jsonb_build_object('tenant', tenant_id, 'lanes', 1, 'retries', 1))
+        FROM {p}outbox_throttled_tenants(erp, 8, true, now(), NULL)), NULL, 30000, NULL, now(), NULL, 4000);"""
+    fail = """INSERT INTO {p}outbox_tenant_breaker (destination, tenant_id, changed_at, state, failures, lanes, throttled_until)
+        SELECT erp, tenant_id, now(), 'open', 5, 5, now() + interval '1 day' FROM {p}outbox_lane WHERE tenant_id"""
+    read = "(SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname LIKE 'outbox_tenant_breaker%')"
+    with Site(bad_gets(503)) as site:
+        site.enqueue("bad", 1, [f"t{number}" for number in range(2000)])
+        site.execute(f"""ANALYZE {{p}}outbox_tenant_breaker; DO $$ DECLARE erp smallint := (SELECT min(destination) FROM {{p}}outbox_lane);
+            BEGIN {fail} = 't0'; {turn} {fail} <> 't0'; {turn} ASSERT {read} < 200, {read}; END $$""")
+        assert site.count("outbox_lane WHERE state = 'L'") == 9
 
 
 def test_new_messages_pass_five_hundred_that_hang():
@@ -250,6 +265,41 @@ def test_a_configured_quota_holds_under_concurrent_claims():
             site.start_worker("--quota", "2", "--weight", "4")
         site.deliver_good(200)
         assert site.receiver.most_in_flight == 2
+
+
+def test_a_failing_tenant_does_not_keep_the_only_lane():
+    for option in ("--max-in-flight", "--batch"):
+        order = []
+        with Site(lambda tenant, kind, order=order: order.append(kind) or bad_gets(503)(tenant, kind)) as site:
+            site.enqueue("bad", 500)
+            site.enqueue("good", 30, ["other"])
+            site.start_worker(option, "1")
+            until(lambda: site.receiver.accepted["good"] == 30, "the good messages arrive")
+            assert order[:70].count("good") == 30, order
+
+
+def test_tenants_take_turns_under_a_limit_of_requests_in_flight():
+    order = []
+    with Site(lambda tenant, kind: order.append(tenant) or time.sleep(0.05) or 204) as site:
+        site.enqueue("good", 3, TENANTS)
+        site.run(*site.worker("--once", "--max-in-flight", "1"), role="relay")
+        assert order == TENANTS * 3, order
+
+
+def test_a_rate_limit_gets_no_growing_bursts():
+    used = collections.Counter()
+
+    def limit(tenant, kind):
+        second = int(time.monotonic())
+        used[second] += 1
+        return 204 if used[second] <= 5 else 429
+
+    with Site(limit) as site:
+        site.receiver.retry_after = 1
+        site.enqueue("good", 500)
+        site.start_worker()
+        until(lambda: len(used) > 10, "ten bursts were sent")
+        assert max(used.values()) <= 40, used
 
 
 if __name__ == "__main__":

@@ -125,7 +125,7 @@ static void send_message(world *w, worker *k, size_t id, const trilha_throttled_
       [LIMITED_429] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT, .retry_after_ms = RETRY_AFTER_MS},
       [DENIED_401] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT},
       [REFUSED_400] = {.kind = TRILHA_RESULT_REFUSED},
-      [HANGS] = {.kind = TRILHA_RESULT_UNAVAILABLE, .slow = true},
+      [HANGS] = {.kind = TRILHA_RESULT_UNAVAILABLE},
       [PORT_CLOSED] = {.kind = TRILHA_RESULT_UNREACHABLE}};
   message *m = &w->messages[id];
   tenant *t = &w->tenants[m->tenant];
@@ -256,6 +256,9 @@ static void settle(world *w, worker *k, request r) {
   trilha_breaker_set set = {.items = breakers, .count = 2, .now_us = us_of(w->now)};
   const bool accepted = r.result.kind == TRILHA_RESULT_ACCEPTED;
   const bool useful = accepted || (r.result.kind == TRILHA_RESULT_REFUSED && !r.ticket.retry);
+  const int64_t took = (set.now_us - r.result.begun_us) / 1000;
+  if (accepted) trilha_ticket_note_accepted(&r.ticket, took);
+  r.result.slow = !accepted && trilha_ticket_is_slow(&r.ticket, took, w->now);
   if (r.result.slow) trilha_budget_note_slow(&k->budget, &r.ticket, w->now);
   if (r.result.retry_after_ms > 0) t->asked_until = w->now + r.result.retry_after_ms;
   r.result.tenant = &breakers[1];

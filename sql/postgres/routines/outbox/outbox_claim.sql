@@ -71,7 +71,7 @@ BEGIN
     IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, false));
     END IF;
-    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 32 END) LOOP
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
         next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
         found_tenant := NULL;

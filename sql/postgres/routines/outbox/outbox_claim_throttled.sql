@@ -24,8 +24,9 @@ BEGIN
     IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
         left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
     END IF;
-    PERFORM FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND left_over IS DISTINCT FROM 0
-        AND b.tenant_id = ANY (ARRAY(SELECT e ->> 'tenant' FROM jsonb_array_elements(p_grants) e)) ORDER BY b.tenant_id FOR UPDATE;
+    -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
+    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
+    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
     FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
         EXIT WHEN left_over = 0;
         begun := clock_timestamp();

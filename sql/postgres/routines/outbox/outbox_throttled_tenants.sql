@@ -1,9 +1,9 @@
 -- The throttled tenants that have a lane to send, those that have waited longest for a turn first. It returns up to p_limit that are recovering and as many
 -- that are failing, so that neither kind hides the other. p_started: see outbox_claim_gate. p_failed_before: see outbox_claim.
--- No locks. Reads the throttled tenants' breakers, and the first entry of some in outbox_lane_due.
+-- No locks. Indexes: outbox_tenant_breaker_turn, and a tenant's first entry in outbox_lane_due.
 CREATE OR REPLACE FUNCTION {{p}}outbox_throttled_tenants(p_destination smallint, p_limit bigint, p_with_slow boolean, p_started timestamptz, p_failed_before timestamptz)
     RETURNS TABLE (tenant_id text, version bigint, state text, failing_since timestamptz, slow boolean, probe_due boolean)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = on
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
     SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 #variable_conflict use_column
 DECLARE

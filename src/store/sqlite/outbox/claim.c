@@ -174,7 +174,7 @@ static trilha_status claim_granted(claiming *k, const trilha_throttled_tenant *g
 
 /* Tenants take turns, as on PostgreSQL: see outbox_claim in sql/postgres/outbox. */
 static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_error *err) {
-  const int64_t visits_max = k->any_state && k->claim->lanes < 16 ? 32 : 2 * k->claim->lanes;
+  const int64_t visits_max = k->any_state && k->claim->lanes < 128 ? 256 : 2 * k->claim->lanes;
   bool wrapped = k->claim->after.size == 0;
   trilha_text tenant = k->claim->after;
   trilha_status status = TRILHA_OK;
