@@ -58,6 +58,7 @@ static trilha_account **link_of(trilha_budget *b, trilha_text tenant) {
 
 static void close_account(trilha_budget *b, trilha_account **link) {
   trilha_account *a = *link;
+  TRILHA_ASSERT(a != NULL);
   *link = a->next;
   b->account_count--;
   free(a);

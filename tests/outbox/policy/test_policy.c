@@ -93,8 +93,8 @@ static void new_messages_pass_a_large_or_hanging_backlog(void **state) {
     w->tenants[0].every = seed / 8 % 2 == 0 ? 300 : 10 * SECOND;
     world_run(w, 10 * MINUTE);
     const int64_t burst = 600 * (w->latency + 5) / (WINDOW / 2);
-    AT_MOST(world_longest_wait(w, 0, 0), hangs ? 2 * TIMEOUT_MS : burst + burst / 2, seed);
-    AT_MOST(world_longest_wait(w, 0, 2 * MINUTE), hangs ? 2 * TIMEOUT_MS : 2 * SECOND, seed);
+    AT_MOST(world_longest_wait(w, 0, 0), hangs ? INT64_C(2) * TIMEOUT_MS : burst + burst / 2, seed);
+    AT_MOST(world_longest_wait(w, 0, 2 * MINUTE), hangs ? INT64_C(2) * TIMEOUT_MS : 2 * SECOND, seed);
     world_free(w);
   }
 }

@@ -87,8 +87,8 @@ class Site(Deployment):
         self.batches += 1
         rows = f"WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < {count}) "
         columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id"
-        values = [f"'{tenant}', 'order', '{self.batches}-' || n, 'order.{kind}', '1.0.0', '{json.dumps({'tenant': tenant, 'kind': kind})}', 'shop', '{CORRELATION}'"
-                  for tenant in tenants]
+        values = [f"'{tenant}', 'order', '{self.batches}-' || n, 'order.{kind}', '1.0.0', '{json.dumps({'tenant': tenant, 'kind': kind})}', "
+                  f"'shop', '{CORRELATION}'" for tenant in tenants]
         self.execute(";".join(f"{rows}SELECT count({{p}}outbox_enqueue({each})) FROM r" if self.postgres else
                               f"{rows}INSERT INTO {{p}}outbox_enqueue ({columns}) SELECT {each} FROM r" for each in values))
 
@@ -169,7 +169,7 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
             site.enqueue("bad", each, tenants)
             began = time.monotonic()
             site.start_worker()
-            until(lambda burst=1000 + len(tenants): site.receiver.requests["bad"] > burst + 150, "the burst is spent")
+            until(lambda tenants=tenants: site.receiver.requests["bad"] > 1000 + len(tenants) + 150, "the burst is spent")
             assert site.receiver.requests["bad"] <= 1000 + len(tenants) + 32 + 20 * (time.monotonic() - began)
             site.deliver_good(3)
             assert site.count("outbox_lane WHERE error_code IS NULL") > 1000
@@ -243,7 +243,8 @@ def test_ten_expired_leases_in_a_row_end_a_message():
     with Site(bad_gets(500)) as site:
         site.enqueue("bad", 1)
         for expired, dead in ((8, 0), (9, 1)):
-            site.execute(f"UPDATE {{p}}outbox_lane SET state = 'L', attempts = 50, expired_leases = {expired}, " + ("due_at = now()" if site.postgres else "due_us = 1"))
+            site.execute(f"UPDATE {{p}}outbox_lane SET state = 'L', attempts = 50, expired_leases = {expired}, "
+                         + ("due_at = now()" if site.postgres else "due_us = 1"))
             site.run(*site.worker("--once"), role="relay")
             assert site.count("outbox_lane WHERE state = 'X' AND error_code = 'LEASES_RAN_OUT'") == dead
 
