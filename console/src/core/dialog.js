@@ -31,6 +31,9 @@ export const defineActions = (more) => Object.entries(more).forEach(([name, acti
 /** The API wants a reason for a dry run too, and stores none. */
 export const DRY_RUN = { reason: 'dry run', dry_run: true };
 
+/** In a long form, a result would otherwise appear behind the buttons. @param {Element | null} element */
+const scrollIntoView = (element) => element?.scrollIntoView({ block: 'nearest' });
+
 /** @param {Open} dialog @param {() => Promise<void>} work */
 async function attempt(dialog, work) {
   dialog.busy = true;
@@ -165,9 +168,9 @@ export function dialogView(loginNotice) {
       h('h2', { id: 'dialog-title' }, action.title),
       e('div.text', action.text),
       (action.fields ?? []).map((field) => control(dialog, action, field)),
-      dialog.preview && h('div.preview', { role: 'status' }, dialog.preview.body),
+      dialog.preview && h('div.preview', { role: 'status', ref: scrollIntoView }, dialog.preview.body),
       action.confirm && control(dialog, action, reason),
-      loginNotice || (dialog.error && failure(dialog.error)),
+      loginNotice || (dialog.error && h('div', { ref: scrollIntoView }, failure(dialog.error))),
       dialog.error?.uncertain &&
         e(
           'p.muted',

@@ -1144,7 +1144,8 @@ $$;
 -- source: outbox/outbox_tenant_holds.sql f9df2c3202d9ab0a5587018c80a685bde2998e87038f315f9d1e659e25178332
 
 -- Why the lanes of single tenants are held at a destination, as an object by tenant. An entry takes precedence over outbox_hold, so there is none while that
--- has a stronger reason. The caller has set the search path.
+-- has a stronger reason. Read it through a scalar subquery: as a column of a join, a sort would copy it for each lane.
+-- The caller has set the search path.
 CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS jsonb LANGUAGE sql STABLE SET jit = off AS $$
     SELECT coalesce((SELECT jsonb_object_agg(t.tenant_id, CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
             FROM {{p}}outbox_tenant_breaker t WHERE t.destination = d.destination AND t.state IN ('open', 'held')), '{}')
@@ -1152,7 +1153,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS 
     FROM {{p}}outbox_destination d WHERE d.name = p_destination AND coalesce({{p}}outbox_hold(p_destination), '') IN ('', 'BREAKER_OPEN', 'ROUTE_REMOVED')
 $$;
 
--- source: outbox/outbox_blocked_groups.sql 961e0e66e47462df8a91311c6ce645d4edf78a2746a6ebd87f6927ea053c5c3d
+-- source: outbox/outbox_blocked_groups.sql 8196b8eee5ec20359758022686a33d0e1f714983342cf14fc79c072bc9a43b51
 
 -- Dead, failing and held lanes by destination and cause, with the tenant and the type that they share. Reads every lane, and the head of each that has failed.
 -- A lane also counts as failing when its failure used no attempt, and it stays in its group while it is being retried.
@@ -1160,7 +1161,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
     RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text, tenants bigint, tenant_id text, message_type text,
         failing_since timestamptz, next_at timestamptz)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants FROM {{p}}outbox_destination o)
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o)
     SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
         count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C"),
         count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
@@ -1168,7 +1170,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
         min(x.failing_since) FILTER (WHERE x.attempts > 0), min(x.due_at) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
     FROM (SELECT d.name, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since, l.error_code, l.error_text,
             CASE WHEN l.state = 'X' THEN NULL WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
-                ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+                ELSE coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END AS held,
             CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
                 AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
         FROM {{p}}outbox_lane l JOIN hold d ON d.destination = l.destination
@@ -1178,18 +1180,18 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
     GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, x.name COLLATE "C", 3 NULLS FIRST LIMIT p_limit
 $$;
 
--- source: outbox/outbox_gauges.sql 84bef5d5b52de28527f44caf0d41ee0709464f82741228c5464237e069e133b8
+-- source: outbox/outbox_gauges.sql 308abc9faaf020e26b7e23bd79fb1d3527794f8653a8aabffda2228818def54c
 
 -- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
 CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
-        FROM {{p}}outbox_destination o),
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
                 THEN l.failing_since END AS failing_since,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -1207,7 +1209,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
             coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
         FROM lane l GROUP BY l.destination),
     failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM {{p}}outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
-        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
+        WHERE (TABLE tenant) #>> ARRAY[d.name, t.tenant_id] <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
         ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
         ('failing_age_us', p.failing_age_us)) x (name, value)
@@ -1239,7 +1241,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
         JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence) m WHERE m.median IS NOT NULL
 $$;
 
--- source: outbox/outbox_lanes.sql ce8b0f8cfa0ff65be18a440f84a2ddeccf29fbb299b596a278f805a98820e1d3
+-- source: outbox/outbox_lanes.sql 94d059f9bd121437bcdbc6ad10fd127113d7970403afefcd3e2a7710e8291791
 
 -- Lanes with work, dead ones first, then by age of what fails. `behind`: messages of the lane that wait behind the head, counted up to 1,000.
 -- Messages are read only for the lanes of the page.
@@ -1248,17 +1250,17 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_lanes(p_tenant text, p_destination text, 
     RETURNS TABLE (destination text, tenant_id text, aggregate_type text, aggregate_key text, status text, head_sequence bigint, message_id uuid,
         message_type text, attempts bigint, due_at timestamptz, owner text, error_code text, error_text text, behind bigint, head_at timestamptz,
         failed_at timestamptz, place bigint, held text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
-        FROM {{p}}outbox_destination o) -- once for each, not for each lane
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o) -- once for each, not for each lane
     SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type,
         x.attempts::bigint,
         CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_at END, x.lease_owner, x.error_code, x.error_text,
         (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
             AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000) c), m.created_at, x.failed_at, x.place, x.held
     FROM (SELECT x.* FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END AS held,
             l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
             FROM {{p}}outbox_lane l JOIN hold d ON d.destination = l.destination) x
@@ -1310,15 +1312,15 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
     WHERE m.message_id = p_message ORDER BY v.destination
 $$;
 
--- source: outbox/outbox_status.sql e7d97559d7a45ca223f813182e0b684621c77f767de6aac1e22ea30e748afc9a
+-- source: outbox/outbox_status.sql d4b88cbb5dc3a9a68a8364a04e26bd3aa97c5bc33c9a31c9415c94217408880e
 
 -- The state of each destination. Reads every lane. A lane's head is its first message at or after head_sequence: that number itself may belong to
 -- another destination's message, or lie in a jump.
 CREATE OR REPLACE FUNCTION {{p}}outbox_status() RETURNS TABLE (destination text, ready bigint, waiting bigint, leased bigint, dead bigint, head_at timestamptz,
         held bigint, held_because text)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
-        FROM {{p}}outbox_destination o) -- once for each, not for each lane
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o) -- once for each, not for each lane
     SELECT x.name, count(*) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'L' AND x.held IS NULL), count(*) FILTER (WHERE x.state = 'X'),
@@ -1326,8 +1328,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_status() RETURNS TABLE (destination text,
             AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
         count(x.held), string_agg(DISTINCT x.held, ', ' ORDER BY x.held)
     FROM (SELECT h.name, h.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(h.tenants ->> l.tenant_id, h.hold) END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(h.tenants ->> l.tenant_id, h.hold) END AS held
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce((TABLE tenant) #>> ARRAY[h.name, l.tenant_id], h.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce((TABLE tenant) #>> ARRAY[h.name, l.tenant_id], h.hold) END AS held
         FROM hold h
         LEFT JOIN {{p}}outbox_lane l ON l.destination = h.destination) x
     GROUP BY x.name ORDER BY x.name

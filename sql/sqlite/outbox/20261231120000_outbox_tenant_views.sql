@@ -1,7 +1,7 @@
 -- The breakers of the tenants that are failing and still have a lane to send.
 CREATE VIEW {{p}}outbox_failing_tenant AS
 SELECT t.* FROM {{p}}outbox_tenant_breaker t WHERE t.state <> 'passing'
-    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X');
+    AND EXISTS (SELECT 1 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X');
 
 -- Whom each destination's open breaker concerns.
 -- holds_all: every lane waits, because the destination is held, or because a worker of 0.3.0 opened the breaker.

@@ -3,6 +3,7 @@ import json
 import time
 from typing import Any
 
+from outboxes import Outbox
 from server import KIND, tap
 from service import Handler
 from test_health import Clinic, everywhere, overview, press
@@ -136,6 +137,19 @@ def test_two_instances_share_a_limit_in_flight_and_add_up_their_default_quotas()
         assert len(site.receiver.got) == 3
         site.receiver.gate.set()
         instance.until(lambda: len(site.receiver.got) == 12)
+
+
+def test_of_ten_thousand_failing_tenants_ten_are_named_within_the_time_limit_of_a_check() -> None:
+    with Clinic() as site:
+        site.configure(site.erp())
+        site.start().stop()
+        Outbox.say_for_many(site, 10000)
+        now, never = ("now()", "NULL::timestamptz") if KIND == "postgresql" else ("1", "NULL")
+        site.ask(f"INSERT INTO {{p}}outbox_tenant_breaker SELECT destination, tenant_id, {now}, 'open', {now}, 5, 1, {now}, {now}, {never}, {now}, {never}, {now}, 'X' FROM {LANES}")
+        found = site.doctor()
+        assert [f["kind"] for f in found] == ["no_worker"] + 11 * ["tenant_failing"] and found[-1]["headline"] == "9990 more tenants keep failing at erp", found
+        instance = site.start("--only", "api")
+        instance.until(lambda: gauge(instance, "tenants_failing") == 10000)
 
 
 def test_a_worker_with_a_limit_of_one_never_overlaps_its_sends() -> None:

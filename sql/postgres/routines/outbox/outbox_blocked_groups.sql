@@ -4,7 +4,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
     RETURNS TABLE (destination text, state text, code text, lanes bigint, since timestamptz, error_text text, tenants bigint, tenant_id text, message_type text,
         failing_since timestamptz, next_at timestamptz)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET enable_hashjoin = on SET jit = off AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants FROM {{p}}outbox_destination o)
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o)
     SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
         count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C"),
         count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
@@ -12,7 +13,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_blocked_groups(p_tenant text, p_limit big
         min(x.failing_since) FILTER (WHERE x.attempts > 0), min(x.due_at) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
     FROM (SELECT d.name, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since, l.error_code, l.error_text,
             CASE WHEN l.state = 'X' THEN NULL WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
-                ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+                ELSE coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END AS held,
             CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id
                 AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
         FROM {{p}}outbox_lane l JOIN hold d ON d.destination = l.destination

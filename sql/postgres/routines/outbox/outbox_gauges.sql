@@ -1,13 +1,13 @@
 -- The figures behind the outbox's metrics, by destination and tenant, and how many tenants were left out.
 CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label text, value bigint)
-    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold, {{p}}outbox_tenant_holds(o.name) AS tenants
-        FROM {{p}}outbox_destination o),
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, {{p}}outbox_tenant_holds(o.name)) FROM {{p}}outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, {{p}}outbox_hold(o.name) AS hold FROM {{p}}outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
                 THEN l.failing_since END AS failing_since,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT {{p}}outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -25,7 +25,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
             coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
         FROM lane l GROUP BY l.destination),
     failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM {{p}}outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
-        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
+        WHERE (TABLE tenant) #>> ARRAY[d.name, t.tenant_id] <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
         ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
         ('failing_age_us', p.failing_age_us)) x (name, value)

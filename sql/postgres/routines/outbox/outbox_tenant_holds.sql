@@ -1,5 +1,6 @@
 -- Why the lanes of single tenants are held at a destination, as an object by tenant. An entry takes precedence over outbox_hold, so there is none while that
--- has a stronger reason. The caller has set the search path.
+-- has a stronger reason. Read it through a scalar subquery: as a column of a join, a sort would copy it for each lane.
+-- The caller has set the search path.
 CREATE OR REPLACE FUNCTION {{p}}outbox_tenant_holds(p_destination text) RETURNS jsonb LANGUAGE sql STABLE SET jit = off AS $$
     SELECT coalesce((SELECT jsonb_object_agg(t.tenant_id, CASE WHEN t.error_code = 'WEBHOOK_GONE' THEN 'ENDPOINT_GONE' ELSE 'BREAKER_OPEN' END)
             FROM {{p}}outbox_tenant_breaker t WHERE t.destination = d.destination AND t.state IN ('open', 'held')), '{}')
