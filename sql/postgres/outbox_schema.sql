@@ -572,7 +572,8 @@ CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RET
     SET enable_hashjoin TO 'on'
     SET jit TO 'off'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants FROM "billing".outbox_destination o)
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, "billing".outbox_tenant_holds(o.name)) FROM "billing".outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o)
     SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END COLLATE "C", coalesce(x.held, x.error_code) COLLATE "C",
         count(*), min(coalesce(x.failed_at, CASE WHEN x.due_at <= statement_timestamp() THEN x.due_at END)), min(x.error_text COLLATE "C"),
         count(DISTINCT x.tenant_id), CASE WHEN min(x.tenant_id) = max(x.tenant_id) THEN min(x.tenant_id) END,
@@ -580,7 +581,7 @@ CREATE FUNCTION billing.outbox_blocked_groups(p_tenant text, p_limit bigint) RET
         min(x.failing_since) FILTER (WHERE x.attempts > 0), min(x.due_at) FILTER (WHERE x.state = 'R' AND x.held IS NULL)
     FROM (SELECT d.name, l.tenant_id, l.state, l.attempts, l.due_at, l.failed_at, l.failing_since, l.error_code, l.error_text,
             CASE WHEN l.state = 'X' THEN NULL WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code
-                ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+                ELSE coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END AS held,
             CASE WHEN l.failed_at IS NOT NULL THEN (SELECT m.message_type FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id
                 AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) END AS message_type
         FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination
@@ -1721,14 +1722,15 @@ $$;
 CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, value bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
-        FROM "billing".outbox_destination o),
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, "billing".outbox_tenant_holds(o.name)) FROM "billing".outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o),
     lane AS MATERIALIZED (
         SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_at > clock_timestamp() AS ahead,
-            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce(d.tenants ->> l.tenant_id, d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
+            CASE WHEN l.state <> 'X' AND l.attempts > 0 AND coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NULL AND l.due_at < '9999-12-31 00:00:00+00'
                 THEN l.failing_since END AS failing_since,
-            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce(d.tenants ->> l.tenant_id, d.hold) IS NOT NULL) AS held,
+            l.state = 'R' AND (l.due_at >= '9999-12-31 00:00:00+00' OR coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) IS NOT NULL) AS held,
             CASE WHEN l.head_sequence < (SELECT "billing".outbox_last_jump()) -- the lane may span a jump of the sequence
                 THEN (SELECT count(*) - 1 FROM "billing".outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
                 ELSE a.last_sequence - l.head_sequence END AS behind,
@@ -1746,7 +1748,7 @@ CREATE FUNCTION billing.outbox_gauges() RETURNS TABLE(name text, label text, val
             coalesce(extract(epoch FROM clock_timestamp() - min(l.failing_since)) * 1000000, 0)::bigint AS failing_age_us
         FROM lane l GROUP BY l.destination),
     failing AS MATERIALIZED (SELECT t.destination, t.tenant_id FROM "billing".outbox_failing_tenants() t JOIN hold d ON d.destination = t.destination
-        WHERE d.tenants ->> t.tenant_id <> 'TENANT_PAUSED')
+        WHERE (TABLE tenant) #>> ARRAY[d.name, t.tenant_id] <> 'TENANT_PAUSED')
     SELECT x.name, p.destination, x.value FROM place p CROSS JOIN LATERAL (VALUES ('ready', p.ready), ('waiting', p.waiting), ('held', p.held), ('leased', p.leased),
         ('expired', p.expired), ('dead', p.dead), ('behind_dead', p.behind_dead), ('backlog', p.backlog), ('head_age_us', p.head_age_us),
         ('failing_age_us', p.failing_age_us)) x (name, value)
@@ -2248,17 +2250,18 @@ CREATE FUNCTION billing.outbox_lanes(p_tenant text, p_destination text, p_state 
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET enable_hashjoin TO 'on'
+    SET jit TO 'off'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
-        FROM "billing".outbox_destination o) -- once for each, not for each lane
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, "billing".outbox_tenant_holds(o.name)) FROM "billing".outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o) -- once for each, not for each lane
     SELECT x.name, x.tenant_id, x.aggregate_type, x.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type,
         x.attempts::bigint,
         CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_at END, x.lease_owner, x.error_code, x.error_text,
         (SELECT count(*) FROM (SELECT 1 FROM "billing".outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
             AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000) c), m.created_at, x.failed_at, x.place, x.held
     FROM (SELECT x.* FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_at >= '9999-12-31 00:00:00+00' AS aside,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(d.tenants ->> l.tenant_id, d.hold) END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(d.tenants ->> l.tenant_id, d.hold) END AS held,
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce((TABLE tenant) #>> ARRAY[d.name, l.tenant_id], d.hold) END AS held,
             l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_at > clock_timestamp() THEN 'Dispatching'
                 WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
             FROM "billing".outbox_lane l JOIN hold d ON d.destination = l.destination) x
@@ -4367,9 +4370,10 @@ $$;
 CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bigint, waiting bigint, leased bigint, dead bigint, head_at timestamp with time zone, held bigint, held_because text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
     AS $$
-    WITH hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold, "billing".outbox_tenant_holds(o.name) AS tenants
-        FROM "billing".outbox_destination o) -- once for each, not for each lane
+    WITH tenant AS MATERIALIZED (SELECT jsonb_object_agg(o.name, "billing".outbox_tenant_holds(o.name)) FROM "billing".outbox_destination o),
+    hold AS MATERIALIZED (SELECT o.name, o.destination, "billing".outbox_hold(o.name) AS hold FROM "billing".outbox_destination o) -- once for each, not for each lane
     SELECT x.name, count(*) FILTER (WHERE x.state = 'R' AND x.attempts = 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'R' AND x.attempts > 0 AND x.held IS NULL),
         count(*) FILTER (WHERE x.state = 'L' AND x.held IS NULL), count(*) FILTER (WHERE x.state = 'X'),
@@ -4377,8 +4381,8 @@ CREATE FUNCTION billing.outbox_status() RETURNS TABLE(destination text, ready bi
             AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
         count(x.held), string_agg(DISTINCT x.held, ', ' ORDER BY x.held)
     FROM (SELECT h.name, h.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
-            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce(h.tenants ->> l.tenant_id, h.hold) END
-                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce(h.tenants ->> l.tenant_id, h.hold) END AS held
+            CASE WHEN l.state = 'R' THEN CASE WHEN l.due_at >= '9999-12-31 00:00:00+00' THEN l.error_code ELSE coalesce((TABLE tenant) #>> ARRAY[h.name, l.tenant_id], h.hold) END
+                WHEN l.state = 'L' AND l.due_at <= statement_timestamp() THEN coalesce((TABLE tenant) #>> ARRAY[h.name, l.tenant_id], h.hold) END AS held
         FROM hold h
         LEFT JOIN "billing".outbox_lane l ON l.destination = h.destination) x
     GROUP BY x.name ORDER BY x.name

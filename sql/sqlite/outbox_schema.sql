@@ -635,7 +635,7 @@ END;
 
 CREATE VIEW billing_outbox_failing_tenant AS
 SELECT t.* FROM billing_outbox_tenant_breaker t WHERE t.state <> 'passing'
-    AND EXISTS (SELECT 1 FROM billing_outbox_lane l WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X');
+    AND EXISTS (SELECT 1 FROM billing_outbox_lane l INDEXED BY billing_outbox_lane_due WHERE l.destination = t.destination AND l.tenant_id = t.tenant_id AND l.state <> 'X');
 
 CREATE TABLE billing_outbox_fencing (
     id    INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
