@@ -5,11 +5,12 @@ import { PrismaLibSql } from '@prisma/adapter-libsql';
 import { sql } from 'drizzle-orm';
 import { drizzle as drizzleSynchronous } from 'drizzle-orm/better-sqlite3';
 import { drizzle } from 'drizzle-orm/libsql';
+import { sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { knex } from 'knex';
 import { CompiledQuery, Kysely, SqliteDialect } from 'kysely';
 import type Libsql from 'libsql';
 import type { TransactionOf } from 'trilha/outbox';
-import { DataSource } from 'typeorm';
+import { DataSource, EntitySchema } from 'typeorm';
 import { PrismaClient } from '../generated-sqlite/client.js';
 import type { QueryLibrary } from './query-functions.js';
 
@@ -20,6 +21,8 @@ export interface SqliteLibrary<Tx = object> {
   read(tx: Tx): unknown;
   insert(tx: Tx, note: string): unknown;
   run(tx: Tx, statement: string): unknown;
+  /** Writes a row in the ORM's usual way, outside a transaction. */
+  save?: (note: string) => PromiseLike<unknown>;
   /** Absent if the library's own transaction cannot await. */
   own?: (work: Work) => Promise<unknown>;
   close(): unknown;
@@ -30,6 +33,11 @@ const isNewNode = Number.parseInt(process.versions.node) >= 22;
 const Driver = load(isNewNode ? 'better-sqlite3' : 'libsql') as typeof Libsql;
 const INSERT = 'INSERT INTO effect (note) VALUES (?)';
 const READ = 'SELECT count(*) FROM effect';
+const TABLE = sqliteTable('effect', { note: text() });
+const ENTITY = new EntitySchema<{ id: number; note: string }>({
+  name: 'effect',
+  columns: { id: { type: 'integer', primary: true, generated: true }, note: { type: 'text' } },
+});
 
 export const connect = (file: string): Libsql.Database => new Driver(file, { timeout: 60_000 });
 
@@ -42,15 +50,16 @@ function prisma(adapter: PrismaLibSql | PrismaBetterSqlite3): SqliteLibrary {
     read: (tx) => tx.effect.count(),
     insert: (tx, note) => tx.effect.create({ data: { note } }),
     run: (tx, statement) => tx.$executeRawUnsafe(statement),
+    save: (note) => db.effect.create({ data: { note } }),
     own: (work) => db.$transaction(work),
     close: () => db.$disconnect(),
   });
 }
 
-const driver = (db: Libsql.Database): SqliteLibrary =>
+const driver = (db: Libsql.Database, prepared = db.prepare(INSERT)): SqliteLibrary =>
   library(db, {
     read: (tx) => tx.prepare(READ).all(),
-    insert: (tx, note) => tx.prepare(INSERT).run(note),
+    insert: (tx, note) => (tx === db ? prepared : tx.prepare(INSERT)).run(note),
     run: (tx, statement) => tx.exec(statement),
     close: () => db.close(),
   });
@@ -58,11 +67,17 @@ const driver = (db: Libsql.Database): SqliteLibrary =>
 export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | Promise<SqliteLibrary>> = {
   'Prisma with libsql': (file) => prisma(new PrismaLibSql({ url: `file:${file}` })),
   async TypeORM(database) {
-    const db = await new DataSource({ type: 'better-sqlite3', database, driver: Driver }).initialize();
+    const db = await new DataSource({
+      type: 'better-sqlite3',
+      database,
+      driver: Driver,
+      entities: [ENTITY],
+    }).initialize();
     return library(db, {
       read: (tx) => tx.query(READ),
       insert: (tx, note) => tx.query(INSERT, [note]),
       run: (tx, statement) => tx.query(statement),
+      save: (note) => db.getRepository(ENTITY).save({ note }),
       own: (work) => db.transaction(work),
       close: () => db.destroy(),
     });
@@ -74,15 +89,18 @@ export const SQLITE_LIBRARIES: Record<string, (file: string) => SqliteLibrary | 
       insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
       run: (tx, statement) => tx.run(statement),
       own: (work) => db.transaction(work),
+      save: (note) => db.insert(TABLE).values({ note }),
       close: () => db.$client.close(),
     });
   },
   'synchronous Drizzle'(file) {
     const client = connect(file);
-    return library(drizzleSynchronous({ client }), {
+    const db = drizzleSynchronous({ client });
+    return library(db, {
       read: (tx) => tx.all(READ),
       insert: (tx, note) => tx.run(sql`INSERT INTO effect (note) VALUES (${note})`),
       run: (tx, statement) => tx.run(statement),
+      save: (note) => db.insert(TABLE).values({ note }),
       close: () => client.close(),
     });
   },

@@ -150,9 +150,66 @@ for (const [name, open] of Object.entries(SQLITE_LIBRARIES))
           safeError('TRANSACTION_DEADLOCK'),
         );
         await assert.rejects(bus.publish({ tipo: 'counted', origem: 'shop', payload: {} }), /use outbox\.publish/);
+        const dead = { message_id: randomUUID(), destination: 'stock' };
+        await assert.rejects(bus.retryDeadMessage(dead, { reason: 'fixed' }), safeError('TRANSACTION_DEADLOCK'));
       });
       await assert.rejects(async () => outbox.enqueue(finished, message('k')), safeError('NOT_IN_TRANSACTION'));
     });
+
+    /** Starts `other` as another request would, while a transaction is open that then rolls back. */
+    async function besideRollback(other: () => Promise<unknown>): Promise<void> {
+      let open!: () => void;
+      const result = new Promise<void>((resolve) => (open = resolve)).then(other);
+      const undone = watched(async (tx) => {
+        await lib.insert(tx, 'undone');
+        open();
+        await sleep(200); // long enough for a write that does not wait
+        throw new Error('undone');
+      });
+      await Promise.all([assert.rejects(undone, /undone/), result]);
+      assert.deepEqual(stored(file, 'undone'), [0, 0]);
+    }
+
+    test("a rollback does not take another request's writes with it", async () => {
+      const key = randomUUID();
+      if (!lib.own)
+        await besideRollback(() =>
+          assert.rejects(
+            async () => lib.insert(lib.db, key),
+            (error: Error) => safeError('STORE_BUSY')(error.cause ?? error),
+          ),
+        );
+      await besideRollback(async () => lib.read(lib.db));
+      const { save } = lib;
+      if (save) await besideRollback(() => Promise.all([save(key), save(key), save(key)]));
+      assert.deepEqual(stored(file, key), [save ? 3 : 0, 0]);
+    });
+
+    if (/TypeORM|Prisma with better/.test(name)) {
+      test("the ORM's own transactions wait for an open one, and then end independently", async () => {
+        const key = randomUUID();
+        const own = async (fails: boolean) =>
+          lib.own?.(async (tx) => {
+            await lib.insert(tx, key);
+            await outbox.enqueue(tx, message(key));
+            if (fails) throw new Error('own');
+          });
+        await besideRollback(() => Promise.all([own(false), assert.rejects(own(true), /own/), own(false)]));
+        assert.deepEqual(stored(file, key), [2, 2]);
+      });
+
+      test("publish refuses the ORM's own transaction, which other requests would join", () =>
+        assert.rejects(
+          async () => lib.own?.((tx) => outbox.publish(tx, { tipo: 'counted', origem: 'shop', payload: {} })),
+          /needs the tx of transaction/,
+        ));
+
+      test('the outer client does not wait for the transaction that calls it', async () => {
+        const key = randomUUID();
+        await watched(async () => lib.save?.(key));
+        assert.deepEqual(stored(file, key), [1, 0]);
+      });
+    }
 
     test("a transaction waits for another process's write lock", async () => {
       const key = randomUUID();

@@ -77,6 +77,7 @@ export interface Shapes {
   getQueryInterface?: unknown;
   $connect?: unknown;
   _engine?: PrismaEngine;
+  _engineConfig?: { adapter?: { adapterName?: string } };
   _activeProvider?: unknown;
   $executeRawUnsafe?(sql: string): PromiseLike<unknown>;
   $queryRawUnsafe?(sql: string, ...values: Values): PromiseLike<Row[]>;
@@ -87,7 +88,7 @@ export interface Shapes {
   dataSource?: Shapes;
   connection?: Shapes;
   options?: { type?: unknown };
-  transactionDepth?: number;
+  driver?: Shapes;
   isTransactionActive?: boolean;
   session?: { client?: object };
   databaseConnection?: object;
@@ -154,6 +155,12 @@ export function dialectOf(db: Shapes): 'postgres' | 'sqlite' {
 /** @internal Of a client on SQLite. */
 export function isSynchronous(db: Shapes): boolean {
   return libraryOf(db) === 'sqlite' || db.resultKind === 'sync';
+}
+
+/** @internal Whether other callers' statements join this ORM's own transaction while it awaits. */
+export function sharesConnection(tx: Shapes): boolean {
+  if (typeof tx === 'function' || dialectOf(tx) !== 'sqlite') return false;
+  return libraryOf(tx) === 'typeorm' || /better-sqlite3/.test(tx._engineConfig?.adapter?.adapterName ?? '');
 }
 
 /** @internal The keys of the open transactions that transaction() began on a synchronous driver. */

@@ -21,7 +21,7 @@ import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } fro
 import type { Call } from './dialects.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
 import { type Statement, UUIDS, outboxStatements } from './statements.js';
-import { statement, wakeAfterCommit } from './transaction.js';
+import { refuseSharedTransaction, statement, wakeAfterCommit } from './transaction.js';
 import { type Warn, warnIgnored, warnProcess } from './warnings.js';
 
 export interface OutboxOptions {
@@ -165,6 +165,7 @@ export class Outbox {
     const checkedValues = async (): Promise<Values> => {
       if (extra !== undefined) throw invalidArgument('publish takes a transaction and an event, and no options');
       if (this.#events === undefined) throw invalidArgument('publish needs a bus: call outbox.attach(bus) first');
+      refuseSharedTransaction('outbox.publish', tx);
       const values = this.#values(messageOf(event), this.testNow?.());
       await this.#events.check(Object.fromEntries(NAMES.map((name, i) => [name, values[i]])));
       return values;

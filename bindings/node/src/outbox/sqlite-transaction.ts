@@ -4,29 +4,27 @@
 // wait for the lock. Each takes the write lock first, or a relay's commit between its read and its write would fail it.
 import { TrilhaError } from '../errors.js';
 import { holdingWriteLock, refuseDeadlock, sqliteFileOf } from '../sqlite-lock.js';
-import { now, sleep, within } from '../timers.js';
+import { now, sleep } from '../timers.js';
 import {
   type Shapes,
   type TransactionOptions,
   type Work,
   begin,
   connectionOf,
-  dataSourceOf,
   isSynchronous,
   libraryOf,
   queriesOf,
   synchronousTransactions,
 } from './database.js';
 import { databaseError } from './database-errors.js';
+import { alone } from './shared-connection.js';
+import { LOCK_WAIT_MS, queued } from './sqlite-queue.js';
 
-const LOCK_WAIT_MS = 30_000;
 const RETRY_MS = 2;
 /** Takes the write lock without naming a table. At most it returns one free page to the file system. */
 const TAKE_WRITE_LOCK = 'PRAGMA main.incremental_vacuum(1)';
 
 const files = new WeakMap<object, Promise<string>>();
-/** For each file: settles when its last queued transaction has ended. */
-const queues = new Map<string, Promise<true>>();
 
 /** @internal The real path of an outer client's database; '' if it is in memory. */
 export function fileOf(db: object): Promise<string> {
@@ -43,12 +41,6 @@ export function fileOf(db: object): Promise<string> {
       );
   files.set(db, file);
   return file;
-}
-
-function busyError(): TrilhaError {
-  const message =
-    'timed out waiting for another SQLite transaction of this process: keep transactions short, and do not await one inside another';
-  return new TrilhaError({ code: 'STORE_BUSY', kind: 'timeout', retriable: true, message });
 }
 
 /** The transaction method of a synchronous driver commits when its callback returns, without awaiting the result. */
@@ -96,17 +88,10 @@ function beginWithLibsql(session: { client: LibsqlClient }, work: Work): Promise
   return (Object.create(session, { client: { value: client } }) as Required<Shapes>).transaction(work);
 }
 
-/** TypeORM has one connection, and turns a second caller's transaction, even that of save(), into a savepoint. */
-async function beginAlone(db: Shapes, work: Work, options: TransactionOptions, deadline: number): Promise<unknown> {
-  const runner = dataSourceOf(db)?.createQueryRunner?.();
-  for (; runner?.isTransactionActive; await sleep(RETRY_MS)) if (now() >= deadline) throw busyError();
+function beginLocked(db: Shapes, work: Work, options: TransactionOptions): Promise<unknown> {
   const locked: Work = async (tx) => {
     await connectionOf(tx).execute(TAKE_WRITE_LOCK);
-    try {
-      return await work(tx);
-    } finally {
-      for (const end = now() + LOCK_WAIT_MS; (runner?.transactionDepth ?? 0) > 1 && now() < end;) await sleep(RETRY_MS);
-    }
+    return work(tx);
   };
   return begin(db, locked, { ...options, isolationLevel: undefined });
 }
@@ -123,7 +108,7 @@ async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions
       if (isSynchronous(db)) return await beginSynchronous(db as Required<Shapes>, noted);
       if (libraryOf(db) === 'drizzle' && 'executeMultiple' in Object(db.session?.client))
         return await beginWithLibsql(db.session as { client: LibsqlClient }, noted);
-      return await beginAlone(db, noted, options, deadline);
+      return await beginLocked(db, noted, options);
     } catch (error) {
       if (begun || error instanceof TrilhaError) throw error;
       const failure = databaseError('the transaction', error);
@@ -139,17 +124,6 @@ export async function beginOnSqlite(db: object, work: Work, options: Transaction
   refuseDeadlock(file, 'a second transaction', 'pass the open tx on, as in inbox.accept(tx, …)');
   const waitMs = options.maxWaitMs ?? LOCK_WAIT_MS;
   const deadline = now() + waitMs;
-  const earlier = queues.get(file);
-  const result = (async (): Promise<unknown> => {
-    if (earlier !== undefined && !(await within(waitMs, earlier))) throw busyError();
-    return beginWhenFree(db, (tx) => holdingWriteLock(file, () => work(tx)), options, deadline);
-  })();
-  // A turn of the event loop in between, or a queue of synchronous transactions would starve all other work.
-  const ended: Promise<true> = Promise.allSettled([earlier, result]).then(async () => {
-    if (queues.get(file) === ended) queues.delete(file);
-    else await sleep(0);
-    return true as const;
-  });
-  queues.set(file, ended);
-  return result;
+  const holding: Work = (tx) => holdingWriteLock(file, () => work(tx));
+  return queued(file, waitMs, () => alone(db, file, deadline, () => beginWhenFree(db, holding, options, deadline)));
 }

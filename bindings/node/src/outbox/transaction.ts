@@ -13,6 +13,7 @@ import {
   checkBegin,
   connectionOf,
   dialectOf,
+  sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, inDialect } from './dialects.js';
@@ -132,6 +133,14 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   return enlist(queue, () =>
     Promise.resolve(call).then((ready) => run({ ...connectionOf(tx), knownOpen: false }, ready)),
   );
+}
+
+/** @internal Refuses a call that lets other requests run, in a transaction that their writes would join. */
+export function refuseSharedTransaction(what: string, tx: object): void {
+  if (sharesConnection(tx) && !watches.has(connectionOf(tx).key))
+    throw invalidArgument(
+      `on SQLite, ${what} needs the tx of transaction(db, work): other requests' writes would join the ORM's own transaction, and be lost in its rollback`,
+    );
 }
 
 /** @internal Returns false if transaction() did not begin it. Otherwise `wake` runs after the commit. */
