@@ -63,7 +63,8 @@ export class LateCalls {
       this.#calls.delete(key);
     }
     const calls = keysOf(work).map((key) => this.#calls.get(key) ?? []);
-    const since = work.delivery.attempt > 1 ? -Infinity : now() - FIRST_ATTEMPT_WITHIN_MS;
+    const mayBeRetry = work.delivery.attempt > 1 || work.subject.uncountedRetries;
+    const since = mayBeRetry ? -Infinity : now() - FIRST_ATTEMPT_WITHIN_MS;
     const successes = calls.map((own) => own.find(({ state, endedAt }) => state === 'succeeded' && endedAt > since));
     if (!successes.includes(undefined)) return successes[0];
     return calls.flat().find(({ state, hungAt }) => state === 'running' && now() < hungAt);

@@ -181,6 +181,7 @@ export class RunningRelay extends RunningWorker implements Relay {
         value: envelope,
         timeoutMs: limits.get(envelope.destination),
         attempts: Infinity, // only C knows which one is the last
+        uncountedRetries: true,
         colonia: envelope.destination,
         eventId: envelope.message_id,
         correlationId: envelope.correlation_id,

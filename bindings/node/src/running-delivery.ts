@@ -30,6 +30,8 @@ export interface Subject extends LimitedHandler {
   notBefore?: Promise<void>;
   /** The calls that it gets before it becomes a dead letter. Default: 1. */
   attempts?: number;
+  /** A retry can have attempt 1, as in an outbox, where failures during an outage use no attempt. */
+  uncountedRetries?: boolean;
 }
 
 type Tenanted = { tenant_id?: string } | undefined;
