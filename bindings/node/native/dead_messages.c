@@ -1,5 +1,6 @@
 /* The jobs that list and retry an outbox's dead messages. */
 #include "addon.h"
+#include "trilha/resend.h"
 #include "view/outbox.h"
 
 /* Call it after reading the other arguments, because it reports their failure too. */
@@ -35,14 +36,19 @@ trilha_status node_job_list_dead_messages(node_job *job, trilha_error *error) {
 }
 
 trilha_status node_job_retry_dead_message(node_job *job, trilha_error *error) {
-  const node_arguments *arguments = &job->arguments;
+  node_arguments *arguments = &job->arguments;
   const trilha_outbox_operation operation = {.message_id = node_text(arguments, "message_id"),
                                              .destination = node_text(arguments, "destination"),
                                              .user = node_text(arguments, "user"),
                                              .reason = node_text(arguments, "reason")};
+  const trilha_outbox_retry_options options = {.size = sizeof options,
+                                               .operation = &operation,
+                                               .retry_ms = node_integer(arguments, "retryMs"),
+                                               .allow_old = node_flag(arguments, "allowOld")};
+  int64_t old = 0;
   trilha_outbox *outbox = NULL;
   trilha_status status = open_outbox(job, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_retry(outbox, &operation, error);
+  if (status == TRILHA_OK) status = trilha_outbox_retry_recent(outbox, &options, NULL, &old, error);
   trilha_outbox_close(outbox);
   return status;
 }

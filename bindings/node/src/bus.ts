@@ -3,6 +3,7 @@ import {
   type DeadMessage,
   type DeadMessageFilter,
   type DeadMessageId,
+  type RetryDeadMessageOptions,
   listDeadMessages,
   retryDeadMessage,
 } from './dead-messages.js';
@@ -522,8 +523,7 @@ export class EventBus {
   }
 
   /** Makes a dead outbox message due again, with new attempts. On PostgreSQL the login needs the operator duty. */
-  async retryDeadMessage(message: DeadMessageId, by: Audited): Promise<void> {
-    this.#session.warnOfUnknownMembers('retryDeadMessage', by, AUDITED);
+  async retryDeadMessage(message: DeadMessageId, by: RetryDeadMessageOptions): Promise<void> {
     await retryDeadMessage(this.#session, message, by);
     for (const relay of this.relays) relay.wake();
   }

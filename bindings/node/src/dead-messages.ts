@@ -1,6 +1,6 @@
 // Lists and retries the outbox messages that have used up their attempts.
 import type { Audited } from './bus.js';
-import { invalidArgument } from './errors.js';
+import { TrilhaError, invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { outboxUrl } from './relay.js';
 import type { KnownOutbox, Session } from './session.js';
@@ -44,6 +44,21 @@ export interface DeadMessage extends Omit<DeadMessageId, 'url'> {
   place: string;
 }
 
+export interface RetryDeadMessageOptions extends Audited {
+  /** Retry a message that is older than `retryDays`. Its receiver may have forgotten the id, and repeat the effect. */
+  allowOld?: boolean;
+  /** The source's `retry_days`, if you have changed it. Default: 30. */
+  retryDays?: number;
+}
+
+const RETRY_DAYS = 30;
+const DAY_MS = 86_400_000;
+const RETRY_OPTIONS: OptionNames<RetryDeadMessageOptions> = {
+  user: true,
+  reason: true,
+  allowOld: true,
+  retryDays: true,
+};
 const LIMIT_MAX = 1000;
 const FILTERS: OptionNames<DeadMessageFilter> = {
   schema: true,
@@ -76,12 +91,26 @@ export async function listDeadMessages(session: Session, filter: DeadMessageFilt
 }
 
 /** @internal */
-export async function retryDeadMessage(session: Session, message: DeadMessageId, by: Audited): Promise<void> {
+export async function retryDeadMessage(
+  session: Session,
+  message: DeadMessageId,
+  by: RetryDeadMessageOptions,
+): Promise<void> {
+  session.warnOfUnknownMembers('retryDeadMessage', by, RETRY_OPTIONS);
   const { message_id, destination } = message ?? {};
   if (typeof message_id !== 'string' || typeof destination !== 'string')
     throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
+  const days = by?.retryDays ?? RETRY_DAYS;
+  if (!Number.isFinite(days) || days <= 0) throw invalidArgument('retryDays must be a positive number');
+  const age = { retryMs: Math.ceil(days * DAY_MS), allowOld: by?.allowOld };
   const audit = { user: by?.user ?? session.user, reason: by?.reason };
   const outbox = locate(session, message);
   refuseDeadlock(sqliteFileOf(outbox.url), 'retryDeadMessage()');
-  await session.job('retryDeadMessage', { ...outbox, message_id, destination, ...audit });
+  await session
+    .job('retryDeadMessage', { ...outbox, message_id, destination, ...audit, ...age })
+    .catch((error: TrilhaError) => {
+      if (error.code !== 'MESSAGE_TOO_OLD') throw error;
+      const text = `the message is older than ${days} days, so its receiver may have forgotten its id and repeat the effect: check the receiver, then pass allowOld: true`;
+      throw new TrilhaError({ code: error.code, kind: error.kind, message: text });
+    });
 }

@@ -60,4 +60,4 @@ export type {
 } from './subjects.js';
 export type { Worker } from './worker.js';
 export type { HealthFinding, HealthWarning } from './checks.js';
-export type { DeadMessage, DeadMessageFilter, DeadMessageId } from './dead-messages.js';
+export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './dead-messages.js';

@@ -95,7 +95,10 @@ test('health shows dead outbox messages and stays up, and they can be listed and
   assert.deepEqual([first.length, rest.length, await bus.listDeadMessages({ tenant_id: 'other' })], [4, 2, []]);
   await assert.rejects(bus.retryDeadMessage(first[0], {} as never), /reason/);
   broken = false;
-  for (const message of [...first, ...rest]) await bus.retryDeadMessage(message, { reason: 'fixed' });
+  const old = { reason: 'fixed', retryDays: 1e-9 };
+  await assert.rejects(bus.retryDeadMessage(first[0], old), { code: 'MESSAGE_TOO_OLD', message: /allowOld/ });
+  await bus.retryDeadMessage(first[0], { ...old, allowOld: true });
+  for (const message of [...first.slice(1), ...rest]) await bus.retryDeadMessage(message, { reason: 'fixed' });
   await waitForOutbox(bus, PATIENCE_MS);
   assert.deepEqual([sent.sort(), (await bus.health(PATIENCE_MS)).deadMessages], [range(6), undefined]);
   await assert.rejects(bus.retryDeadMessage(first[0], { reason: 'again' }), { code: 'LANE_NOT_DEAD' });
