@@ -15,9 +15,13 @@
   "there is no package.json here: run this in your application's folder", \
       "não há package.json aqui: execute na pasta da sua aplicação"
 #define LINES_TO_PASTE "  import { OrdersModule } from './orders.module.js';\n  imports: [OrdersModule],\n\n"
-#define SAY_NEXT                                                                                         \
-  "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE "Add trilha.keyring and trilha.db* to .gitignore.\n", \
-      "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"
+#define SAY_NEXT                                             \
+  "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE           \
+  "In src/main.ts, call app.enableShutdownHooks().\n"        \
+  "Add trilha.keyring and trilha.db* to .gitignore.\n",      \
+      "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE \
+      "Em src/main.ts, chame app.enableShutdownHooks().\n"   \
+      "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"
 
 /* `content` NULL: a keyring with a new key. */
 static trilha_status write_missing(trilha_cli *cli, const char *name, const char *content, trilha_error *error) {
