@@ -57,11 +57,8 @@ static trilha_status change_and_show(trilha_cli *cli, const trilha_cli_part *par
  * rule, and with next_sequence does not read the clock. */
 static trilha_status check(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
   const request *r = user;
-  const trilha_restore_options options = {.size = sizeof options,
-                                          .user = r->user,
-                                          .reason = r->reason,
-                                          .next_sequence = 1,
-                                          .dry_run = true};
+  const trilha_restore_options options = {
+      .size = sizeof options, .user = r->user, .reason = r->reason, .next_sequence = 1, .dry_run = true};
   trilha_restore_jump jump = {.size = sizeof jump};
   const trilha_status status = trilha_restore_get_jump(part->restore, &jump, error);
   return status == TRILHA_OK ? trilha_restore_begin(part->restore, &options, error) : status;
