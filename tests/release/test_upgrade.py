@@ -14,6 +14,7 @@ from scenario import CONSUME, identifier, worker_for
 STORE, PROGRAM, APPLICATION = sys.argv[1:4]
 # Tables in which an upgrade may record itself. Every other table keeps exactly its rows.
 JOURNALS = ("trilha_migration", "outbox_migration", "audit_log", "outbox_operation")
+RULES = ("outbox_public_cause",)  # only migrations write these
 
 
 def snapshot(site, tables):
@@ -28,7 +29,7 @@ def differences(before, after):
         old, new = (collections.Counter(repr([(name, row.get(name, "no such column")) for name in columns]) for row in side)
                     for side in (rows, after[table]))
         found += [f"{table} lost {row}" for row in old - new]
-        found += [f"{table} gained {row}" for row in new - old if not table.endswith(JOURNALS)]
+        found += [f"{table} gained {row}" for row in new - old if not table.endswith(JOURNALS + RULES)]
     return found
 
 

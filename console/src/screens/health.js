@@ -87,7 +87,7 @@ export function findingRow(finding) {
       'div',
       e('div', badge(finding.level), ' ', e('strong', prose(finding.headline))),
       e(
-        'div.muted',
+        'div.note',
         target ? link(target, subject) : subject,
         finding.since && t(' · for ', ' · há ') + age(finding.since),
       ),

@@ -27,7 +27,8 @@ def test_each_dead_head_is_retried_once_however_many_ask_for_it():
         for n in range(AT_ONCE):
             ids.append(outbox.say("acme", f"refused-{n}", '{"state": "refused"}'))
             outbox.work()
-            outbox.ask("DELETE FROM {p}outbox_breaker")  # else five refusals in a row would hold the destination
+            for table in ("breaker", "tenant_breaker"):  # else five refusals in a row would count as an outage
+                outbox.ask("DELETE FROM {p}outbox_" + table)
         body = {"destination": "erp", "reason": "again"}
 
         def retry(number):

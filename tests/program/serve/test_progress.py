@@ -73,7 +73,8 @@ def test_a_locked_lane_is_found_while_others_are_delivered() -> None:
 
 @ON_POSTGRES
 def test_a_blocked_consumer_and_a_blocked_purge_name_the_blocker() -> None:
-    with running(", purge_interval_s: 1", consumer("ledger")) as (site, instance), left_open(site, "LOCK ledger.consumer_offset, billing.outbox_purge_schedule IN SHARE MODE") as pid:
+    lock = "LOCK ledger.consumer_offset, billing.outbox_purge_schedule IN SHARE MODE"
+    with running(", purge_interval_s: 1", consumer("ledger")) as (site, instance), left_open(site, lock) as pid:
         site.publish("order.paid")
         instance.until(lambda: site.ask("SELECT 1 FROM core.consumer_lease WHERE limit_token = token"))  # written although its writer is blocked
         problem(site, instance, "consumer_stalled", f"process {pid} ")
@@ -87,12 +88,12 @@ def test_a_full_disk_is_named_although_nothing_can_be_stored() -> None:
         site.send(1, 1)
         test_postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
         for table in ("billing.outbox_lane", "billing.outbox_worker", "core.service_instance"):
-            test_postgres.query(site.url, f"CREATE TRIGGER no_space BEFORE INSERT OR UPDATE OR DELETE ON {table} FOR EACH ROW EXECUTE FUNCTION public.no_space()")
+            site.ask(f"CREATE TRIGGER no_space BEFORE INSERT OR UPDATE OR DELETE ON {table} FOR EACH ROW EXECUTE FUNCTION public.no_space()")
         site.receiver.gate.set()
         problem(site, instance, "writes_failing", "STORE_FULL")
         problem(site, instance, "delivery_stalled", "disk is full")
         assert instance.parts()["worker/billing/erp"]["retried"]["code"] == "STORE_FULL"
-        test_postgres.query(site.url, "CREATE OR REPLACE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$")
+        site.ask("CREATE OR REPLACE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN coalesce(NEW, OLD); END $$")
         everywhere(site, instance)
 
 
@@ -119,7 +120,8 @@ def test_a_moving_backlog_slow_calls_within_their_limits_and_a_pause_are_no_prob
     """TRILHA_BUSY_S sets its length."""
     wait = "sh, -c, 'cat >/dev/null; until test -e go; do sleep 1; done'"
     with Clinic() as site:
-        site.configure(f"{site.erp()}, {site.erp().replace('erp,', 'off,')}, {{name: crm, types: ['invoice.*'], max_in_flight: 1, exec: {{command: [sleep, '2']}}}},"
+        site.configure(f"{site.erp()}, {site.erp().replace('erp,', 'off,')},"
+                       f"{{name: crm, types: ['invoice.*'], max_in_flight: 1, exec: {{command: [sleep, '2']}}}},"
                        f"{{name: slow, types: ['invoice.*'], max_in_flight: 1, sources: [patient], exec: {{command: [{wait}]}}}}",
                        consumer("behind", command="sleep, '3'") + ", " + consumer("slow", command=wait, more=", timeout_ms: 3000000"),
                        sources=", {name: patient, store: 'sqlite:patient.db', destinations: [slow], timeout_ms: 3000000, lease_ms: 3100000}")

@@ -103,7 +103,8 @@ def test_with_one_tenant_the_destination_shows_its_hold() -> None:
         send(site, "acme", 1, 2)
         everywhere(site, instance, "breaker_open")
         breaker, = rows(site, "breakers")
-        assert breaker["state"] == "open" and breaker["probe_at"] == breaker["retry_at"] is not None and "All 2 are acme's" in site.doctor()[0]["text"], breaker
+        assert breaker["state"] == "open" and breaker["probe_at"] == breaker["retry_at"] is not None, breaker
+        assert "All 2 are acme's" in site.doctor()[0]["text"], breaker
         statuses["acme"] = 410
         site.run("outbox", "probe", "-d", "erp")
         assert everywhere(site, instance, "lanes_held")["lanes_held"]["code"] == "ENDPOINT_GONE"
@@ -118,7 +119,8 @@ def test_a_message_that_keeps_failing_becomes_a_problem() -> None:
         send(site, "acme", "bad")
         site.run("worker", "run", "--source", "billing", "-d", "erp", "--once", "--exec", "false")
         assert {f["kind"]: f for f in site.doctor()}["lanes_failing"]["level"] == "warning"
-        site.ask(f"UPDATE {LANES} SET " + ("failing_since = failing_since - interval '4 min'" if KIND == "postgresql" else "failing_since_us = failing_since_us - 240000000"))
+        site.ask(f"UPDATE {LANES} SET " + ("failing_since = failing_since - interval '4 min'" if KIND == "postgresql" else
+                                           "failing_since_us = failing_since_us - 240000000"))
         found = {f["kind"]: f for f in site.doctor()}["lanes_failing"]
         assert (found["level"], found["headline"]) == ("problem", "1 message keeps failing at erp (COMMAND_FAILED)") and found["next_at"], found
         instance = site.start("--only", "api")
@@ -145,7 +147,8 @@ def test_of_ten_thousand_failing_tenants_ten_are_named_within_the_time_limit_of_
         site.start().stop()
         Outbox.say_for_many(site, 10000)
         now, never = ("now()", "NULL::timestamptz") if KIND == "postgresql" else ("1", "NULL")
-        site.ask(f"INSERT INTO {{p}}outbox_tenant_breaker SELECT destination, tenant_id, {now}, 'open', {now}, 5, 1, {now}, {now}, {never}, {now}, {never}, {now}, 'X' FROM {LANES}")
+        site.ask(f"INSERT INTO {{p}}outbox_tenant_breaker "
+                 f"SELECT destination, tenant_id, {now}, 'open', {now}, 5, 1, {now}, {now}, {never}, {now}, {never}, {now}, 'X' FROM {LANES}")
         found = site.doctor()
         assert [f["kind"] for f in found] == ["no_worker"] + 11 * ["tenant_failing"] and found[-1]["headline"] == "9990 more tenants keep failing at erp", found
         instance = site.start("--only", "api")
@@ -157,7 +160,8 @@ def test_a_worker_with_a_limit_of_one_never_overlaps_its_sends() -> None:
         site.configure(site.erp())
         site.start().stop()
         send(site, "acme", *range(6))
-        site.run("worker", "run", "--source", "billing", "-d", "erp", "--once", "--max-in-flight", "1", "--exec", "sh", "-c", "mkdir busy && sleep 0.1 && rmdir busy")
+        site.run("worker", "run", "--source", "billing", "-d", "erp", "--once", "--max-in-flight", "1",
+                 "--exec", "sh", "-c", "mkdir busy && sleep 0.1 && rmdir busy")
         assert not rows(site, "lanes")
 
 

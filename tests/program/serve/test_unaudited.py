@@ -37,6 +37,7 @@ ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "r
 ELSEWHERE |= {"trilha.archive.expired", "trilha.dead-letter-queue.purged"}  # tests/log/archive/test_expiry.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
 ELSEWHERE |= {"trilha.outbox-receipt.purged", "trilha.outbox-aggregate.purged", "trilha.inbox-mark.purged"}  # tests/api/lifecycle/test_retention.py
+ELSEWHERE |= {"trilha.jump-rule.changed"}  # PostgreSQL only; see restore_actions
 ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.consumer.reactivated"}  # by a trigger; see delivery_actions
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py
@@ -257,6 +258,8 @@ def service_actions(scene):
 
 
 def restore_actions(scene):
+    if POSTGRES:
+        yield "trilha.jump-rule.changed", command(scene, "restore", "jump", "--by", "1000000", *REASON)
     yield "trilha.restore.started", command(scene, "restore", "begin", *REASON)
     scene.store.write("received", "")
     scene.verb("restore", "reconcile", "--destination", "erp", "--received", "received", "--allow-empty")
