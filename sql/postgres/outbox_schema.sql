@@ -4332,6 +4332,7 @@ DECLARE
     held jsonb;
     lockers jsonb; -- process ids by transaction id
     old_lockers jsonb;
+    horizon_age integer;
     idle boolean;
     sending boolean;
 BEGIN
@@ -4340,7 +4341,10 @@ BEGIN
         CONTINUE WHEN d.started_at > d.horizon OR "billing".outbox_hold(d.name) IS NOT NULL
             OR EXISTS (SELECT FROM (SELECT u.action, u.at FROM "billing".outbox_upkeep u ORDER BY u.id DESC LIMIT 100) u
                 WHERE u.action = 'trilha.outbox-destination.resumed' AND u.at > d.horizon);
-        SELECT jsonb_object_agg(a.backend_xid::text, a.pid), jsonb_object_agg(a.backend_xid::text, a.pid) FILTER (WHERE a.xact_start < d.horizon)
+        -- The start of another role's transaction is hidden. It is old if its id precedes that of a delivery from before the horizon.
+        horizon_age := (SELECT age(x.xmin) FROM "billing".outbox_delivery x WHERE x.delivered_at BETWEEN d.horizon - interval '1 hour' AND d.horizon ORDER BY x.delivered_at DESC LIMIT 1);
+        SELECT jsonb_object_agg(a.backend_xid::text, a.pid),
+            jsonb_object_agg(a.backend_xid::text, a.pid) FILTER (WHERE coalesce(a.xact_start < d.horizon, age(a.backend_xid) > horizon_age))
         INTO lockers, old_lockers FROM pg_stat_activity a WHERE a.backend_xid IS NOT NULL AND a.datname = current_database();
         idle := (SELECT x.delivered_at FROM "billing".outbox_delivery x WHERE x.delivered_at > d.horizon AND x.destination = d.destination ORDER BY 1 DESC LIMIT 1) IS NULL;
         CONTINUE WHEN NOT idle AND old_lockers IS NULL;

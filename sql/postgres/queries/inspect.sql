@@ -34,6 +34,7 @@ UNION ALL SELECT 'standbys_connected', (SELECT count(*) FROM pg_catalog.pg_stat_
 -- name: waits
 -- No locks; reads pg_locks, so it runs only when something is stalled. Trilha's sessions are those with the application name of this one. The blocker is the
 -- head of the queue in which one of them waits, or else whoever keeps one of Trilha's tables from being written: a session that has timed out waits no more.
+-- Row locks are not in pg_locks, so the oldest foreign transaction that may hold some is only a suspect.
 /* acknowledges nothing */
 WITH RECURSIVE session AS MATERIALIZED (
     SELECT a.*, a.application_name IN ('trilha', pg_catalog.current_setting('application_name')) AS ours FROM pg_catalog.pg_stat_activity a
@@ -57,7 +58,11 @@ SELECT 'blocker', b.pid::int8, b.name FROM blocker b
 UNION ALL SELECT 'session', s.pid, pg_catalog.concat_ws(', ', s.usename, nullif(s.application_name, ''), s.state,
     extract(epoch FROM pg_catalog.clock_timestamp() - s.xact_start)::int8 || ' s') FROM session s WHERE s.backend_xid IS NOT NULL OR s.pid IN (SELECT b.pid FROM blocker b)
 UNION ALL (SELECT 'waiting', s.pid, s.wait_event_type || ':' || s.wait_event FROM session s
-    WHERE s.ours AND s.state = 'active' AND s.wait_event IS NOT NULL AND s.query_start < pg_catalog.clock_timestamp() - interval '3 s' ORDER BY s.query_start LIMIT 1);
+    WHERE s.ours AND s.state = 'active' AND s.wait_event IS NOT NULL AND s.query_start < pg_catalog.clock_timestamp() - interval '3 s' ORDER BY s.query_start LIMIT 1)
+UNION ALL (SELECT 'suspect', l.pid, l.name FROM lock l JOIN session s ON s.pid = l.pid
+    WHERE NOT l.ours AND l.granted AND l.mode IN ('RowShareLock', 'RowExclusiveLock') AND l.name ~ '[.](outbox_(lane|delayed|aggregate)|consumer_(offset|lease))$'
+        AND s.backend_xid IS NOT NULL AND coalesce(s.xact_start < pg_catalog.clock_timestamp() - interval '15 s', true)
+    ORDER BY pg_catalog.age(s.backend_xid) DESC, l.name LIMIT 1);
 
 -- name: slots
 -- No locks. Apart from the rest, because a hosted server may refuse the WAL position.

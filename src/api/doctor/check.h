@@ -22,6 +22,8 @@ typedef struct trilha_doctor {
   size_t reported;                     /* findings of the running check; raise it to report nothing at all */
   trilha_error write_error;            /* why the log's database takes no writes, if the service's check found that */
   trilha_buffer unserved;              /* this outbox's destinations that are stalled or have no worker */
+  trilha_buffer hung;                  /* those of them whose worker hangs */
+  bool is_locked_out;                  /* a check has timed out behind another session's lock */
 } trilha_doctor;
 
 /* Reports a finding of the running check, with the fix and the details that were set since the last one. A check that
@@ -75,6 +77,8 @@ typedef struct trilha_stall {
  * d->about already has. */
 bool trilha_doctor_explain_by_blocker(trilha_doctor *d, trilha_stall stall);
 void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall);
+/* Adds the open transaction that has locked rows of Trilha's work, as a possible cause. False: there is none. */
+bool trilha_doctor_explain_by_suspect(trilha_doctor *d);
 /* Seconds since a timestamp; 0 if it is absent. */
 int64_t trilha_doctor_age_s(trilha_text time);
 
@@ -93,7 +97,8 @@ void trilha_doctor_forwarder(trilha_doctor *d);
 
 /* instances.c: the parts and reloads of the service. */
 void trilha_doctor_service(trilha_doctor *d);
-/* Sets the fix and the action that make the service run what the file declares. True: an instance runs. */
+/* Sets the fix and the action that make the service run what the file declares, and adds a silent instance as
+ * evidence. True: an instance runs. */
 bool trilha_doctor_fix_by_serving(trilha_doctor *d);
 /* Sets the fix and the action that start a part that has ended. */
 void trilha_doctor_fix_by_part(trilha_doctor *d, const trilha_instance_part *part);
@@ -112,6 +117,8 @@ void trilha_doctor_outbox_role(trilha_doctor *d);
 void trilha_doctor_workers(trilha_doctor *d);
 /* Whether that check has reported that nothing is sent to this destination. */
 bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination);
+/* Whether it has reported that the destination's worker hangs. The last answers are then out of date. */
+bool trilha_doctor_is_hung(const trilha_doctor *d, trilha_text destination);
 void trilha_doctor_lanes(trilha_doctor *d);
 /* Only the blocked lanes of one tenant. */
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);

@@ -1,9 +1,11 @@
 /* doctor/consumers: the checks of the log's consumers: those that have cursors, and those that the file declares. */
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/position_name.h"
 #include "doctor/check.h"
+#include "trilha/audit.h"
 #include "trilha/browse.h"
 #include "trilha/kafka.h"
 #include "trilha/registry.h"
@@ -159,6 +161,23 @@ static void add_waiting(trilha_doctor *d, const trouble *t) {
                          (long long)t->lag_seconds);
 }
 
+typedef enum resumed { NOT_LATELY, JUST_NOW, CANNOT_TELL } resumed;
+
+/* The age of events that waited during a pause says nothing about their consumer. Only operators read the trail. */
+static resumed when_resumed(const trilha_doctor *d, const trilha_consumer_state *c) {
+  char from[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(trilha_clock_wall_us() - INT64_C(1000000) * STALLED_S, from);
+  const trilha_audit_filter filter = {.action = TRILHA_TEXT("trilha.consumer.resumed"),
+                                      .entity_id = trilha_text_of(c->colonia),
+                                      .from = trilha_text_of(from),
+                                      .limite = 1};
+  trilha_audit_records *records = NULL;
+  if (trilha_audit_list(d->log, &filter, &records, NULL) != TRILHA_OK) return CANNOT_TELL;
+  const resumed when = records->count > 0 ? JUST_NOW : NOT_LATELY;
+  trilha_audit_records_free(records);
+  return when;
+}
+
 /* Unless it `runs`, it is reported only if a blocker explains why it has lost its lease. */
 static bool report_stalled(trilha_doctor *d, const trouble *t, const char *types, bool runs) {
   const trilha_stall stall = {.part = part_for(d, t->first), .seconds = t->lag_seconds};
@@ -169,7 +188,8 @@ static bool report_stalled(trilha_doctor *d, const trouble *t, const char *types
     return false;
   d->about.kind = "consumer_stalled";
   /* Without a lease and without evidence, it may just have been resumed. */
-  const bool may_be_starting = t->condition == STOPPED && d->fix.size == 0 && t->lag_seconds < LATE_S;
+  const bool may_be_starting = t->condition == STOPPED && d->fix.size == 0 && t->lag_seconds < LATE_S &&
+                               when_resumed(d, t->first) == CANNOT_TELL;
   trilha_doctor_report(d, may_be_starting ? TRILHA_FINDING_WARNING : TRILHA_FINDING_PROBLEM, "%s is stalled on %s",
                        "%s está travado em %s", t->first->colonia, types);
   return true;
@@ -217,7 +237,9 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
   if (is_declared && ((part != NULL && part->failing) || trilha_instances_settling(d->instances, part))) return;
   /* One that runs is between two leases, and starting it cannot help. */
   const bool runs = part != NULL && !trilha_instance_part_ended(part);
-  if (runs && t->lag_seconds < STALLED_S) return;
+  if ((runs || d->write_error.status != TRILHA_OK) && t->lag_seconds < STALLED_S) return;
+  if (runs && trilha_doctor_age_s(trilha_text_of(c->updated_at)) < STALLED_S) return; /* a handover during a backlog */
+  if (t->lag_seconds >= STALLED_S && when_resumed(d, c) == JUST_NOW) return;
   add_waiting(d, t);
   if (t->lag_seconds >= STALLED_S && report_stalled(d, t, types, runs)) return;
   if (!is_declared) {
@@ -423,6 +445,7 @@ static void check_runs(trilha_doctor *d, const trilha_consumer_states *states, c
   const trilha_instance_part *part = part_of(d, consumer);
   const presence p = presence_of(d, states, consumer);
   if (trilha_instances_settling(d->instances, part)) return;
+  if (d->write_error.status != TRILHA_OK) return; /* no lease can be stored, and that is reported */
   if (part != NULL && (part->failing || trilha_instance_part_ended(part))) return; /* the part is reported */
   if (p.without_cursor == NULL && (p.runs || p.is_reported || part != NULL)) return;
   d->about = (trilha_finding_about){.kind = "consumer_not_running", .colonia = trilha_text_of(consumer->colony)};

@@ -16,12 +16,15 @@ void trilha_doctor_delayed(trilha_doctor *d) {
     d->about =
         (trilha_finding_about){.kind = "delayed_overdue", .count = late, .since = trilha_text_of(counts.next_due_at)};
     trilha_doctor_fix(d, "outbox delayed --overdue");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%lld delayed {message is|messages are} overdue. Run a worker of version 0.3.0 or later, "
-                         "finish the restore, or end the transaction that holds their aggregate",
-                         "%lld {mensagem adiada está|mensagens adiadas estão} em atraso. Execute um worker da versão "
-                         "0.3.0 ou posterior, conclua a restauração ou encerre a transação que retém o agregado",
-                         late);
+    if (d->unserved.size > 0 ||
+        !(trilha_doctor_explain_by_blocker(d, (trilha_stall){0}) || trilha_doctor_explain_by_suspect(d)))
+      trilha_doctor_evidence(d,
+                             "Run a worker of version 0.3.0 or later, finish the restore, or end the transaction that "
+                             "holds their aggregate",
+                             "Execute um worker da versão 0.3.0 ou posterior, conclua a restauração ou encerre a "
+                             "transação que retém o agregado");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%lld delayed {message is|messages are} overdue",
+                         "%lld {mensagem adiada está|mensagens adiadas estão} em atraso", late);
   }
   if (counts.id_taken == 0) return;
   d->about = (trilha_finding_about){.kind = "delayed_id_taken", .count = counts.id_taken};

@@ -50,9 +50,18 @@ static const check outbox_checks[] = {
 };
 /* clang-format on */
 
+/* Behind a locked table, each further check would wait for its timeout and then name the same session. */
 static void run_checks(trilha_doctor *d, const check *checks) {
+  d->is_locked_out = false;
   for (; checks->name != NULL; checks++) {
     trilha_doctor_begin(d, checks->name);
+    if (d->is_locked_out) {
+      d->about.kind = "no_result";
+      trilha_doctor_report(d, TRILHA_FINDING_SKIPPED,
+                           "the remaining checks were skipped. Repeat them when the lock is gone",
+                           "as demais verificações foram omitidas. Repita-as quando o lock for liberado");
+      return;
+    }
     checks->run(d);
     trilha_doctor_end(d);
   }
@@ -114,6 +123,7 @@ static walk walk_of(const trilha_doctor_options *options) {
 static void walk_done(walk *w) {
   trilha_buffer_done(&w->d.fix);
   trilha_buffer_done(&w->d.unserved);
+  trilha_buffer_done(&w->d.hung);
   trilha_buffer_done(&w->databases);
   trilha_instances_free(w->read);
 }

@@ -132,7 +132,11 @@ void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
     trilha_doctor_evidence(d, "%s", "%s", error->text); /* it has the advice */
   else if (!is_blocked)
     (void)trilha_doctor_advise(d, d->about.code);
-  if (strcmp(d->check, "connection") == 0)
+  d->is_locked_out |= is_blocked;
+  if (is_blocked)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "another session's lock blocks Trilha (%s)",
+                         "o lock de outra sessão bloqueia a Trilha (%s)", error->code);
+  else if (strcmp(d->check, "connection") == 0)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the database cannot be used (%s)",
                          "o banco não pode ser usado (%s)", error->code);
   else

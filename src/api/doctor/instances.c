@@ -60,6 +60,26 @@ bool trilha_instances_settling(const trilha_instances *instances, const trilha_i
   return part != NULL && part->settling && !part->failing;
 }
 
+/* An instance that runs its whole file replaces any other, also if that file has fewer parts. */
+static bool is_replaced(const trilha_instances *instances, const trilha_instance_state *silent) {
+  for (size_t i = 0; i < instances->count; i++)
+    if (!instances->items[i]->silent && !instances->items[i]->partial) return true;
+  for (size_t k = 0; k < silent->part_count; k++)
+    if (!is_of_kind(&silent->parts[k], "setup/") && healthiest(instances, silent->parts[k].name) == NULL) return false;
+  return trilha_instances_running(instances) != NULL;
+}
+
+/* An instance that was killed and replaced needs no attention. Returns the last of the others, or NULL. */
+static const trilha_instance_state *last_silent(const trilha_instances *instances) {
+  const trilha_instance_state *last = NULL;
+  for (size_t i = 0; instances != NULL && i < instances->count; i++) {
+    const trilha_instance_state *instance = instances->items[i];
+    if (!instance->silent || instance->seen_at == NULL || is_replaced(instances, instance)) continue;
+    if (last == NULL || strcmp(instance->seen_at, last->seen_at) > 0) last = instance;
+  }
+  return last;
+}
+
 /* --- remedies ------------------------------------------------------------------------------------------------- */
 
 static void fix_by_reloading(trilha_doctor *d, const trilha_instance_state *instance, unsigned action) {
@@ -79,7 +99,11 @@ static const trilha_instance_state *worth_reloading(const trilha_instances *inst
 }
 
 bool trilha_doctor_fix_by_serving(trilha_doctor *d) {
-  const trilha_instance_state *instance = worth_reloading(d->instances);
+  const trilha_instance_state *instance = worth_reloading(d->instances), *silent = last_silent(d->instances);
+  if (instance == NULL && silent != NULL)
+    trilha_doctor_evidence(d, "The instance %s no longer reports: if its process still exists, stop it first",
+                           "A instância %s não informa mais seu estado: se o processo ainda existe, encerre-o antes",
+                           silent->name);
   if (instance == NULL)
     trilha_doctor_fix_configured(d, "serve");
   else
@@ -205,23 +229,8 @@ static void check_reload(trilha_doctor *d, const trilha_instance_state *instance
   }
 }
 
-/* An instance that runs its whole file replaces any other, also if that file has fewer parts. */
-static bool is_replaced(const trilha_instances *instances, const trilha_instance_state *silent) {
-  for (size_t i = 0; i < instances->count; i++)
-    if (!instances->items[i]->silent && !instances->items[i]->partial) return true;
-  for (size_t k = 0; k < silent->part_count; k++)
-    if (!is_of_kind(&silent->parts[k], "setup/") && healthiest(instances, silent->parts[k].name) == NULL) return false;
-  return trilha_instances_running(instances) != NULL;
-}
-
-/* An instance that was killed and replaced needs no attention. Of the others, the last is reported. */
 static void check_silent(trilha_doctor *d) {
-  const trilha_instance_state *last = NULL;
-  for (size_t i = 0; i < d->instances->count; i++) {
-    const trilha_instance_state *instance = d->instances->items[i];
-    if (!instance->silent || instance->seen_at == NULL || is_replaced(d->instances, instance)) continue;
-    if (last == NULL || strcmp(instance->seen_at, last->seen_at) > 0) last = instance;
-  }
+  const trilha_instance_state *last = last_silent(d->instances);
   if (last == NULL) return;
   d->about = (trilha_finding_about){.kind = "service_silent",
                                     .instance = trilha_text_of(last->name),

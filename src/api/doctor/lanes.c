@@ -88,7 +88,7 @@ static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group
   if (group->tenant_id.data == NULL)
     trilha_doctor_evidence(d, "They belong to %lld tenants", "Elas são de %lld tenants", (long long)group->tenants);
   else if (group->lanes == 1)
-    trilha_doctor_evidence(d, "It is %.*s's", "Ela é de %.*s", TEXT_ARGUMENTS(group->tenant_id));
+    trilha_doctor_evidence(d, "It belongs to tenant %.*s", "Ela é do tenant %.*s", TEXT_ARGUMENTS(group->tenant_id));
   else
     trilha_doctor_evidence(d, "All %lld are %.*s's", "Todas as %lld são de %.*s", (long long)group->lanes,
                            TEXT_ARGUMENTS(group->tenant_id));
@@ -202,7 +202,7 @@ static trilha_status check_tenant(void *user, const trilha_outbox_tenant_state *
   } else if (s->tenant.data != NULL && s->count < TRILHA_OUTBOX_DESTINATIONS_MAX) {
     s->items[s->count++] = (destination){.name = keep(s, t->destination), .outage.next_at = keep(s, t->probe_at)};
   } else if (!trilha_text_is(t->breaker, "failing") && !to->is_down && !to->is_stopped &&
-             to->tenants_named < TENANTS_NAMED) {
+             !trilha_doctor_is_hung(s->d, t->destination) && to->tenants_named < TENANTS_NAMED) {
     to->tenants_named++;
     report_failing_tenant(s->d, t);
   }
@@ -297,6 +297,7 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
   const bool is_outage =
       is_held && (trilha_text_is(group->code, "BREAKER_OPEN") || trilha_text_is(group->code, "ENDPOINT_GONE"));
   to->is_explained = true;
+  if (!is_dead && (is_outage || !is_held) && trilha_doctor_is_hung(d, group->destination)) return TRILHA_OK;
   if (is_outage) to->tenants_failing += group->tenants;
   if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED")))
     return TRILHA_OK;
@@ -325,8 +326,10 @@ static void check_late(trilha_doctor *d, const destination *to) {
       .kind = "backlog_late", .destination = to->name, .since = to->head_at, .count = to->sendable};
   fix_for(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "the oldest message to %.*s has waited for %lld s. Add workers, or speed up the destination",
-                       "a mensagem mais antiga para %.*s espera há %lld s. Adicione workers ou acelere o destino",
+                       "the oldest message to %.*s has waited for %lld s. Speed up the destination. More workers help "
+                       "only if many lanes are ready and max_in_flight allows it",
+                       "a mensagem mais antiga para %.*s espera há %lld s. Acelere o destino. Mais workers só ajudam "
+                       "se há muitas faixas prontas e max_in_flight permite",
                        TEXT_ARGUMENTS(to->name), waited_s);
 }
 

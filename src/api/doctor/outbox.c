@@ -90,6 +90,10 @@ bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination) 
   return lists(&d->unserved, destination);
 }
 
+bool trilha_doctor_is_hung(const trilha_doctor *d, trilha_text destination) {
+  return lists(&d->hung, destination);
+}
+
 static void keep_stuck(staffing *s, trilha_text destination, stuck one) {
   trilha_doctor *d = s->d;
   if (s->stuck_count == TRILHA_OUTBOX_DESTINATIONS_MAX || lists(&d->unserved, destination)) return;
@@ -146,6 +150,8 @@ static void report_stuck(const staffing *s, const stuck *to) {
   const trilha_instance_part *part = to->stall.part;
   const bool runs = part != NULL && !part->failing && !trilha_instance_part_ended(part);
   const bool is_silent = to->lanes > 0 && lists(&s->silent, trilha_text_of(to->name));
+  const bool is_unwritable = d->write_error.status != TRILHA_OK && strcmp(d->where->url, d->options->store_url) == 0;
+  if (is_unwritable && to->lanes == 0) return; /* no heartbeat can be stored, and that is reported */
   /* With nothing waiting, the part's own state is enough: one that runs may be slow to write its first heartbeat. */
   if (!to->has_worker && (trilha_instances_settling(d->instances, part) || (to->lanes == 0 && part != NULL))) return;
   d->about =
@@ -154,11 +160,9 @@ static void report_stuck(const staffing *s, const stuck *to) {
     trilha_doctor_evidence(d, "%lld due {lane has|lanes have} not moved for %lld s",
                            "%lld {faixa pronta não anda|faixas prontas não andam} há %lld s", (long long)to->lanes,
                            (long long)to->stall.seconds);
-  else
+  else if (to->lanes > 0)
     trilha_doctor_evidence(d, "%lld {lane is|lanes are} waiting", "%lld {faixa está|faixas estão} esperando",
                            (long long)to->lanes);
-  const bool is_unwritable =
-      is_silent && d->write_error.status != TRILHA_OK && strcmp(d->where->url, d->options->store_url) == 0;
   if (is_unwritable) d->about.code = trilha_text_of(d->write_error.code);
   if (to->has_worker || runs || is_unwritable) {
     trilha_doctor_explain(d, to->stall);
@@ -166,6 +170,7 @@ static void report_stuck(const staffing *s, const stuck *to) {
     report_no_worker(d, to);
     return;
   }
+  if (!to->has_worker) trilha_buffer_add_format(&d->hung, "%s, ", to->name);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "delivery to %s is stalled", "a entrega para %s está travada",
                        to->name);
 }
@@ -229,6 +234,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   const trilha_doctor_outbox *where = d->where;
   staffing s = {.d = d};
   trilha_buffer_clear(&d->unserved);
+  trilha_buffer_clear(&d->hung);
   trilha_error error = {0};
   trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);

@@ -8,7 +8,11 @@
 #include "doctor_fixes.h"
 #include "trilha/inspect.h"
 
-enum { DETAIL_SIZE = 256, ERROR_LEAD_S = 60 /* an error this long before a stall can be its cause */ };
+enum {
+  DETAIL_SIZE = 256,
+  UNREPORTED_S = 15, /* three missed reports */
+  ERROR_LEAD_S = 60  /* an error this long before a stall can be its cause */
+};
 
 int64_t trilha_doctor_age_s(trilha_text time) {
   int64_t us = 0;
@@ -17,8 +21,8 @@ int64_t trilha_doctor_age_s(trilha_text time) {
 
 typedef struct waits {
   bool is_blocked;
-  int64_t blocker, waiter; /* process ids */
-  char table[DETAIL_SIZE], session[DETAIL_SIZE], event[DETAIL_SIZE];
+  int64_t blocker, waiter, suspect; /* process ids */
+  char table[DETAIL_SIZE], session[DETAIL_SIZE], event[DETAIL_SIZE], suspect_table[DETAIL_SIZE];
 } waits;
 
 static trilha_status keep_wait(void *user, const char *name, int64_t pid, trilha_text detail) {
@@ -33,6 +37,9 @@ static trilha_status keep_wait(void *user, const char *name, int64_t pid, trilha
   } else if (strcmp(name, "waiting") == 0) {
     w->waiter = pid;
     kept = w->event;
+  } else if (strcmp(name, "suspect") == 0) {
+    w->suspect = pid;
+    kept = w->suspect_table;
   }
   if (kept != NULL) snprintf(kept, DETAIL_SIZE, "%.*s", TEXT_ARGUMENTS(detail));
   return TRILHA_OK;
@@ -92,6 +99,46 @@ static void blame(trilha_doctor *d, const waits *w) {
   trilha_doctor_fix_sql(d, trilha_sql_fix_terminate, pid);
 }
 
+/* Nobody was seen waiting for it, so there is no command that ends it. */
+static bool add_suspect(trilha_doctor *d, const waits *w) {
+  if (w->suspect == 0) return false;
+  trilha_doctor_evidence(
+      d,
+      "PostgreSQL process %lld has an open transaction on %s, which may be the cause. Check whether it was left open",
+      "O processo %lld do PostgreSQL tem uma transação aberta em %s, que pode ser a causa. Verifique se ela foi "
+      "esquecida",
+      (long long)w->suspect, w->suspect_table);
+  return true;
+}
+
+bool trilha_doctor_explain_by_suspect(trilha_doctor *d) {
+  const waits w = waits_of(d, (trilha_stall){0});
+  return add_suspect(d, &w);
+}
+
+/* A part that waits has no error of its own yet, but its instance may have failed to write to the same database. */
+static void take_instance_error(trilha_doctor *d, const trilha_instance_part *part) {
+  const char *url = url_of(d, part), *log_url = d->options->store_url;
+  if (d->about.code.data != NULL || part == NULL || url == NULL || log_url == NULL || strcmp(url, log_url) != 0) return;
+  const trilha_instance_error own = part->instance->unstored;
+  if (own.code == NULL || strcmp(own.code, "STORE_DENIED") == 0) return; /* a worker needs no right to report */
+  d->about.code = trilha_text_of(own.code);
+  d->about.cause = trilha_text_of(own.cause);
+}
+
+static void explain_without_error(trilha_doctor *d, const trilha_instance_part *part, const waits *w) {
+  const long long unreported_s = part == NULL ? 0 : trilha_doctor_age_s(trilha_text_of(part->instance->seen_at));
+  if (unreported_s >= UNREPORTED_S)
+    trilha_doctor_evidence(
+        d, "Its instance has not reported for %lld s: it was killed, hangs, or cannot reach the database. Read its log",
+        "Sua instância não informa o estado há %lld s: foi encerrada à força, travou ou não alcança o banco. Leia o "
+        "log dela",
+        unreported_s);
+  else if (!add_suspect(d, w))
+    trilha_doctor_evidence(d, "The cause is unknown. Check that its process runs, and read its log",
+                           "A causa é desconhecida. Verifique se o processo está rodando e leia o log dele");
+}
+
 bool trilha_doctor_explain_by_blocker(trilha_doctor *d, trilha_stall stall) {
   const waits w = waits_of(d, stall);
   if (!w.is_blocked) return false;
@@ -111,11 +158,12 @@ void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall) {
     trilha_doctor_evidence(d, "Trilha's PostgreSQL process %lld waits for %s",
                            "O processo %lld da Trilha no PostgreSQL espera por %s", (long long)w.waiter, w.event);
   trilha_buffer_clear(&d->fix);
+  take_instance_error(d, stall.part);
   if (d->about.code.data == NULL) {
-    trilha_doctor_evidence(d, "The cause is unknown. Check that its process runs, and read its log",
-                           "A causa é desconhecida. Verifique se o processo está rodando e leia o log dele");
+    explain_without_error(d, stall.part, &w);
     return;
   }
+  if (trilha_doctor_may_be_lock(d->about.code) && add_suspect(d, &w)) return;
   trilha_buffer_add_string(&d->fix, "trilha errors explain");
   trilha_doctor_add_word(&d->fix, d->about.code);
   if (!trilha_doctor_advise(d, d->about.code))

@@ -44,7 +44,7 @@ def problem(site: Clinic, instance: Any, kind: str, word: str) -> Any:
             assert time.monotonic() - began < PATIENCE_S, read()
             time.sleep(1)
         print(f"# {time.monotonic() - began:.0f} s: {found[0]['text']}")
-        assert not [f for f in read() if "trilha serve" in (f["fix"] or "") or "Add workers" in f["text"]], read()
+        assert not [f for f in read() if "trilha serve" in (f["fix"] or "") or "More workers" in f["text"]], read()
     return found[0]
 
 
@@ -69,6 +69,84 @@ def test_a_locked_lane_is_found_while_others_are_delivered() -> None:
             site.send(1, 1)
             instance.until(lambda: len(site.run("outbox", "lanes", "--json").out.splitlines()) == 1)
             assert kinds(site.doctor()) == ["delivery_stalled"]
+
+
+@ON_POSTGRES
+def test_a_lane_that_another_role_has_locked_is_found_while_others_are_delivered() -> None:
+    with running() as (site, instance), login(site, "IN ROLE pg_read_all_data BYPASSRLS") as (name, _):
+        instance.stop()
+        test_postgres.query(site.url, f"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO {name}")
+        site.send(0, 1)
+        with left_open(site, "PERFORM FROM billing.outbox_lane FOR UPDATE") as pid:
+            instance = site.start()
+            instance.until(lambda: instance.parts()["setup/billing"]["state"] == "ended")
+            test_postgres.query(site.url, f"ALTER FUNCTION billing.outbox_stalls OWNER TO {name}")  # which cannot see the transaction's start
+            for lane in range(1, PATIENCE_S // 2):
+                site.send(lane, 1)
+                if f"process {pid} " in str(overview(instance)["findings"]):
+                    return
+                time.sleep(2)
+            raise AssertionError(site.doctor())
+
+
+@ON_POSTGRES
+def test_a_hung_worker_is_not_blamed_on_the_receivers_last_answer() -> None:
+    with running() as (site, instance):
+        
+        site.send(1, 1)
+        instance.until(lambda: "(401)" in str(overview(instance)["findings"]))
+        with left_open(site, "LOCK billing.outbox_worker, billing.outbox_lane IN SHARE MODE") as pid:
+            problem(site, instance, "delivery_stalled", f"process {pid} ")
+            assert kinds(site.doctor()) == ["delivery_stalled"]
+
+
+@ON_POSTGRES
+def test_a_locked_table_is_reported_once() -> None:
+    with running() as (site, _), left_open(site, "LOCK core.event_log") as pid:
+        blocked, skipped = [f for f in site.doctor() if f["subject"] == "log" and f["check"] != "service"]
+        assert blocked["headline"].startswith("another session's lock") and pid in blocked["fix"], blocked
+        assert skipped["headline"] == "the remaining checks were skipped"
+
+
+@ON_POSTGRES
+def test_a_locked_delayed_message_names_the_open_transaction() -> None:
+    with running() as (site, instance):
+        instance.stop()
+        test_postgres.query(site.url, "SELECT billing.outbox_enqueue_delayed('a', 'i', '1', 'invoice.issued', '1.0.0', '{}', 'b', gen_random_uuid(), '2100-01-01', 'k');"
+                                      "UPDATE billing.outbox_delayed SET due_at = '2020-01-01', written_at = '2020-01-01'")
+        with left_open(site, "PERFORM FROM billing.outbox_delayed FOR UPDATE") as pid:
+            assert "Run a worker" not in problem(site, site.start(), "delayed_overdue", f"process {pid} ")["text"]
+
+
+@ON_SQLITE
+def test_a_resumed_consumer_has_time_to_start_and_a_silent_instance_is_named() -> None:
+    with running(consumers=consumer("ledger")) as (site, instance):
+        everywhere(site, instance)
+        instance.until(lambda: site.run("consumers", "list", "--json").out)
+        site.run("consumers", "pause", "--colony", "ledger", "--reason", "rebuild")
+        instance.until(lambda: json.loads(site.run("consumers", "list", "--json").out)["state"] == "paused")
+        site.publish("order.paid")
+        instance.process.kill()
+        time.sleep(26)  # the event is now old enough for a stall
+        site.run("consumers", "resume", "--colony", "ledger", "--reason", "rebuilt")
+        assert not [f for f in site.doctor() if f["check"] == "cursors"]
+        end = time.monotonic() + PATIENCE_S
+        while not (found := [f for f in site.doctor() if f["kind"] == "consumer_stopped"]):
+            assert time.monotonic() < end
+            time.sleep(2)
+        assert found[0]["level"] == "problem" and "stop it first" in found[0]["text"], found
+
+
+@ON_SQLITE
+def test_no_start_is_prescribed_while_the_database_takes_no_writes() -> None:
+    with running(consumers=consumer("ledger")) as (site, instance):
+        instance.until(lambda: site.ask("SELECT 1 FROM core_service_instance"))
+        instance.process.kill()
+        instance.process.wait()
+        for sql in ("UPDATE core_service_instance SET seen_us = seen_us - 60000000", "DELETE FROM billing_outbox_worker", "DELETE FROM core_consumer_lease",
+                    "CREATE TRIGGER refuse BEFORE INSERT ON core_service_instance BEGIN SELECT RAISE(ABORT, 'no'); END"):
+            site.ask(sql)
+        assert kinds(site.doctor()) == ["writes_failing"], site.doctor()
 
 
 @ON_POSTGRES
