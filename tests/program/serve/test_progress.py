@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from server import KIND, program, tap, test_postgres
-from test_health import ON_POSTGRES, ON_SQLITE, Clinic, consumer, everywhere, kinds, login, overview, relevant
+from test_health import ON_POSTGRES, ON_SQLITE, Clinic, Refusing, consumer, everywhere, kinds, login, overview, relevant
 
 SHORT = ", timeout_ms: 5000, lease_ms: 11000"
 PATIENCE_S = 180
@@ -92,7 +92,7 @@ def test_a_lane_that_another_role_has_locked_is_found_while_others_are_delivered
 @ON_POSTGRES
 def test_a_hung_worker_is_not_blamed_on_the_receivers_last_answer() -> None:
     with running() as (site, instance):
-        
+        site.receiver.RequestHandlerClass = Refusing
         site.send(1, 1)
         instance.until(lambda: "(401)" in str(overview(instance)["findings"]))
         with left_open(site, "LOCK billing.outbox_worker, billing.outbox_lane IN SHARE MODE") as pid:
