@@ -310,7 +310,7 @@ def test_fifty_healthy_sources_raise_no_alarm():
         instance.until(lambda: overview(instance)["state"] == "fine")
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             views = list(pool.map(lambda _: overview(instance), range(40)))
-        assert all(view["state"] == "fine" and not relevant(view["findings"]) and len(view["sources"]) == 50 for view in views), [view["findings"] for view in views]
+        assert all(view["state"] == "fine" and not relevant(view["findings"]) and len(view["sources"]) == 50 for view in views), [v["findings"] for v in views]
         assert views[0]["sources"][7]["destinations"][0]["destination"] == "erp"
 
 

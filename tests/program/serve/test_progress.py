@@ -112,7 +112,8 @@ def test_a_locked_table_is_reported_once() -> None:
 def test_a_locked_delayed_message_names_the_open_transaction() -> None:
     with running() as (site, instance):
         instance.stop()
-        test_postgres.query(site.url, "SELECT billing.outbox_enqueue_delayed('a', 'i', '1', 'invoice.issued', '1.0.0', '{}', 'b', gen_random_uuid(), '2100-01-01', 'k');"
+        test_postgres.query(site.url, "SELECT billing.outbox_enqueue_delayed('a', 'i', '1', 'invoice.issued', '1.0.0', '{}', 'b', "
+                                      "gen_random_uuid(), '2100-01-01', 'k');"
                                       "UPDATE billing.outbox_delayed SET due_at = '2020-01-01', written_at = '2020-01-01'")
         with left_open(site, "PERFORM FROM billing.outbox_delayed FOR UPDATE") as pid:
             assert "Run a worker" not in problem(site, site.start(), "delayed_overdue", f"process {pid} ")["text"]
