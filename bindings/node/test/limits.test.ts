@@ -4,12 +4,13 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import Database from 'libsql';
 import { Consume, type Delivery, type Payload, Subscribe } from 'trilha/nestjs';
 import { OnOutboxMessage } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
-import { PATIENCE_MS, freshBus, gate, publish, range, settled, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, gate, onPostgres, publish, range, settled, sql, until } from './fixture.js';
 
 const timers = createRequire(__filename)('../src/timers.js') as { now: () => number };
 
@@ -48,6 +49,22 @@ test('calls that wait behind one that blocks for longer than the lease use no at
   await bus.consume({ colonia: 'pdf', tipos: ['a'], from: 'start', concurrency: 8, leaseMs: 3000, handler });
   await settled(bus);
   assert.deepEqual([attempts, await bus.listDeadLetters()], [range(8).fill(1), []]);
+});
+
+test("a handler's own limit is recorded for the health checks, so that its slow call is not called stuck", async (t) => {
+  const { bus, store } = await freshBus(t);
+  const recorded = async () => {
+    const query = `SELECT 1 FROM core${onPostgres ? '.' : '_'}consumer_lease WHERE limit_ms = 600000`;
+    if (onPostgres) return (await sql(store, query)).length;
+    const database = new Database(store.slice('sqlite:'.length));
+    database.exec('PRAGMA busy_timeout = 60000');
+    const rows = database.prepare(query).all();
+    database.close();
+    return rows.length;
+  };
+  await bus.consume({ colonia: 'pdf', tipos: ['a'], leaseMs: 3000, timeoutMs: 600_000, handler: () => undefined });
+  await publish(bus, 'a', 0);
+  await until(recorded);
 });
 
 for (const leaseMs of [undefined, 7600]) {

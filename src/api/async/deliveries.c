@@ -329,7 +329,12 @@ trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int tim
   if (begins) restart_clock(async, d);
   if (begins && ret_timeout_ms != NULL) *ret_timeout_ms = d->timeout_ms;
   if (!begins && d != NULL) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
+  TRILHA_BUFFER_SCOPED extended = {0}; /* the colony, if a consumer's call may take longer than the colony's limit */
+  if (begins && d->lease_ms != 0 && d->timeout_ms > d->default_timeout_ms)
+    trilha_buffer_add_text(&extended, d->colonia);
   pthread_mutex_unlock(&async->mutex);
+  const trilha_text colonia = trilha_buffer_text(&extended);
+  if (colonia.size > 0) trilha_bus_note_call_timeout(async->parts.bus, colonia, (unsigned)timeout_ms);
   trilha_async_finish(async, &ended);
   return begins ? TRILHA_OK : trilha_async_no_delivery(error);
 }

@@ -62,6 +62,10 @@ trilha_status trilha_bus_refuse_mixed(trilha_error *err);
 
 /* The colony's time limit; 0: none. */
 unsigned trilha_bus_timeout_ms(trilha_bus *bus, trilha_text colonia);
+/* A call of the colony has a time limit of its own. Only the health checks use it. */
+void trilha_bus_note_call_timeout(trilha_bus *bus, trilha_text colonia, unsigned timeout_ms);
+/* The longest of the colony's time limit and those that were noted. */
+unsigned trilha_bus_longest_timeout_ms(trilha_bus *bus, trilha_text colonia);
 /* TIMEOUT (HANDLER_TIMED_OUT). */
 trilha_status trilha_bus_timed_out(unsigned timeout_ms, trilha_error *err);
 /* False when out of memory. */

@@ -23,14 +23,21 @@ typedef struct trilha_limit {
   struct trilha_limit *next;
   bool has_own;
   unsigned timeout_ms;
+  unsigned longest_call_ms; /* of the limits that single calls have set for themselves */
   trilha_timed_pool *pool;
   char colonia[];
 } trilha_limit;
 
-/* Bus mutex held. NULL when out of memory. */
-static trilha_limit *limit_of(trilha_bus *bus, trilha_text colonia) {
+/* Bus mutex held. */
+static trilha_limit *known_limit(const trilha_bus *bus, trilha_text colonia) {
   trilha_limit *limit = bus->limits;
   while (limit != NULL && !trilha_text_is(colonia, limit->colonia)) limit = limit->next;
+  return limit;
+}
+
+/* Bus mutex held. NULL when out of memory. */
+static trilha_limit *limit_of(trilha_bus *bus, trilha_text colonia) {
+  trilha_limit *limit = known_limit(bus, colonia);
   if (limit != NULL) return limit;
   limit = calloc(1, sizeof *limit + colonia.size + 1);
   if (limit == NULL) return NULL;
@@ -78,11 +85,26 @@ static trilha_status find_limit(trilha_bus *bus, trilha_text colonia, trilha_tim
 unsigned trilha_bus_timeout_ms(trilha_bus *bus, trilha_text colonia) {
   if (!atomic_load(&bus->has_limits)) return 0;
   pthread_mutex_lock(&bus->mutex);
-  const trilha_limit *limit = bus->limits;
-  while (limit != NULL && !trilha_text_is(colonia, limit->colonia)) limit = limit->next;
+  const trilha_limit *limit = known_limit(bus, colonia);
   const unsigned timeout_ms = limit != NULL && limit->has_own ? limit->timeout_ms : bus->default_timeout_ms;
   pthread_mutex_unlock(&bus->mutex);
   return timeout_ms;
+}
+
+void trilha_bus_note_call_timeout(trilha_bus *bus, trilha_text colonia, unsigned timeout_ms) {
+  pthread_mutex_lock(&bus->mutex);
+  trilha_limit *limit = limit_of(bus, colonia);
+  if (limit != NULL && timeout_ms > limit->longest_call_ms) limit->longest_call_ms = timeout_ms;
+  pthread_mutex_unlock(&bus->mutex);
+}
+
+unsigned trilha_bus_longest_timeout_ms(trilha_bus *bus, trilha_text colonia) {
+  unsigned longest_ms = trilha_bus_timeout_ms(bus, colonia);
+  pthread_mutex_lock(&bus->mutex);
+  const trilha_limit *limit = known_limit(bus, colonia);
+  if (limit != NULL && limit->longest_call_ms > longest_ms) longest_ms = limit->longest_call_ms;
+  pthread_mutex_unlock(&bus->mutex);
+  return longest_ms;
 }
 
 trilha_status trilha_bus_can_call(trilha_bus *bus, trilha_text colonia, trilha_error *err) {

@@ -74,6 +74,7 @@ struct trilha_consumer {
   trilha_suspects suspects;
   trilha_retry retry;  /* with concurrency: a copy of the oldest retry, for operators */
   int64_t limit_token; /* of the lease that has the time limit; the heartbeat's own */
+  unsigned limit_ms;   /* as recorded on that lease */
   trilha_concurrency concurrency;
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */

@@ -5,15 +5,17 @@
 #include "store/operator.h"
 
 void trilha_consumer_publish_limit(trilha_consumer *c) {
-  if (c->limit_token == c->lease.token) return;
+  const unsigned limit_ms = trilha_bus_longest_timeout_ms(c->bus, c->options.colonia);
+  if (c->limit_token == c->lease.token && c->limit_ms == limit_ms) return;
   const trilha_value values[] = {trilha_value_text(c->lease.colonia), trilha_value_text(c->lease.grupo),
-                                 trilha_value_number(c->lease.token),
-                                 trilha_value_number(trilha_bus_timeout_ms(c->bus, c->options.colonia))};
+                                 trilha_value_number(c->lease.token), trilha_value_number(limit_ms)};
   const trilha_deadline deadline =
       trilha_deadline_in_ms(c->options.lease_ms / 6); /* the next renewal must be on time */
   const trilha_statement_call call = {TRILHA_STATEMENT_lease_set_limit, values, sizeof values / sizeof values[0],
                                       .deadline = &deadline};
-  if (trilha_statement_on_log(c->store, &call, NULL) == TRILHA_OK) c->limit_token = c->lease.token;
+  if (trilha_statement_on_log(c->store, &call, NULL) != TRILHA_OK) return;
+  c->limit_token = c->lease.token;
+  c->limit_ms = limit_ms;
 }
 
 typedef struct consumer_list {

@@ -39,6 +39,21 @@ tests:
               summary: 1 tenants of billing are at their quota for erp
               description: They have more lanes due. trilha outbox status names the tenants; trilha outbox lanes --tenant lists their lanes.
       - {{eval_time: 44m, alertname: TrilhaOutboxTenantAtQuota, exp_alerts: []}}
+  # One tenant fails at erp. All of crm is down, which has an alert of its own.
+  - interval: 30s
+    input_series:
+      - {{series: 'trilha_outbox_tenants_failing{{source="billing",destination="erp"}}', values: 1x60}}
+      - {{series: 'trilha_outbox_breaker_open{{source="billing",destination="erp"}}', values: 0x60}}
+      - {{series: 'trilha_outbox_tenants_failing{{source="billing",destination="crm"}}', values: 3x60}}
+      - {{series: 'trilha_outbox_breaker_open{{source="billing",destination="crm"}}', values: 1x60}}
+      - {{series: 'trilha_outbox_failing_age_seconds{{source="billing",destination="erp"}}', values: 0+30x60}}
+    promql_expr_test:
+      - {{expr: 'ALERTS{{alertname=~".*Failing",alertstate="firing"}}', eval_time: 4m, exp_samples: []}}
+      - expr: 'sum by (alertname, destination) (ALERTS{{alertname=~".*Failing",alertstate="firing"}})'
+        eval_time: 20m
+        exp_samples:
+          - {{labels: '{{alertname="TrilhaOutboxTenantFailing",destination="erp"}}', value: 1}}
+          - {{labels: '{{alertname="TrilhaOutboxMessageFailing",destination="erp"}}', value: 1}}
 """
 
 
