@@ -117,6 +117,7 @@ MISTAKES = [
     (["consume", "--colony", "D-4", "--type", "a.b", "--once"], "", 2, "a handler is required", "--exec PROGRAM"),
     (["consume", "--colony", "D-4", "--once", "--exec", "cat"], "", 2, "option --type is required", "see 'trilha consume --help'"),
     (["consume", "--colony", "D-4", "--type", "a.b", "--once", "--exec", "./nohandler"], "", 1, "there is no such program", "such as ./handler"),
+    (["consume", "--colony", "D-4", "--type", "a.b", "--once", "--exec", "bad/trilha.yaml"], "", 1, "it is not executable", "such as ./handler"),
     (["consume", "--colony", "D-4", "--type", "a.b", "--once", "--exec", "./plain.txt"], "", 1, "cannot run ./plain.txt", "may be executed"),
     (["dlq", "reprocess", "--colony", "D-9"], "", 1, "no live listener", "start the colony's consumer, or give the handler here with --exec"),
     (["dlq", "show", "7"], "", 1, "there is no dead letter 7", "'trilha dlq list' lists the dead letters"),

@@ -80,6 +80,9 @@ static bool is_found(const char *program) {
 
 trilha_status trilha_cli_exec_find(const char *program, trilha_error *error) {
   if (is_found(program)) return TRILHA_OK;
+  if (strchr(program, '/') != NULL && access(program, F_OK) == 0 && access(program, X_OK) != 0)
+    return trilha_error_set(error, TRILHA_IO, "COMMAND_FAILED", "cannot run %s: it is not executable (chmod +x)",
+                            program);
   return trilha_error_set(error, TRILHA_IO, "COMMAND_FAILED", "cannot run %s: there is no such program", program);
 }
 
