@@ -66,7 +66,8 @@ def check_honest(world):
     for what, about, checks, levels in expectations(world):
         matching = [row for row in found if row["check"] in checks and all(row.get(name) in (None, value) for name, value in about.items())]
         halted = about and world.is_halted()
-        require(halted or any(row["level"] in levels or is_unused_backup(row) for row in matching), 6, f"`trilha doctor` does not report this: {what}", describe(found))
+        require(halted or any(row["level"] in levels or is_unused_backup(row) for row in matching), 6,
+                f"`trilha doctor` does not report this: {what}", describe(found))
         unexplained = [row for row in unexplained if row not in matching]
     for outbox, routes in world.model.routes.items():
         idle = [name for name in world.model.destinations() if name not in routes and not any(name in item.destinations for item in world.model.items)]
