@@ -23,15 +23,15 @@ static inline bool trilha_breaker_is_outage(trilha_breaker_state state) {
 typedef struct trilha_breaker {
   trilha_text tenant_id; /* borrowed; absent: the destination's */
   int64_t version;
-  trilha_breaker_state state;
   int64_t failing_since_us, failures, lanes, opened_us, probes, probe_us, retry_us;
   int64_t throttled_until_us, slow_until_us; /* only of a tenant */
+  trilha_breaker_state state;
 
   /* What a settle is to do. A read clears these. */
   bool changed;
+  bool wake;               /* ends the backoff of spared lanes */
   trilha_text code, cause; /* of the last failure, borrowed; absent: the stored ones stay */
   int64_t revive_since_us; /* heads that died of `code` since then get that attempt back */
-  bool wake;               /* ends the backoff of spared lanes */
 } trilha_breaker;
 
 /* The breakers that one settle concerns: the destination's first, then some of its tenants'. */
@@ -50,8 +50,9 @@ typedef struct trilha_throttled_tenant {
   trilha_breaker_state state;
   bool slow, probe_due;
 
-  int64_t lanes, retries; /* granted: in all, and of those the most that have failed before */
+  /* Granted. */
   bool newest_first, probe;
+  int64_t lanes, retries; /* in all, and of those the most that have failed before */
 } trilha_throttled_tenant;
 
 typedef struct trilha_tenant_share {

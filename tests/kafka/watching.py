@@ -143,7 +143,7 @@ def test_a_compacted_topic_is_a_warning_at_each_start_and_a_problem_in_every_vie
         def reports(service):
             return sum("is compacted" in text for text in problems_in_status(service))
         topic.configure("cleanup.policy", "compact")
-        assert reports(sender) == 1 and sender.run("doctor", "--json").out.count("is compacted") == 1
+        assert reports(sender) == 1 and sum("is compacted" in line for line in sender.run("doctor", "--json").out.splitlines()) == 1
         sender.install_outbox()
         sender.enqueue([("k", {"pedido": "a"})])
         starts = (sender.ok("kafka", "forward", "--once"), sender.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once"),

@@ -50,23 +50,23 @@ typedef enum trilha_fate {
 
 /* The result of one send. Times are the database's. */
 typedef struct trilha_result {
-  trilha_result_kind kind;
   trilha_breaker *tenant; /* in the set */
   int64_t begun_us;
+  trilha_result_kind kind;
   bool probe; /* its lane was claimed while its tenant or the destination was held */
 
   /* Of a failure. */
-  trilha_text code, cause;
-  trilha_hold hold; /* what the answer asks to hold */
-  int64_t retry_after_ms;
   bool slow;
+  bool same_code; /* as its last failure */
+  trilha_text code, cause;
+  int64_t retry_after_ms;
   unsigned failures_max, pause_ms; /* of trilha_sending_set_breaker(); 0: the default */
   int64_t attempts;                /* that the message had used before */
   int64_t failing_since_us;        /* when it used the first */
   int64_t failed_before_us;        /* when it last failed; 0: never */
   int64_t outage_since_us;         /* the outage during which its lane was claimed; 0: none */
-  bool same_code;                  /* as its last failure */
   uint64_t random;
+  trilha_hold hold; /* what the answer asks to hold */
 
   /* Set by trilha_policy_apply(), for a failure. */
   bool own; /* another message of the tenant was accepted since this one last failed */
