@@ -350,6 +350,7 @@ def test_the_upgrade_gives_way_to_a_producer_that_has_begun_to_enqueue():
         for path in sorted(store.glob("2026122[56]*.sql")):  # up to release 0.2.0
             app.sql(path.read_text().replace("{{p}}", "{p}"),
                     f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, NULL)")
+        app.sql("SELECT {p}outbox_route_add('*', 'erp')")
         with session(app) as producer:
             producer("BEGIN; SELECT FROM {p}outbox_routing")  # an enqueue's first lock
             assert "STORE_BUSY" in app.run("outbox", "install", *BILLING, "--wait", "2", status=4).err
@@ -379,7 +380,7 @@ def test_a_destination_gives_up_its_slot_once_its_messages_are_purged():
         assert "purge its messages" in app.run(*route, "erp", status=3).err
         forget(app, "--messages", "0s")
         far = "253402214400000000" if app.is_sqlite else "'9999-01-01'"
-        app.sql(f"INSERT INTO {{p}}outbox_worker VALUES ('w', 'log, epr', 1, {far}, {far}, {far}, NULL, NULL, NULL, '{{}}', NULL)")
+        app.sql(f"INSERT INTO {{p}}outbox_worker VALUES ('w', 'log, epr', 1, {far}, {far}, {far}, NULL, NULL, NULL, '{{}}', NULL, NULL)")
         app.run(*route, "erp", status=3)
         app.sql("DELETE FROM {p}outbox_worker")
         app.run(*route, "erp")
