@@ -349,7 +349,7 @@ def test_the_upgrade_gives_way_to_a_producer_that_has_begun_to_enqueue():
         store = program.ROOT / "sql/postgres/outbox"
         for path in sorted(store.glob("2026122[56]*.sql")):  # up to release 0.2.0
             app.sql(path.read_text().replace("{{p}}", "{p}"),
-                    f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, NULL)")
+                    f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, now())")
         app.sql("SELECT {p}outbox_route_add('*', 'erp')")
         with session(app) as producer:
             producer("BEGIN; SELECT FROM {p}outbox_routing")  # an enqueue's first lock
