@@ -1,5 +1,6 @@
 """Lost, nearly lost and unread partitions, as operators see them."""
 import shlex
+import subprocess
 import urllib.parse
 
 from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, unreachable, until
@@ -156,3 +157,17 @@ def test_a_compacted_topic_is_a_warning_at_each_start_and_a_problem_in_every_vie
         topic.configure("cleanup.policy", "delete")
         receiver.configure()
         assert "is compacted" not in receiver.run("doctor").out and reports(receiver) == 0
+
+
+def test_a_forwarder_that_a_lock_blocks_is_stalled_and_the_blocker_is_named():
+    topic = Topic(1)
+    with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA, postgres=True) as s:
+        s.ok("kafka", "forward", "--once")
+        s.spawn("kafka", "forward")
+        with subprocess.Popen(["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", s.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+            s.publish(["A"])
+            until(lambda: [row["state"] for row in s.rows("consumers", "list")] == ["live"], s.log)
+            print("BEGIN; LOCK kafkaforwarder.consumer_offset IN SHARE MODE; SELECT pg_backend_pid();", file=psql.stdin, flush=True)
+            blocker = f"process {int(psql.stdout.readline())} "
+            s.publish(["B"], first=1)
+            until(lambda: any("kafka-forwarder is stalled" in text and blocker in text for text in problems_in_status(s)), s.log, seconds=180)
