@@ -56,6 +56,7 @@ typedef struct trilha_result {
   bool probe; /* its lane was claimed while its tenant or the destination was held */
 
   /* Of a failure. */
+  bool own; /* set by trilha_policy_apply(): another message of the tenant was accepted since this one last failed */
   bool slow;
   bool same_code; /* as its last failure */
   trilha_text code, cause;
@@ -69,7 +70,6 @@ typedef struct trilha_result {
   trilha_hold hold; /* what the answer asks to hold */
 
   /* Set by trilha_policy_apply(), for a failure. */
-  bool own; /* another message of the tenant was accepted since this one last failed */
   trilha_fate fate;
   int64_t delay_ms;
 } trilha_result;
