@@ -120,6 +120,7 @@ def test_a_few_runs_after_an_outage_deliver_what_waits_behind_messages_that_caus
     with Producer() as producer:
         say_bad_then_good(producer)
         assert "failed attempts 50" in work(producer, "--exec", "false").err
+        time.sleep(1)  # a run sends only what is due, and the first backoff is up to a second
         for _ in range(4):
             work(producer, "--exec", "grep", "-q", "good")
         assert sorted(lane["aggregate_key"] for lane in lanes(producer)) == sorted(map(str, range(40)))
