@@ -76,6 +76,8 @@ BROKEN = {
     "table_names_the_modules_that_exist_and_has_no_circle": [
         ({"src/MODULES": "base: log\nlog: base\n"}, "circle"), ({"src/MODULES": "base:\nlog: base\nnone: base\n"}, "src/none/meson.build"),
         ({"src/MODULES": "base:\nlog: base sky\n"}, "sky"), ({"src/stray/a.c": "/* x */\n"}, "no module"), ({"src/MODULES": "# none\n"}, "no table")],
+    "top_folders_form_no_circle": [
+        ({"src/MODULES": "base:\nlog: base\n[left]\na:\nb: c\n[right]\nc:\nd: a\n"}, "'b' uses 'c'")],
     "include_lines_agree_with_the_table": [
         ({"src/base/bad.c": '/* base/bad: x. */\n#include "log/log.h"\n'}, "may not use module 'log'"),
         ({"src/base/bad.c": "/* base/bad: x. */\n#include <sqlite3.h>\n"}, "<sqlite3.h>"),

@@ -12,7 +12,7 @@ FUNCTION_LINES_MAX = 70
 MUTABLE = {("src/foundation/base/fault.c", "counts"), ("src/program/cli/core/interrupt.c", "stop_wanted"), ("src/net/fetch/late_curl.c", "curl"),
            ("src/store/sqlite/vfs/descriptors.c", "databases"), ("src/store/sqlite/vfs/vfs.c", "registration"),
            ("src/store/postgres/membership.c", "pools"), ("src/foundation/json/reader.c", "known_isa"), ("src/foundation/os/portable.c", "making"),
-           ("src/foundation/yaml/late_fyaml.c", "fyaml"), ("src/outbox/transport/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
+           ("src/foundation/yaml/late_fyaml.c", "fyaml"), ("src/net/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
            ("src/net/http/late_gnutls.c", "gnutls"), ("src/net/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq"),
            ("src/outbox/relay/in_flight.c", "in_flight")}
 # The one door to time, and the one that may talk when our own assertions fail.

@@ -1,9 +1,12 @@
 # tidy: rules about modules: who may include, link and be named what.
 import fnmatch
+import graphlib
+import itertools
 import os
 import re
+from collections.abc import Iterator
 
-from .source import function_name
+from .source import Tree, function_name
 
 TABLE = "src/MODULES"
 # What a module's meson.build may name, by the foreign header that needs it.
@@ -65,6 +68,19 @@ def table_names_the_modules_that_exist_and_has_no_circle(tree):
     for path in tree.paths:
         if path.startswith("src/") and path.endswith((".c", ".h")) and modules.of(path) is None:
             yield path, 1, "lies in no module of src/MODULES"
+
+
+def top_folders_form_no_circle(tree: Tree) -> Iterator[tuple[str, int, str]]:
+    modules = Modules(tree)
+    top = {module: folder.split("/")[1] for module, folder in modules.folders.items()}
+    crossings = {(top[module], top[other]): (module, other) for module, uses in modules.modules.items()
+                 for other in sorted(uses) if other in top and top[other] != top[module]}
+    try:
+        graphlib.TopologicalSorter({folder: [used for user, used in crossings if user == folder] for folder in top.values()}).prepare()
+    except graphlib.CycleError as error:
+        for used, user in itertools.pairwise(error.args[1]):
+            module, other = crossings[user, used]
+            yield TABLE, modules.lines[module], f"'{module}' uses '{other}', which puts src/{user} and src/{used} in a circle"
 
 
 def include_lines_agree_with_the_table(tree):
@@ -183,7 +199,7 @@ def public_headers_define_only_names_of_trilha(tree):
                     yield source.path, number, f"{kind} '{name}' must begin with trilha_"
 
 
-RULES = [table_names_the_modules_that_exist_and_has_no_circle, include_lines_agree_with_the_table,
+RULES = [table_names_the_modules_that_exist_and_has_no_circle, top_folders_form_no_circle, include_lines_agree_with_the_table,
          tests_touch_public_and_module_headers_of_modules_that_exist, meson_files_link_only_what_the_table_allows,
          each_module_with_code_has_tests_in_its_mirrored_folder, first_lines_name_the_module, include_guards_are_the_path,
          global_functions_begin_with_trilha, public_headers_define_only_names_of_trilha]

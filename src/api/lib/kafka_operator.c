@@ -4,9 +4,9 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "consumer/kafka/operate.h"
+#include "kafka/record.h"
 #include "lib/handle.h"
 #include "store/operator.h"
-#include "transport/kafka/record.h"
 
 enum { SET_ASIDE_ROWS_MOST = 10000, FILTER_VALUES = 5 };
 

@@ -23,6 +23,8 @@ rooms_of_library = [
   lib_outbox,
   lib_lifecycle,
   lib_person,
+  lib_cloudevent,
+  lib_kafka,
   lib_transport_wire,
   lib_transport_kafka,
   lib_transport_log,

@@ -1,8 +1,8 @@
 /* serve: events as CloudEvents 1.0.2, the JSON format. */
 #include <strings.h>
 
+#include "cloudevent/cloudevent.h"
 #include "serve/serve_internal.h"
-#include "transport/wire/cloudevent.h"
 
 /* "q=0", "q=0.0" and so on: the client does not accept this media type. */
 static bool has_zero_weight(trilha_text range) {

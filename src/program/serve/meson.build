@@ -1,4 +1,4 @@
-serve_rooms = [dep_base, dep_json, dep_config, dep_sources, dep_view, dep_doctor, dep_console, dep_http, dep_fetch, dep_access, dep_transport_wire, dep_threads]
+serve_rooms = [dep_base, dep_json, dep_config, dep_sources, dep_view, dep_doctor, dep_console, dep_http, dep_fetch, dep_access, dep_cloudevent, dep_threads]
 lib_serve = static_library('trilha_serve',
   files(
     'alert.c',

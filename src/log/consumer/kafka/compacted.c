@@ -1,8 +1,8 @@
 /* consumer/kafka/compacted: keeps in the store which topics are compacted, so that every health check can report it. */
 #include "base/error.h"
 #include "consumer/kafka/operate.h"
+#include "kafka/client.h"
 #include "store/operator.h"
-#include "transport/kafka/client.h"
 
 void trilha_kafka_note_compacted(trilha_store *store, const trilha_kafka_settings *settings,
                                  const uint64_t *compacted) {

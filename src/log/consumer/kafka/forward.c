@@ -15,7 +15,7 @@
 #include "consumer/kafka/kafka_internal.h"
 #include "consumer/kafka/log_reader.h"
 #include "consumer/kafka/operate.h"
-#include "transport/kafka/link.h"
+#include "kafka/link.h"
 
 enum { PAGES = 4, BATCH_MAX = 1000, ACK_WAIT_MS = 5, DRAIN_MS = 2000, STORE_EVERY_MS = 100, CHECK_EVERY_MS = 1000 };
 enum { RETRY_FIRST_MS = 1000, RETRY_MOST_MS = 30000 };

@@ -2,8 +2,8 @@
 #ifndef TRILHA_CONSUMER_KAFKA_FORWARD_HOLDS_H
 #define TRILHA_CONSUMER_KAFKA_FORWARD_HOLDS_H
 
+#include "kafka/settings.h"
 #include "store/store.h"
-#include "transport/kafka/settings.h"
 
 enum { TRILHA_KAFKA_HOLD_OF_CLUSTER = TRILHA_KAFKA_TOPICS_MAX };
 

@@ -10,9 +10,9 @@
 #include "consumer/kafka.h"
 #include "consumer/lease_name.h"
 #include "consumer/pool.h"
+#include "kafka/client.h"
+#include "kafka/cloudevent.h"
 #include "store/kafka.h"
-#include "transport/kafka/client.h"
-#include "transport/kafka/cloudevent.h"
 
 enum { TRILHA_KAFKA_RUN_RECORDS = TRILHA_CONSUMER_BATCH_MAX, TRILHA_KAFKA_GROUP_SIZE = 1024 };
 enum { TRILHA_KAFKA_HELD_RECORDS = 2 * TRILHA_KAFKA_RUN_RECORDS }; /* a run and the next one */

@@ -3,7 +3,7 @@
 #define TRILHA_CONSUMER_KAFKA_MAPPING_H
 
 #include "bus/bus.h"
-#include "transport/kafka/cloudevent.h"
+#include "kafka/cloudevent.h"
 
 /* Maps every attribute to a value that a publication accepts, or leaves it out, and the data to a JSON object.
  * `written_us` stands in for a missing time, unless it is 0. Fails only for lack of memory.

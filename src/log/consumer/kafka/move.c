@@ -4,9 +4,9 @@
 #include "base/position_name.h"
 #include "consumer/kafka/operate.h"
 #include "json/json.h"
+#include "kafka/client.h"
+#include "kafka/cloudevent.h"
 #include "store/operator.h"
-#include "transport/kafka/client.h"
-#include "transport/kafka/cloudevent.h"
 
 typedef struct move {
   const trilha_kafka_move_options *options;

@@ -3,7 +3,7 @@
 #define TRILHA_CONSUMER_KAFKA_OPERATE_H
 
 #include "consumer/consumer.h"
-#include "transport/kafka/settings.h"
+#include "kafka/settings.h"
 #include "trilha/kafka.h"
 
 /* lag.c */

@@ -2,8 +2,8 @@
 #include "base/error.h"
 #include "consumer/kafka/operate.h"
 #include "json/json.h"
+#include "kafka/client.h"
 #include "store/operator.h"
-#include "transport/kafka/client.h"
 
 enum { FAILURE_ROW = -1 }; /* in place of a partition: the row has the error of the whole topic */
 

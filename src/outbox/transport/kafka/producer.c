@@ -17,9 +17,9 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "kafka/link.h"
 #include "os/os.h"
 #include "relay/sending.h"
-#include "transport/kafka/link.h"
 
 enum { IN_FLIGHT_MOST = 16384, POLL_MS = 50, PAUSE_FIRST_MS = 100, PAUSE_MOST_MS = 5000, ASK_AGAIN_MS = 100 };
 enum { GATHER_MS = 15, GATHER_POLL_MS = 1 };

@@ -1,6 +1,6 @@
 /* transport/wire/map: a message as a CloudEvent 1.0.2, binary or structured, and as our own JSON. */
 #include "base/error.h"
-#include "transport/wire/cloudevent.h"
+#include "cloudevent/cloudevent.h"
 #include "transport/wire/wire.h"
 
 /* docs/guide/webhooks.md lists the attributes. */

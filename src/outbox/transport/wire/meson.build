@@ -1,7 +1,6 @@
-transport_wire_rooms = [dep_base, dep_json]
+transport_wire_rooms = [dep_base, dep_json, dep_cloudevent]
 lib_transport_wire = static_library('trilha_transport_wire',
   files(
-    'cloudevent.c',
     'envelope.c',
     'map.c',
     'wire.c',

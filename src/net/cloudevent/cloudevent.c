@@ -1,5 +1,5 @@
-/* transport/wire/cloudevent: the names and values of a CloudEvent's attributes, and its JSON format. */
-#include "transport/wire/cloudevent.h"
+/* cloudevent: the names and values of a CloudEvent's attributes, and its JSON format. */
+#include "cloudevent/cloudevent.h"
 
 #include "json/json.h"
 

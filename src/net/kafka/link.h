@@ -1,4 +1,4 @@
-/* transport/kafka/link: an idempotent producer with acks=all, for the outbox and the forwarder.
+/* kafka/link: an idempotent producer with acks=all, for the outbox and the forwarder.
  *
  * The link keeps a queue for each partition, and gives librdkafka one record batch of it at a time. A broker stores a
  * batch whole or not at all, and the next one is built only after the answer. No record can therefore be stored before
@@ -6,13 +6,13 @@
  *
  * A topic or partition that takes no records fails only its own runs. After a failure of the whole link the owner
  * disconnects and connects again. One thread uses a link at a time. */
-#ifndef TRILHA_TRANSPORT_KAFKA_LINK_H
-#define TRILHA_TRANSPORT_KAFKA_LINK_H
+#ifndef TRILHA_KAFKA_LINK_H
+#define TRILHA_KAFKA_LINK_H
 
 #include "base/diagnostics.h"
 #include "base/uuid.h"
-#include "transport/kafka/client.h"
-#include "transport/kafka/record.h"
+#include "kafka/client.h"
+#include "kafka/record.h"
 
 /* Consecutive records of one key and topic. The owner keeps it in place until its report. */
 typedef struct trilha_kafka_link_run {

@@ -1,6 +1,6 @@
-/* transport/kafka/late_rdkafka: librdkafka, loaded on first use (late/late.h). */
-#ifndef TRILHA_TRANSPORT_KAFKA_LATE_RDKAFKA_H
-#define TRILHA_TRANSPORT_KAFKA_LATE_RDKAFKA_H
+/* kafka/late_rdkafka: librdkafka, loaded on first use (late/late.h). */
+#ifndef TRILHA_KAFKA_LATE_RDKAFKA_H
+#define TRILHA_KAFKA_LATE_RDKAFKA_H
 
 #include <librdkafka/rdkafka.h>
 

@@ -1,12 +1,12 @@
-/* transport/kafka/token: the OAUTHBEARER token, from a file or a program.
+/* kafka/token: the OAUTHBEARER token, from a file or a program.
  *
  * No error or diagnostic quotes the token, or anything else that its program wrote. */
-#ifndef TRILHA_TRANSPORT_KAFKA_TOKEN_H
-#define TRILHA_TRANSPORT_KAFKA_TOKEN_H
+#ifndef TRILHA_KAFKA_TOKEN_H
+#define TRILHA_KAFKA_TOKEN_H
 
 #include "base/diagnostics.h"
-#include "transport/kafka/late_rdkafka.h"
-#include "transport/kafka/settings.h"
+#include "kafka/late_rdkafka.h"
+#include "kafka/settings.h"
 
 /* A program's last token, shared by the clients of one set of settings so that reconnecting does not run it again.
  * Thread-safe. NULL: no memory. */

@@ -1,10 +1,10 @@
-/* transport/kafka/client: configures a librdkafka client and translates its errors. */
-#include "transport/kafka/client.h"
+/* kafka/client: configures a librdkafka client and translates its errors. */
+#include "kafka/client.h"
 
 #include <stdio.h>
 
 #include "base/error.h"
-#include "transport/kafka/token.h"
+#include "kafka/token.h"
 
 enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100 };
 

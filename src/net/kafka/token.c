@@ -1,8 +1,8 @@
-/* transport/kafka/token: reads a token from its file or program, and renews it before it expires.
+/* kafka/token: reads a token from its file or program, and renews it before it expires.
  *
  * Each Kafka client has a renewer with one thread, which owns the renewer's token and times. Clients with the same
  * settings share a cache, whose mutex is never held while a token is read. */
-#include "transport/kafka/token.h"
+#include "kafka/token.h"
 
 #include <errno.h>
 #include <fcntl.h>

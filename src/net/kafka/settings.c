@@ -1,11 +1,11 @@
-/* transport/kafka/settings: parses and validates the `kafka` section. Numbers may be written as strings. */
-#include "transport/kafka/settings.h"
+/* kafka/settings: parses and validates the `kafka` section. Numbers may be written as strings. */
+#include "kafka/settings.h"
 
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "json/json.h"
-#include "transport/kafka/token.h"
+#include "kafka/token.h"
 
 enum { DEDUPLICATE_DEFAULT_S = 7 * 86400, DEDUPLICATE_MOST_S = 3650 * 86400, FORWARDED_MOST = 64 };
 

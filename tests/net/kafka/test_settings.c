@@ -1,4 +1,4 @@
-/* tests/outbox/transport/kafka/test_settings: the settings' parser and the record's key. Needs no broker. */
+/* tests/net/kafka/test_settings: the settings' parser and the record's key. Needs no broker. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,8 +6,8 @@
 /* cmocka needs the four above */
 #include <cmocka.h>
 
-#include "transport/kafka/record.h"
-#include "transport/kafka/settings.h"
+#include "kafka/record.h"
+#include "kafka/settings.h"
 
 #define WITH(more) "{\"brokers\":\"b:1\",\"topics\":[{\"name\":\"t\",\"types\":[\"a.*\"]}]" more "}"
 

@@ -1,9 +1,9 @@
-/* transport/kafka/link: opens and replaces the producer's client, and watches its topics and deadlines. */
+/* kafka/link: opens and replaces the producer's client, and watches its topics and deadlines. */
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "base/fault.h"
-#include "transport/kafka/link_internal.h"
+#include "kafka/link_internal.h"
 
 enum { BATCH_BYTES = 1000000, REQUEST_FRAME_BYTES = 2048 };
 enum { WATCH_EVERY_MS = 50, CHECK_EVERY_MS = 5000, CHECK_AGAIN_MS = 500, CHECK_WAIT_MS = 250 };

@@ -1,10 +1,10 @@
-/* transport/kafka/partition: the queue of one partition, its open batch, and what the broker's answer does to both.
+/* kafka/partition: the queue of one partition, its open batch, and what the broker's answer does to both.
  *
  * librdkafka cuts batches on its own thread, and would send the second part of one after the first was refused. The
  * broker does not catch that gap in a producer's first batch. A partition is therefore paused while its batch is
  * enqueued, and a batch stays within the limits of one request. A refused batch is halved until one record is left. */
 #include "base/error.h"
-#include "transport/kafka/link_internal.h"
+#include "kafka/link_internal.h"
 
 enum { RECORD_FRAME_BYTES = 100, RETRY_MS = 500, RETRY_AFTER_TIMEOUT_MS = 10000, PROBE_PATIENCE_MS = 250 };
 

@@ -1,10 +1,10 @@
-/* transport/kafka/record: an event as a Kafka record, in the CloudEvents Kafka binding. */
-#ifndef TRILHA_TRANSPORT_KAFKA_RECORD_H
-#define TRILHA_TRANSPORT_KAFKA_RECORD_H
+/* kafka/record: an event as a Kafka record, in the CloudEvents Kafka binding. */
+#ifndef TRILHA_KAFKA_RECORD_H
+#define TRILHA_KAFKA_RECORD_H
 
 #include "base/arena.h"
-#include "transport/kafka/late_rdkafka.h"
-#include "transport/wire/cloudevent.h"
+#include "cloudevent/cloudevent.h"
+#include "kafka/late_rdkafka.h"
 
 typedef trilha_cloudevent trilha_kafka_record;
 

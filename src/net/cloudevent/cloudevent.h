@@ -1,6 +1,6 @@
-/* transport/wire/cloudevent: the attributes of a CloudEvent 1.0.2, for webhooks, Kafka and the HTTP API. */
-#ifndef TRILHA_TRANSPORT_WIRE_CLOUDEVENT_H
-#define TRILHA_TRANSPORT_WIRE_CLOUDEVENT_H
+/* cloudevent: the attributes of a CloudEvent 1.0.2, for webhooks, Kafka and the HTTP API. */
+#ifndef TRILHA_CLOUDEVENT_CLOUDEVENT_H
+#define TRILHA_CLOUDEVENT_CLOUDEVENT_H
 
 #include "base/text.h"
 #include "trilha/relay.h"

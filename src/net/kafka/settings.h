@@ -1,6 +1,6 @@
-/* transport/kafka/settings: the `kafka` section, parsed from JSON. Immutable once shared. */
-#ifndef TRILHA_TRANSPORT_KAFKA_SETTINGS_H
-#define TRILHA_TRANSPORT_KAFKA_SETTINGS_H
+/* kafka/settings: the `kafka` section, parsed from JSON. Immutable once shared. */
+#ifndef TRILHA_KAFKA_SETTINGS_H
+#define TRILHA_KAFKA_SETTINGS_H
 
 #include "base/arena.h"
 #include "trilha/delivery.h"

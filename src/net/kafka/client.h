@@ -1,11 +1,11 @@
-/* transport/kafka/client: a librdkafka client made from the settings, and what it can ask of the cluster. One owner:
+/* kafka/client: a librdkafka client made from the settings, and what it can ask of the cluster. One owner:
  * librdkafka runs its callbacks on the thread that polls. */
-#ifndef TRILHA_TRANSPORT_KAFKA_CLIENT_H
-#define TRILHA_TRANSPORT_KAFKA_CLIENT_H
+#ifndef TRILHA_KAFKA_CLIENT_H
+#define TRILHA_KAFKA_CLIENT_H
 
 #include "base/clock.h"
-#include "transport/kafka/late_rdkafka.h"
-#include "transport/kafka/settings.h"
+#include "kafka/late_rdkafka.h"
+#include "kafka/settings.h"
 #include "trilha/kafka.h"
 
 enum { TRILHA_KAFKA_REQUEST_MS = 10000 };

@@ -1,5 +1,5 @@
-/* transport/kafka/cloudevent: reads both content modes of the CloudEvents Kafka binding. */
-#include "transport/kafka/cloudevent.h"
+/* kafka/cloudevent: reads both content modes of the CloudEvents Kafka binding. */
+#include "kafka/cloudevent.h"
 
 #include <stdlib.h>
 

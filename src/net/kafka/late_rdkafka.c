@@ -1,5 +1,5 @@
-/* transport/kafka/late_rdkafka: librdkafka, loaded on first use. */
-#include "transport/kafka/late_rdkafka.h"
+/* kafka/late_rdkafka: librdkafka, loaded on first use. */
+#include "kafka/late_rdkafka.h"
 
 #include "base/assert.h"
 

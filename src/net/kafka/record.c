@@ -1,5 +1,5 @@
-/* transport/kafka/record: writes the key and headers of a record. */
-#include "transport/kafka/record.h"
+/* kafka/record: writes the key and headers of a record. */
+#include "kafka/record.h"
 
 enum { HEADER_FRAME_BYTES = 10 }; /* two varints */
 

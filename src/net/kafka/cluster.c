@@ -1,9 +1,9 @@
-/* transport/kafka/cluster: describes and creates topics, and reads their offsets. */
+/* kafka/cluster: describes and creates topics, and reads their offsets. */
 #include <stdlib.h>
 
 #include "base/diagnostics.h"
 #include "base/error.h"
-#include "transport/kafka/client.h"
+#include "kafka/client.h"
 
 enum { DEFAULT_PARTITIONS = 12, DEFAULT_REPLICAS = 3 };
 /* Room for the largest payload, its sealed fields and its headers. */

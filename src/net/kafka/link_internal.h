@@ -1,8 +1,8 @@
-/* transport/kafka/link: what link.c, partition.c and refusal.c share. */
-#ifndef TRILHA_TRANSPORT_KAFKA_LINK_INTERNAL_H
-#define TRILHA_TRANSPORT_KAFKA_LINK_INTERNAL_H
+/* kafka/link: what link.c, partition.c and refusal.c share. */
+#ifndef TRILHA_KAFKA_LINK_INTERNAL_H
+#define TRILHA_KAFKA_LINK_INTERNAL_H
 
-#include "transport/kafka/link.h"
+#include "kafka/link.h"
 
 #define TRILHA_KAFKA_NS_A_MS INT64_C(1000000)
 

@@ -1,8 +1,8 @@
-/* transport/kafka/cloudevent: reads a record as a CloudEvent. No error quotes the record. */
-#ifndef TRILHA_TRANSPORT_KAFKA_CLOUDEVENT_H
-#define TRILHA_TRANSPORT_KAFKA_CLOUDEVENT_H
+/* kafka/cloudevent: reads a record as a CloudEvent. No error quotes the record. */
+#ifndef TRILHA_KAFKA_CLOUDEVENT_H
+#define TRILHA_KAFKA_CLOUDEVENT_H
 
-#include "transport/kafka/record.h"
+#include "kafka/record.h"
 
 /* The known headers of a message, in one block that free() releases. */
 typedef struct trilha_kafka_headers {

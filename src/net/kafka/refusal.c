@@ -1,6 +1,6 @@
-/* transport/kafka/refusal: what each error of a Produce request means, and how operators read of it. */
+/* kafka/refusal: what each error of a Produce request means, and how operators read of it. */
 #include "base/error.h"
-#include "transport/kafka/link_internal.h"
+#include "kafka/link_internal.h"
 
 /* librdkafka 2.5 and later give this to the other records of a batch that has an invalid one. */
 enum { INVALID_DIFFERENT_RECORD = -138, QUIET_MS = 10000 };
