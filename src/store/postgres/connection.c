@@ -40,7 +40,7 @@ static void hear_notice(void *user, const PGresult *result) {
 }
 
 static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, const char *attributes,
-                     trilha_pg_connection *c) {
+                     const char *password, trilha_pg_connection *c) {
   static const trilha_pg_host as_given = {"", "", ""}; /* libpq ignores empty values */
   const trilha_pg_host *host = endpoint->host == NULL ? &as_given : endpoint->host;
   const char *address = *endpoint->address != '\0' ? endpoint->address : host->address;
@@ -56,9 +56,11 @@ static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *e
                                "hostaddr",
                                "port",
                                "target_session_attrs",
+                               "password",
                                NULL};
-  const char *const values[] = {"trilha", "10",       "5",     "3",        "25000",    target->conninfo,
-                                "UTF8",   host->name, address, host->port, attributes, NULL};
+  const char *const values[] = {"trilha",         "10",     "5",        "3",     "25000",
+                                target->conninfo, "UTF8",   host->name, address, host->port,
+                                attributes,       password, NULL};
   PGconn *pg = PQconnectStartParams(names, values, 1);
   if (pg != NULL) PQsetNoticeReceiver(pg, hear_notice, c);
   return pg;
@@ -74,18 +76,16 @@ static const char *code_of_refusal(const PGconn *pg) {
   return "STORE_UNAVAILABLE";
 }
 
-trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint,
-                                  const char *attributes, trilha_pg_connection *c, trilha_deadline deadline,
-                                  bool *ret_silent, trilha_error *err) {
-  PGconn *pg = c->pg = start(target, endpoint, attributes, c);
-  c->server = (trilha_pg_server){.endpoint = *endpoint};
+static trilha_status await_login(trilha_pg_connection *c, const char *password, trilha_deadline deadline,
+                                 bool *ret_silent, trilha_error *err) {
+  PGconn *pg = c->pg;
   *ret_silent = false;
   if (pg == NULL) return trilha_error_no_memory(err);
   PostgresPollingStatusType want = PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
   while (want != PGRES_POLLING_OK) {
     if (want == PGRES_POLLING_FAILED) {
       c->login_refused |= strstr(PQerrorMessage(pg), "authentication failed") != NULL;
-      return trilha_pg_lost(pg, target->password, TRILHA_UNAVAILABLE, code_of_refusal(pg), err);
+      return trilha_pg_lost(pg, password, TRILHA_UNAVAILABLE, code_of_refusal(pg), err);
     }
     struct pollfd fd = {.fd = PQsocket(pg), .events = want == PGRES_POLLING_READING ? POLLIN : POLLOUT};
     int ready = poll(&fd, 1, (int)trilha_deadline_left_ms(deadline, poll_ms_max));
@@ -100,6 +100,36 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
     *ret_silent = awaits_tcp && want == PGRES_POLLING_FAILED;
   }
   return PQsetnonblocking(pg, 1) == 0 ? TRILHA_OK : trilha_error_no_memory(err);
+}
+
+/* The server's text is no guide: it is translated, and each cloud has its own for an expired token. */
+static bool may_have_refused_password(const PGconn *pg) {
+  return pg != NULL && PQstatus(pg) == CONNECTION_BAD && PQconnectionUsedPassword(pg) &&
+         strcmp(code_of_refusal(pg), "STORE_CONNECTIONS") != 0;
+}
+
+trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint,
+                                  const char *attributes, trilha_pg_connection *c, trilha_deadline deadline,
+                                  bool *ret_silent, trilha_error *err) {
+  char *password = NULL, *newer = NULL;
+  trilha_error cause = {0};
+  c->server = (trilha_pg_server){.endpoint = *endpoint};
+  *ret_silent = false;
+  trilha_status status = trilha_pg_current_password(target, false, &password, err);
+  if (status != TRILHA_OK) return status;
+  c->pg = start(target, endpoint, attributes, password, c);
+  status = await_login(c, password == NULL ? target->password : password, deadline, ret_silent, &cause);
+  if (may_have_refused_password(c->pg) && trilha_pg_current_password(target, true, &newer, NULL) == TRILHA_OK &&
+      newer != NULL && (password == NULL || strcmp(newer, password) != 0)) {
+    PQfinish(c->pg);
+    c->pg = start(target, endpoint, attributes, newer, c);
+    status = await_login(c, newer, deadline, ret_silent, err);
+  } else if (status != TRILHA_OK) {
+    status = trilha_error_copy(err, &cause);
+  }
+  trilha_pg_free_secret(password);
+  trilha_pg_free_secret(newer);
+  return status;
 }
 
 trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {

@@ -108,17 +108,20 @@ static trilha_status new_pool(const trilha_store_options *options, bool shared, 
 /* --- joining and leaving ------------------------------------------------------------------------------------------ */
 
 /* The unsafe mode turns synchronous_commit off for whole sessions, so it shares none with the safe mode. */
-static bool are_interchangeable(const trilha_pg_pool *a, const trilha_pg_pool *b) {
+static bool are_interchangeable(const trilha_pg_pool *a, const trilha_pg_pool *b, bool any_password) {
+  if (!any_password && !trilha_text_equal(trilha_text_of(a->target.password), trilha_text_of(b->target.password)))
+    return false;
   return memcmp(a->target.digest, b->target.digest, sizeof a->target.digest) == 0 && a->durable == b->durable &&
          a->target.declared_pooled == b->target.declared_pooled &&
          a->target.connect_timeout_ms == b->target.connect_timeout_ms;
 }
 
 static trilha_pg_pool *find_or_add(trilha_pg_pool *take_fresh) {
+  const bool any_password = trilha_pg_password_is_replaced(&take_fresh->target);
   pthread_once(&pools.fork_handlers_once, install_fork_handlers);
   lock_list();
   trilha_pg_pool **link = &pools.first;
-  while (*link != NULL && !are_interchangeable(*link, take_fresh)) link = &(*link)->next;
+  while (*link != NULL && !are_interchangeable(*link, take_fresh, any_password)) link = &(*link)->next;
   if (*link == NULL)
     *link = take_fresh;
   else

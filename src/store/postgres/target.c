@@ -83,21 +83,32 @@ static trilha_pg_wanted read_wanted(const PQconninfoOption *given, const PQconni
 }
 
 /* trilha_pg_effective_options() hides the channel_binding. */
-static trilha_status take_digest(trilha_pg_target *target, const PQconninfoOption *effective, trilha_error *err) {
+static trilha_status take_digest(trilha_pg_target *target, const PQconninfoOption *given,
+                                 const PQconninfoOption *effective, trilha_error *err) {
   TRILHA_BUFFER_SCOPED all = {0};
   const char *binding = getenv("PGCHANNELBINDING");
-  trilha_buffer_add_format(&all, "%d %s ", (int)target->wanted, target->conninfo);
+  trilha_buffer_add_format(&all, "%d %s ", (int)target->wanted, value_of(given, "channel_binding"));
   if (binding != NULL) trilha_pg_conninfo_add(&all, "PGCHANNELBINDING", binding);
   for (const PQconninfoOption *option = effective; option->keyword != NULL; option++)
-    if (option->val != NULL) trilha_pg_conninfo_add(&all, option->keyword, option->val);
+    if (option->val != NULL && strcmp(option->keyword, "password") != 0)
+      trilha_pg_conninfo_add(&all, option->keyword, option->val);
   trilha_sha256(trilha_buffer_text(&all), target->digest);
   if (all.data != NULL) explicit_bzero(all.data, all.size);
   return trilha_buffer_check(&all, err);
 }
 
+static trilha_status identify_login(trilha_pg_target *target, const PQconninfoOption *effective, trilha_error *err) {
+  static const char *const keywords[] = {"user", "host", "hostaddr", "port", "dbname"};
+  TRILHA_BUFFER_SCOPED all = {0};
+  for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++)
+    trilha_pg_conninfo_add(&all, keywords[i], value_of(effective, keywords[i]));
+  trilha_sha256(trilha_buffer_text(&all), target->login);
+  return trilha_buffer_check(&all, err);
+}
+
 static trilha_status read_options(trilha_pg_target *target, const PQconninfoOption *given,
                                   const PQconninfoOption *effective, trilha_error *err) {
-  const char *password = trilha_pg_conninfo_value(given, "password");
+  const char *password = trilha_pg_conninfo_value(effective, "password");
   if (password != NULL) {
     target->password = strdup(password);
     if (target->password == NULL) return trilha_error_no_memory(err);
@@ -106,7 +117,8 @@ static trilha_status read_options(trilha_pg_target *target, const PQconninfoOpti
   long seconds = strtol(value_of(effective, "connect_timeout"), NULL, 10);
   if (seconds > HOST_TIMEOUT_SECONDS_MAX) seconds = HOST_TIMEOUT_SECONDS_MAX;
   if (seconds > 0) target->host_timeout_ms = INT64_C(1000) * seconds;
-  const trilha_status status = take_digest(target, effective, err);
+  trilha_status status = take_digest(target, given, effective, err);
+  if (status == TRILHA_OK) status = identify_login(target, effective, err);
   return status == TRILHA_OK ? read_hosts(target, effective, err) : status;
 }
 
@@ -123,15 +135,15 @@ trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *connin
   return status;
 }
 
-static void free_secret(char *take_secret) {
+void trilha_pg_free_secret(char *take_secret) {
   if (take_secret != NULL) explicit_bzero(take_secret, strlen(take_secret));
   free(take_secret);
 }
 
 void trilha_pg_target_done(trilha_pg_target *target) {
   trilha_pg_monitor_free(target->monitor);
-  free_secret(target->conninfo);
-  free_secret(target->password);
+  trilha_pg_free_secret(target->conninfo);
+  trilha_pg_free_secret(target->password);
   free(target->hosts);
   free(target->host_texts);
 }

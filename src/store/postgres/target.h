@@ -43,14 +43,15 @@ typedef enum trilha_pg_wanted {
 /* What the connections of one pool share. Only the atomic members change once a connection exists. */
 typedef struct trilha_pg_target {
   char *conninfo;             /* in libpq's keyword/value syntax */
-  char *password;             /* to be masked in messages; NULL: the string has none */
+  char *password;             /* of the string, the environment or a service file; NULL: none */
   int64_t connect_timeout_ms; /* for all hosts together */
   int64_t host_timeout_ms;    /* the string's connect_timeout; 0: not set */
   trilha_pg_host *hosts;
   size_t host_count; /* 0: libpq chooses */
   char *host_texts;  /* what `hosts` points into */
   trilha_pg_wanted wanted;
-  unsigned char digest[TRILHA_SHA256_SIZE]; /* of the string, and of what the environment and a service file add */
+  unsigned char digest[TRILHA_SHA256_SIZE]; /* of the effective options, except the password */
+  unsigned char login[TRILHA_SHA256_SIZE];  /* of the user, hosts, ports and database */
   bool declared_pooled;                     /* pgbouncer=true */
   bool detects_session_pooling;             /* otherwise every pooler is treated as one in transaction mode */
   trilha_pg_monitor *monitor;               /* NULL: connections are not monitored */
@@ -98,6 +99,16 @@ void trilha_pg_target_done(trilha_pg_target *target);
 PGconn *trilha_pg_unconnected(const char *conninfo);
 /* The options with the service file and the environment applied; NULL without memory. Free with PQconninfoFree(). */
 PQconninfoOption *trilha_pg_effective_options(const char *conninfo);
+/* Overwrites and frees. NULL is allowed. */
+void trilha_pg_free_secret(char *take_secret);
+
+/* --- passwords.c -------------------------------------------------------------------------------------------------- */
+
+/* The password that was set or provided for the target's login; NULL: the target's own applies. It may run the
+ * application's provider. Free it with trilha_pg_free_secret(). */
+trilha_status trilha_pg_current_password(const trilha_pg_target *target, bool refused, char **ret_password,
+                                         trilha_error *err) TRILHA_MUST_USE;
+bool trilha_pg_password_is_replaced(const trilha_pg_target *target);
 
 /* --- search.c ----------------------------------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 # A PostgreSQL server is needed: TRILHA_TEST_POSTGRES_URL's, or each program starts its own; where there is none they are skipped.
 postgres_test_fixture = static_library('postgres_test_fixture', 'postgres_fixture.c', 'relay.c',
   dependencies : [dep_store_postgres, dep_pq, dep_cmocka])
-foreach name : ['url', 'migrate', 'append', 'order', 'plans', 'pooler', 'sharing', 'wait']
+foreach name : ['url', 'migrate', 'append', 'order', 'passwords', 'plans', 'pooler', 'sharing', 'wait']
   test('store-postgres-' + name,
     executable('test_store_postgres_' + name, 'test_' + name + '.c', link_with : postgres_test_fixture,
       dependencies : [dep_store_postgres, dep_pq, dep_postgres_queries, dep_cmocka]),
