@@ -167,10 +167,12 @@ requests: ## a million requests of the API on each store: the server's memory st
 # The pages show what was measured last; $(1): what is summed up at the end.
 SHOWN = status=$$?; bench/figures docs/performance.md && bench/figures README.md && bench/figures LEIA-ME.md && bench/plots && bench/summary $(1) && exit $$status
 
-bench: ## run the benchmarks (at most 15 minutes; T=NAME: one)
-	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null
+bench: ## run the benchmarks (at most 20 minutes; T=NAME: one)
+	@if command -v npm >/dev/null; then tools/install-tools node && { test -d bench/peers/node_modules || npm ci --prefix bench/peers --ignore-scripts --no-audit --no-fund; }; \
+	  else echo "without node and npm, the benchmarks hosted and against_ajv are left out" >&2; fi
+	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--no-suite peers --no-suite large); \
-	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox footprint))
+	  $(call SHOWN,$(if $(T),$(T),hosted against_ajv sqlite_append postgres_publish serve outbox footprint))
 
 bench-dist: ## compare the self-contained addon's publishing rate with that of a build on Debian's libraries
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=build-bench/self-contained

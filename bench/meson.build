@@ -1,4 +1,4 @@
-# `make bench` runs the benchmarks that are in no suite, and must stay within 15 minutes: README.md has the budget.
+# `make bench` runs the benchmarks that are in no suite, and must stay within 20 minutes: README.md has the budget.
 # What needs data beside the checkout (../shared) runs where it is.
 fs = import('fs')
 bench_sets = []
@@ -67,6 +67,13 @@ benchmark('outbox', record, timeout : 900, depends : bench_outbox,
     'enqueue', 'wal', 'latency', 'drain', 'bare', 'bare-inbox', 'singles', 'inbox', 'batches', 'ordered'])
 benchmark('footprint', record, timeout : 300, depends : exe_trilha,
   args : [results / 'footprint.json', files('against-postgres'), files('footprint'), exe_trilha])
+if host_machine.system() == 'linux'
+  bench_hosted = [executable('hosted_proxy', 'hosted/proxy.c', dependencies : dep_threads), shared_module('slow_flush', 'hosted/slow_flush.c', name_prefix : '')]
+  if fs.is_dir(node_headers) and fs.is_dir('peers' / 'node_modules')
+    benchmark('hosted', record, timeout : 900, depends : [bench_hosted, node_addon],
+      args : [results / 'hosted.json', files('hosted/run'), meson.project_build_root()])
+  endif
+endif
 # `make bench-large`: millions of rows, or long waits. Each has a results file of its own, which `make bench` leaves alone.
 benchmark('replay', record, timeout : 1800, depends : bench_postgres_publish, suite : 'large',
   args : [results / 'replay.json', files('against-postgres'), bench_postgres_publish, 'replay'])
