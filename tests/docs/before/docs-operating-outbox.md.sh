@@ -26,3 +26,19 @@
   done
   trilha worker run --schema billing --destination erp --stdout --once
 } >/dev/null 2>&1
+# An outbox with a refused message, and another behind it.
+{
+  trilha outbox install --schema sales
+  trilha outbox route --schema sales '*' erp
+  for n in 1 2; do
+    id="'019b5469-0000-7000-8000-00000000007$n'"
+    values="'acme', 'order', '7', 'order.placed', '1.0.0', '{\"currency\": \"reais\"}', 'sales', $id"
+    if [ -n "${TRILHA_STORE:-}" ]; then
+      psql -X -q -v ON_ERROR_STOP=1 "$TRILHA_STORE" -c "SELECT * FROM sales.outbox_enqueue($values, message_id => $id)"
+    else
+      sqlite3 trilha.db "INSERT INTO sales_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, message_id)
+        VALUES ($values, $id)"
+    fi
+  done
+  trilha worker run --schema sales --destination erp --once --exec sh -c 'echo unknown ISO code >&2; exit 65'
+} >/dev/null 2>&1
