@@ -3,9 +3,9 @@
  * Poll one descriptor. When it is readable, take a batch of items: publish completions, deliveries and diagnostics.
  * Run each delivery's handler in your own way and acknowledge it later. Trilha's threads never call your code.
  *
- * Every function may be called from any thread. Only trilha_async_open(), trilha_async_close() and
- * trilha_async_advance_in() wait for I/O. Arguments are borrowed for the call. A `token` is a number of your choice
- * that comes back in the items. Set the `size` of each struct that you pass to its sizeof. All ids are below 2^53.
+ * Every function may be called from any thread. Only opening, closing, trilha_async_wait(), trilha_async_call() and
+ * trilha_async_advance_in() block. Arguments are borrowed for the call. A `token` is a number of your choice that comes
+ * back in the items. Set the `size` of each struct that you pass to its sizeof. All ids are below 2^53.
  */
 #ifndef TRILHA_ASYNC_H
 #define TRILHA_ASYNC_H
@@ -43,6 +43,12 @@ typedef struct trilha_async_options {
  * Errors: those of trilha_open(); USAGE (KEYRING_SOURCE) when both a keyring and keys are given; IO (THREAD_FAILED). */
 TRILHA_API trilha_status trilha_async_open(const trilha_options *options, const trilha_async_options *async_options,
                                            trilha_async **ret_async, trilha_error *error) TRILHA_MUST_USE;
+/** Starts the threads for an application that has only outboxes. It opens no database. The options may be NULL.
+ *
+ * Relays and the outbox's jobs work as usual, and trilha_async_handle() returns NULL. Publishing, subscribing,
+ * consuming and the log's jobs fail with USAGE (LOG_NOT_OPEN). Errors: IO (THREAD_FAILED). */
+TRILHA_API trilha_status trilha_async_open_without_log(const trilha_async_options *async_options,
+                                                       trilha_async **ret_async, trilha_error *error) TRILHA_MUST_USE;
 /** Returns the handle, for queries, the registry, dead letters and trilha_set_handler_timeout(). Do not close it.
  *
  * Its calls block as usual. trilha_reprocess() and trilha_redeliver() deliver to asynchronous subscriptions and
@@ -111,6 +117,11 @@ typedef struct trilha_async_item {
  *
  * Now and then it is readable with no item waiting; the next take clears that. */
 TRILHA_API int trilha_async_fd(const trilha_async *async);
+/** Waits until an item can be taken, for a thread that cannot poll the descriptor. A negative time means no limit.
+ *
+ * Returns false when the time has passed. The next take can still be empty, if a delivery was withdrawn. To end a
+ * waiting thread, call trilha_async_shutdown(), and let the thread return when it takes TRILHA_ASYNC_CLOSED. */
+TRILHA_API bool trilha_async_wait(trilha_async *async, int timeout_ms);
 /** Takes up to `max` items (0: all), oldest first, as a list. Returns NULL when none waits.
  *
  * The deliveries of an event come before its publish's completion. Completions come in call order. */
@@ -170,6 +181,9 @@ TRILHA_API bool trilha_async_cancel(trilha_async *async, uint64_t token);
  * queue is over. Errors: INVALID (FIELD_LENGTH), CONFLICT (COLONY_MIXED: the colony has a blocking subscription). */
 TRILHA_API trilha_status trilha_async_subscribe(trilha_async *async, const trilha_subscription *subscription,
                                                 uint64_t token, int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/** A value for trilha_consumer_options.from: TRILHA_FROM_NOW as of the application's start, when from_sequence was the
+ * next number. Unlike TRILHA_FROM_SEQUENCE, it is not audited and never recreates a lost cursor. */
+#define TRILHA_FROM_STARTUP ((trilha_consumer_from)3)
 /** Runs a durable consumer on a thread of its own; `handler`, `batch_handler` and `user` are ignored.
  *
  * It has one delivery at a time. With `batches` a delivery has up to batch_max events, as for a batch_handler.
@@ -227,13 +241,28 @@ TRILHA_API trilha_status trilha_async_begin(trilha_async *async, uint64_t delive
  * Errors: NOT_FOUND (DELIVERY_NOT_FOUND), also when an earlier delivery of its queue is still open. */
 TRILHA_API trilha_status trilha_async_withdraw(trilha_async *async, uint64_t delivery, trilha_error *error);
 
+/** What the failure of an outbox message concerns. */
+typedef enum trilha_async_outcome {
+  /** This message. It uses an attempt, unless a breaker is open. retry_after_ms holds its tenant, as a 429 does. */
+  TRILHA_ASYNC_MESSAGE_FAILED = 0,
+  /** Every tenant, as when a webhook cannot connect. After five in a row, workers send only probes, which use no
+   * attempts. retry_after_ms holds the whole destination at once. */
+  TRILHA_ASYNC_DESTINATION_DOWN = 1,
+  /** Nothing: the handler did not try. It uses no attempt, and no breaker counts it. Only this lane waits, for
+   * retry_after_ms or else for up to the relay's backoff_ms. */
+  TRILHA_ASYNC_GIVEN_BACK = 2
+} trilha_async_outcome;
+
 /** Why a handler failed. Trilha masks payload values in both texts before it stores them. */
 typedef struct trilha_async_failure {
   size_t size;
   trilha_text message;
   trilha_text stack; /**< your language's; may be absent. An outbox keeps none */
-  trilha_text code;  /**< of an outbox message: its error_code; absent: HANDLER_FAILED */
-  bool permanent;    /**< make it a dead letter without further attempts */
+  trilha_text code; /**< of an outbox message: its error_code; absent: HANDLER_FAILED, DESTINATION_DOWN or GIVEN_BACK */
+  bool permanent;   /**< make it a dead letter without further attempts */
+  /* These apply only to an outbox message, and not with `permanent`. */
+  int64_t retry_after_ms; /**< do not send before this time has passed, which is cut to a day; 0: the relay decides */
+  trilha_async_outcome outcome;
 } trilha_async_failure;
 
 /** Reports that a delivery's handler succeeded (`failure` NULL) or failed. Costs no thread switch for a subscription.
@@ -260,8 +289,28 @@ TRILHA_API trilha_status trilha_async_receipt(trilha_async *async, uint64_t deli
 TRILHA_API trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, void *connection,
                                                  trilha_error *error) TRILHA_MUST_USE;
 
-/* --- pages ------------------------------------------------------------------------------------------------------- */
+/* --- jobs -------------------------------------------------------------------------------------------------------- */
 
+/** Receives JSON ahead of a job's result, on the calling thread. Return false to cancel a replay. */
+typedef bool (*trilha_async_part)(void *user, const char *json, size_t size);
+
+/** Runs a job, such as "checkHealth", and returns its result as JSON. Blocks. docs/guide/bindings.md lists the jobs.
+ *
+ * `arguments` is a JSON object; NULL: none. `async` may be NULL for a job that names its own database. `part` may be
+ * NULL. Free `*ret_json` with trilha_free(). Some jobs wait for deliveries, so do not call it on the thread that takes
+ * items. Errors: USAGE (JOB_UNKNOWN, ARGUMENT_INVALID, LOG_NOT_OPEN), INVALID (JSON_SYNTAX), and the job's own. */
+TRILHA_API trilha_status trilha_async_call(trilha_async *async, const char *job, const char *arguments,
+                                           trilha_async_part part, void *user, char **ret_json,
+                                           trilha_error *error) TRILHA_MUST_USE;
+
+/* --- JSON -------------------------------------------------------------------------------------------------------- */
+
+/** Returns {code, message, kind, retriable, sqlstate, payloadErrors}, or NULL when out of memory.
+ *
+ * The payload errors come from `result`, which may be NULL. Free the text with trilha_free(). */
+TRILHA_API char *trilha_error_to_json(const trilha_error *error, const trilha_publish_result *result) TRILHA_MUST_USE;
+/** Returns {level, name, message, fields}, or NULL when out of memory. Free the text with trilha_free(). */
+TRILHA_API char *trilha_diagnostic_to_json(const trilha_diagnostic *diagnostic) TRILHA_MUST_USE;
 /** Writes events, such as a page or a replay, as one JSON array of the objects of trilha_event_to_json().
  *
  * Free `*ret_json` with trilha_free(). `ret_size` may be NULL. */

@@ -19,6 +19,15 @@ trilha_status trilha_async_refuse_closed(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "Trilha is shutting down and accepts no new work");
 }
 
+trilha_status trilha_async_refuse_without_log(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_USAGE, "LOG_NOT_OPEN",
+                          "this call needs the event log, and Trilha was opened without one: open it with the log");
+}
+
+trilha_status trilha_async_check_process(const trilha_async *async, trilha_error *err) {
+  return trilha_async_check(async, true, "", err);
+}
+
 trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), void *user, trilha_error *err) {
   sigset_t all, before;
   sigfillset(&all);
@@ -103,11 +112,14 @@ trilha_status trilha_async_new(const trilha_async_options *options, const trilha
 trilha_status trilha_async_start_threads(trilha_async *async, trilha *handle, const trilha_reprocessor *parts,
                                          trilha_service *service, trilha_error *err) {
   async->handle = handle;
-  async->parts = *parts;
   async->service = service;
-  trilha_bus_defer(parts->bus, &trilha_async_subscribers, async);
+  if (handle != NULL) {
+    async->parts = *parts;
+    trilha_bus_defer(parts->bus, &trilha_async_subscribers, async);
+  }
   trilha_status status = trilha_async_spawn(&async->supervisor, trilha_async_supervise, async, err);
   async->has_supervisor = status == TRILHA_OK;
+  if (handle == NULL) return status;
   if (status == TRILHA_OK) status = trilha_async_spawn(&async->recorder, trilha_async_record, async, err);
   async->has_recorder = status == TRILHA_OK;
   for (size_t i = 0; i < TRILHA_ASYNC_WRITERS && status == TRILHA_OK; i++) {
@@ -173,7 +185,8 @@ int trilha_async_fd(const trilha_async *async) {
 trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts, trilha_error *error) {
   const trilha_status status = trilha_async_check(async, ret_counts != NULL, "ret_counts", error);
   if (status != TRILHA_OK) return status;
-  const trilha_sequence_range lost = trilha_store_lost_events(async->parts.store);
+  const trilha_sequence_range lost =
+      async->handle == NULL ? (trilha_sequence_range){0} : trilha_store_lost_events(async->parts.store);
   pthread_mutex_lock(&async->mutex);
   trilha_async_counts counts = {.publishes = async->publishes.count,
                                 .publish_bytes = async->publishes.bytes,

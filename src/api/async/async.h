@@ -19,9 +19,12 @@ enum {
 /* `sink` is used unless the options ask for diagnostics as items. */
 trilha_status trilha_async_new(const trilha_async_options *options, const trilha_diagnostics *sink,
                                trilha_async **ret_async, trilha_error *err) TRILHA_MUST_USE;
-/* Borrows the handle and its parts until trilha_async_stop_threads(). */
+/* Borrows the handle and its parts until trilha_async_stop_threads(). Without an event log, all three are NULL. */
 trilha_status trilha_async_start_threads(trilha_async *async, trilha *handle, const trilha_reprocessor *parts,
                                          trilha_service *service, trilha_error *err) TRILHA_MUST_USE;
+/* USAGE unless `async` was opened in this process. */
+trilha_status trilha_async_check_process(const trilha_async *async, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_async_refuse_without_log(trilha_error *err);
 /* Cancels all work and joins the threads, also after a failed start. */
 void trilha_async_stop_threads(trilha_async *async);
 void trilha_async_free(trilha_async *take_async);

@@ -111,6 +111,8 @@ struct trilha_async_delivery {
   trilha_async_ending ending;
   trilha_buffer message, stack;
   bool permanent;
+  trilha_async_outcome outcome;
+  int64_t retry_after_ms;
   char code[TRILHA_ERROR_CODE_MAX];
   trilha_async_delivery *failed; /* of the last delivery of an event: the queue's `failed` */
 
@@ -162,7 +164,7 @@ typedef struct trilha_async_publish_queue {
 struct trilha_async {
   trilha_async_options options;
   trilha_diagnostics sink;
-  trilha *handle;
+  trilha *handle; /* NULL: there is no event log, and so no parts, service, recorder or writers */
   trilha_reprocessor parts;
   trilha_service *service;
   pid_t opened_by;
@@ -221,6 +223,13 @@ static inline trilha_status trilha_async_check(const trilha_async *async, bool a
   if (async->unforked != NULL ? *async->unforked : async->opened_by == getpid()) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FORKED",
                           "this handle was opened before fork(); open a new one in the child process");
+}
+
+/* The same for a call that needs the event log. */
+static inline trilha_status trilha_async_check_log(const trilha_async *async, bool arguments, const char *what,
+                                                   trilha_error *err) {
+  const trilha_status status = trilha_async_check(async, arguments, what, err);
+  return status == TRILHA_OK && async->handle == NULL ? trilha_async_refuse_without_log(err) : status;
 }
 
 trilha_status trilha_async_refuse_closed(trilha_error *err);

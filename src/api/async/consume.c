@@ -198,7 +198,7 @@ trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_op
 trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consumer_options *options,
                                         const trilha_handler_options *more, bool batches, uint64_t token,
                                         int64_t *ret_id, trilha_error *error) {
-  trilha_status status = trilha_async_check(async, options != NULL, "the options", error);
+  trilha_status status = trilha_async_check_log(async, options != NULL, "the options", error);
   if (status != TRILHA_OK) return status;
   trilha_async_task *task = trilha_async_task_new(async, token);
   if (task == NULL) return trilha_error_no_memory(error);
@@ -215,7 +215,7 @@ trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consum
 }
 
 trilha_status trilha_async_forward(trilha_async *async, uint64_t token, int64_t *ret_id, trilha_error *error) {
-  trilha_status status = trilha_async_check(async, true, "nothing", error);
+  trilha_status status = trilha_async_check_log(async, true, "nothing", error);
   if (status != TRILHA_OK) return status;
   trilha_async_task *task = trilha_async_task_new(async, token);
   if (task == NULL) return trilha_error_no_memory(error);

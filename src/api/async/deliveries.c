@@ -358,13 +358,15 @@ static trilha_text cut(trilha_text text, size_t max) {
 }
 
 static void keep_failure(trilha_async_delivery *d, const trilha_async_failure *failure) {
-  const trilha_text code =
-      failure->code.size == 0 ? TRILHA_TEXT("HANDLER_FAILED") : cut(failure->code, sizeof d->code - 1);
+  const trilha_text code = cut(failure->code, sizeof d->code - 1);
   trilha_buffer_add_text(&d->message, failure->message.size == 0 ? TRILHA_TEXT("the handler failed without a message")
                                                                  : cut(failure->message, TRILHA_FAILURE_STACK_MAX));
   if (failure->stack.size != 0) trilha_buffer_add_text(&d->stack, cut(failure->stack, TRILHA_FAILURE_STACK_MAX));
-  memcpy(d->code, code.data, code.size);
+  if (code.size != 0) memcpy(d->code, code.data, code.size);
   d->permanent = failure->permanent;
+  if (d->permanent) return;
+  d->outcome = failure->outcome;
+  d->retry_after_ms = failure->retry_after_ms;
 }
 
 static void count_late_result(trilha_async *async, uint64_t id) {
@@ -380,6 +382,8 @@ trilha_status trilha_async_ack(trilha_async *async, uint64_t delivery, const tri
   trilha_async_ended ended = {0};
   trilha_status status = trilha_async_check(async, true, "", error);
   if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, failure, "trilha_async_failure", error);
+  if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_GIVEN_BACK)
+    status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "outcome must be a trilha_async_outcome");
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);
   trilha_async_delivery *d = trilha_async_find(async, delivery);

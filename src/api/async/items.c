@@ -32,6 +32,21 @@ void trilha_async_unlock_and_wake(trilha_async *async) {
   if (signals) trilha_os_wake(&async->waker);
 }
 
+bool trilha_async_wait(trilha_async *async, int timeout_ms) {
+  if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return false;
+  const int64_t end_ns = trilha_clock_monotonic_ns() + (int64_t)timeout_ms * 1000000;
+  for (;;) {
+    pthread_mutex_lock(&async->mutex);
+    const bool ready = async->first != NULL;
+    if (!ready) trilha_os_waker_clear(&async->waker); /* a signal may arrive after its items were taken */
+    pthread_mutex_unlock(&async->mutex);
+    const int64_t left_ms = (end_ns - trilha_clock_monotonic_ns() + 999999) / 1000000;
+    if (ready || (timeout_ms >= 0 && left_ms <= 0)) return ready;
+    struct pollfd readable = {.fd = async->waker.fd, .events = POLLIN};
+    (void)poll(&readable, 1, timeout_ms < 0 ? -1 : (int)left_ms);
+  }
+}
+
 /* Locked. False: the caller must not see this node. */
 static bool note_taken(trilha_async *async, const trilha_async_node *node) {
   async->items--;

@@ -81,7 +81,7 @@ static void inherit(trilha_publication *p, const trilha_async_parent *parent) {
 trilha_status trilha_async_publish(trilha_async *async, const trilha_publication *publication,
                                    const trilha_async_parent *parent, uint64_t token, trilha_error *error) {
   trilha_async_parent own;
-  trilha_status status = trilha_async_check(async, publication != NULL, "the publication", error);
+  trilha_status status = trilha_async_check_log(async, publication != NULL, "the publication", error);
   if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, parent, "trilha_async_parent", error);
   if (status != TRILHA_OK) return status;
   const unsigned depth = parent == NULL ? 0 : own.depth + (own.depth <= TRILHA_NESTED_PUBLISH_MAX);

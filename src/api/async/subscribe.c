@@ -119,7 +119,7 @@ trilha_status trilha_async_subscribe_with(trilha_async *async, const trilha_subs
                                           const trilha_handler_options *more, uint64_t token, int64_t *ret_id,
                                           trilha_error *error) {
   trilha_retry_policy policy;
-  trilha_status status = trilha_async_check(async, subscription != NULL, "the subscription", error);
+  trilha_status status = trilha_async_check_log(async, subscription != NULL, "the subscription", error);
   if (status == TRILHA_OK) status = trilha_retry_policy_read(more, &policy, error);
   if (status == TRILHA_OK) status = check_subscription(async, subscription, error);
   if (status != TRILHA_OK) return status;

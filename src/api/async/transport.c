@@ -3,6 +3,7 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
+#include "relay/sending.h"
 
 enum { ASK_AGAIN_MS = 20 };
 
@@ -34,24 +35,47 @@ static trilha_async_content *copy_envelope(const trilha_envelope *envelope) {
 }
 
 static bool is_code(const char *code) {
-  return code[strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_")] == '\0';
+  return code[0] != '\0' &&
+         code[strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_")] == '\0';
 }
 
 /* The lane keeps the text and operators read it, so every word of the payload is masked. */
 static void describe_failure(const trilha_async_delivery *d, trilha_send_result *result) {
+  static const char *const default_codes[] = {[TRILHA_ASYNC_MESSAGE_FAILED] = "HANDLER_FAILED",
+                                              [TRILHA_ASYNC_DESTINATION_DOWN] = "DESTINATION_DOWN",
+                                              [TRILHA_ASYNC_GIVEN_BACK] = "GIVEN_BACK"};
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_masked_words *words = NULL;
   if (trilha_masked_words_new(d->content->envelope->payload, (trilha_text){0}, &words, NULL) == TRILHA_OK)
     trilha_scrub(&text, trilha_buffer_text(&d->message), words, TRILHA_ERROR_TEXT_MAX - 1);
   trilha_masked_words_free(words);
+  const trilha_status transient = d->retry_after_ms > 0 ? TRILHA_UNAVAILABLE : TRILHA_IO;
+  result->retry_after_ms = d->retry_after_ms;
   result->status =
-      trilha_error_set(&result->error, d->permanent ? TRILHA_CONFLICT : TRILHA_IO,
-                       is_code(d->code) ? d->code : "HANDLER_FAILED", "%s", trilha_buffer_text(&text).data);
+      trilha_error_set(&result->error, d->permanent ? TRILHA_CONFLICT : transient,
+                       is_code(d->code) ? d->code : default_codes[d->outcome], "%s", trilha_buffer_text(&text).data);
+}
+
+static void set_scope(const trilha_async_delivery *d) {
+  switch (d->outcome) {
+    case TRILHA_ASYNC_MESSAGE_FAILED:
+      trilha_sending_hold_only_tenant(d->sending);
+      break;
+    case TRILHA_ASYNC_DESTINATION_DOWN:
+      trilha_sending_set_unreachable(d->sending);
+      break;
+    case TRILHA_ASYNC_GIVEN_BACK:
+      trilha_sending_defer(d->sending, 0);
+      break;
+  }
 }
 
 static void finish(trilha_async *async, trilha_async_delivery *d) {
   trilha_send_result result = {.held = d->ending == TRILHA_ASYNC_CANCELLED};
-  if (d->ending == TRILHA_ASYNC_FAILED) describe_failure(d, &result);
+  if (d->ending == TRILHA_ASYNC_FAILED) {
+    describe_failure(d, &result);
+    set_scope(d);
+  }
   if (d->ending == TRILHA_ASYNC_TIMED_OUT) result.status = trilha_bus_timed_out(d->timeout_ms, &result.error);
   if (result.held)
     result.status = trilha_error_set(&result.error, TRILHA_CANCELLED, "ASYNC_CLOSED",

@@ -39,6 +39,11 @@ rooms_of_library = [
   lib_otlp,
   lib_store_postgres,
   lib_store_sqlite,
+  lib_yaml,
+  lib_view,
+  lib_doctor,
+  lib_typefile,
+  lib_jobs,
 ]
 
 libs_trilha = both_libraries('trilha',

@@ -16,10 +16,6 @@
 #define TRILHA_CONSUMER_LEASE_LEAST_MS 1000
 #define TRILHA_CONSUMER_PAGE_BYTES_MAX ((size_t)4 << 20) /* memory of one page, one event more */
 
-/* For the Node addon: TRILHA_FROM_NOW as of an earlier moment, when from_sequence was the next number. It is no choice
- * of an operator, so it is not audited and never recreates a lost cursor. */
-#define TRILHA_FROM_STARTUP ((trilha_consumer_from)3)
-
 trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilha_deadletter *deadletter,
                                      const trilha_diagnostics *diagnostics, const trilha_consumer_options *options,
                                      trilha_consumer **ret_consumer, trilha_error *err) TRILHA_MUST_USE;

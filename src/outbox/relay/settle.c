@@ -64,7 +64,8 @@ void trilha_relay_defer(trilha_sending *lane) {
   (void)!trilha_random_bytes(&random, sizeof random);
   lane->outcome.spared = true;
   lane->outcome.dead = false;
-  lane->outcome.delay_ms = (int64_t)(1 + half + random % (half + 1));
+  const int64_t asked_ms = trilha_relay_asked_pause_ms(lane);
+  lane->outcome.delay_ms = asked_ms > 0 ? asked_ms : (int64_t)(1 + half + random % (half + 1));
 }
 
 /* --- counting ------------------------------------------------------------------------------------------------ */

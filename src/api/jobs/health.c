@@ -1,0 +1,52 @@
+/* jobs/health: the doctor's quick checks of the log, of an outbox, or of the database server of either. */
+#include "doctor/picture.h"
+#include "jobs/jobs_internal.h"
+
+static void check_outbox(const trilha_doctor_options *options, const trilha_doctor_outbox *where) {
+  const trilha_outbox_options opening = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
+  trilha_outbox *outbox = NULL;
+  trilha_error error = {0};
+  error.status = trilha_outbox_open(&opening, &outbox, &error);
+  trilha_doctor_run_outbox(options, where, outbox, &error);
+  trilha_outbox_close(outbox);
+}
+
+/* Health endpoints are often public, so the findings have no cause. A probe must not wait for Kafka either. */
+static trilha_status check_health(trilha_job *job, trilha_error *error) {
+  const trilha_finding_style style = {.causes = TRILHA_CAUSES_NONE, .without_actions = true};
+  const char *url = trilha_job_string(job, "url");
+  const bool of_server = trilha_job_flag(job, "server");
+  trilha_picture picture = {0};
+  const trilha_doctor_options options = {.store_url = !of_server    ? NULL
+                                                      : url != NULL ? url
+                                                                    : job->caller.store_url,
+                                         .log = job->handle,
+                                         .without_outboxes = true,
+                                         .without_databases = true,
+                                         .without_brokers = true,
+                                         .old_transaction_s = -1,
+                                         .quick = true,
+                                         .visit = trilha_picture_add,
+                                         .user = &picture};
+  const char *schema = trilha_job_string(job, "schema");
+  const trilha_doctor_outbox where = {.name = schema == NULL ? "default" : schema, .url = url, .schema = schema};
+  const trilha_status status = trilha_error_copy(error, &job->invalid);
+  if (status != TRILHA_OK) return status;
+  if (url == NULL && schema != NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "schema needs url");
+  if (url == NULL && job->handle == NULL) return trilha_async_refuse_without_log(error);
+  if (of_server)
+    trilha_doctor_run_database(&options, where.url == NULL ? NULL : &where);
+  else if (where.url != NULL)
+    check_outbox(&options, &where);
+  else
+    trilha_doctor_run(&options);
+  TRILHA_VIEW_OBJECT(&job->out, trilha_picture_view, &picture, style);
+  trilha_picture_done(&picture);
+  return TRILHA_OK;
+}
+
+const trilha_job_kind trilha_health_jobs[] = {
+    {"checkHealth", check_health, .arguments = "url schema server", .without_log = true},
+    {0},
+};

@@ -1,0 +1,20 @@
+/* jobs: the named calls behind trilha_async_call(), which take and return JSON. Module header.
+ *
+ * Names, arguments and results are a public interface: docs/guide/bindings.md lists them. */
+#ifndef TRILHA_JOBS_JOBS_H
+#define TRILHA_JOBS_JOBS_H
+
+#include "trilha/async.h"
+
+/* Every member may be NULL. */
+typedef struct trilha_job_caller {
+  trilha_async *async;
+  const char *store_url; /* of its log */
+  trilha_async_part part;
+  void *user;
+} trilha_job_caller;
+
+trilha_status trilha_jobs_run(const trilha_job_caller *caller, const char *name, const char *arguments, char **ret_json,
+                              trilha_error *err) TRILHA_MUST_USE;
+
+#endif

@@ -1,0 +1,58 @@
+/* jobs: a running job, and its arguments. Private header. */
+#ifndef TRILHA_JOBS_JOBS_INTERNAL_H
+#define TRILHA_JOBS_JOBS_INTERNAL_H
+
+#include "async/async.h"
+#include "base/error.h"
+#include "jobs/jobs.h"
+#include "view/object.h"
+
+typedef struct trilha_job {
+  trilha_job_caller caller;
+  trilha *handle;
+  trilha_arena arena;
+  struct trilha_job_argument *arguments;
+  size_t argument_count;
+  trilha_error invalid; /* the first failure of a getter: check it once, after reading all arguments */
+  trilha_buffer out;    /* the result; empty: null */
+} trilha_job;
+
+typedef struct trilha_job_kind {
+  const char *name;
+  trilha_status (*run)(trilha_job *job, trilha_error *error);
+  const char *arguments; /* their names, between blanks; NULL: it takes a record, and ignores what it does not need */
+  bool without_log;
+} trilha_job_kind;
+
+/* Each ends with a zero item. */
+extern const trilha_job_kind trilha_consumer_jobs[], trilha_dead_letter_jobs[], trilha_event_jobs[],
+    trilha_health_jobs[], trilha_outbox_jobs[], trilha_setup_jobs[], trilha_subject_jobs[];
+
+/* Sends `job->out` ahead of the result, and empties it. */
+trilha_status trilha_job_send_part(trilha_job *job, trilha_error *err);
+
+/* --- arguments.c: a missing or null argument is absent, 0 or false. Texts are terminated. --- */
+
+/* Release with trilha_job_arguments_done(), also after a failure. */
+trilha_status trilha_job_arguments_read(trilha_job *job, const trilha_job_kind *kind, const char *json,
+                                        trilha_error *err) TRILHA_MUST_USE;
+void trilha_job_arguments_done(trilha_job *job);
+/* Cannot fail. */
+trilha_text trilha_job_text(const trilha_job *job, const char *name);
+const trilha_text *trilha_job_list(const trilha_job *job, const char *name, size_t *ret_count);
+/* A list of arrays of `width` texts each, as one list. */
+const trilha_text *trilha_job_tuples(trilha_job *job, const char *name, size_t width, size_t *ret_count);
+/* Refuses U+0000. */
+const char *trilha_job_string(trilha_job *job, const char *name);
+/* These refuse a negative number. */
+int64_t trilha_job_integer(trilha_job *job, const char *name);
+unsigned trilha_job_unsigned(trilha_job *job, const char *name);
+bool trilha_job_flag(trilha_job *job, const char *name);
+
+/* --- json.c --- */
+
+/* `result` may be NULL. */
+void trilha_job_write_error(trilha_buffer *out, const trilha_error *error, const trilha_publish_result *result);
+void trilha_job_write_diagnostic(trilha_buffer *out, const trilha_diagnostic *diagnostic);
+
+#endif

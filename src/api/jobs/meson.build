@@ -1,0 +1,4 @@
+jobs_modules = [dep_base, dep_json, dep_async, dep_view, dep_doctor, dep_typefile]
+lib_jobs = static_library('trilha_jobs',
+  files('arguments.c', 'consumer.c', 'dead_letter.c', 'event.c', 'health.c', 'jobs.c', 'json.c', 'outbox.c', 'setup.c', 'subject.c'),
+  include_directories : [include_public, include_modules], dependencies : jobs_modules)

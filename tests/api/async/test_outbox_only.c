@@ -1,0 +1,203 @@
+/* tests/api/async/outbox_only: a relay without an event log, its handlers' outcomes, and the outbox's jobs. */
+#include <stdio.h>
+
+#include "async/loop.h"
+#include "trilha/breaker.h"
+#include "trilha/postgres.h"
+#include "trilha/sqlite.h"
+
+enum { HOUR_MS = 3600000 };
+
+/* Runs a job on the outbox, and checks that its result contains `expected`. */
+static void expect_job(const loop *l, const char *job, const char *more, const char *expected) {
+  char arguments[1024], *json = NULL;
+  (void)snprintf(arguments, sizeof arguments, "{\"url\":\"%s\",\"schema\":\"shop\"%s}", l->f->url, more);
+  CHECKED(trilha_async_call(l->async, job, arguments, NULL, NULL, &json, error));
+  if (strstr(json, expected) == NULL) fail_msg("%s returned %s", job, json);
+  trilha_free(json);
+}
+
+static void enqueue(loop *l, const char *tenant, const char *key) {
+  const trilha_message m = {.tenant_id = trilha_text_of(tenant),
+                            .aggregate_type = TRILHA_TEXT("order"),
+                            .aggregate_key = trilha_text_of(key),
+                            .message_type = TRILHA_TEXT("order.placed"),
+                            .version = TRILHA_TEXT("1.0.0"),
+                            .payload = TRILHA_TEXT("{}"),
+                            .origin = TRILHA_TEXT("shop"),
+                            .correlation_id = TRILHA_TEXT("a8767a61-82e6-4978-b826-563ee88b6727")};
+  trilha_enqueued enqueued;
+  loop_sql(l, "BEGIN");
+  CHECKED(l->f->is_postgres ? trilha_outbox_enqueue_postgres(l->connection, "shop", &m, &enqueued, error)
+                            : trilha_outbox_enqueue_sqlite(l->connection, "shop", &m, &enqueued, error));
+  loop_sql(l, "COMMIT");
+}
+
+/* The outbox has one message, of the tenant "a" and the aggregate "1". */
+static trilha_relay *start(loop *l, unsigned attempts_max) {
+  trilha_transport transport = {.destination = TRILHA_TEXT("mail"), .guarantee = TRILHA_GUARANTEE_DURABLE};
+  const trilha_relay_options options = {.outbox = {.url = l->f->url, .schema = "shop"},
+                                        .transports = &transport,
+                                        .transport_count = 1,
+                                        .timeout_ms = PATIENCE_MS,
+                                        .lease_ms = 2 * PATIENCE_MS,
+                                        .backoff_ms = 1,
+                                        .backoff_max_ms = 1,
+                                        .attempts_max = attempts_max};
+  trilha_relay *relay = NULL;
+  expect_job(l, "installOutbox", ",\"routes\":[[\"*\",\"mail\"]]", "null");
+  enqueue(l, "a", "1");
+  CHECKED(trilha_async_open_without_log(NULL, &l->async, error));
+  CHECKED(trilha_async_transport(l->async, 8, &transport, error));
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  CHECKED(trilha_async_relay(l->async, relay, 9, NULL, error));
+  return relay;
+}
+
+static void stop(loop *l, trilha_relay *take_relay) {
+  trilha_async_shutdown(l->async, 0);
+  assert_null(loop_next(l, TRILHA_ASYNC_ENDED)->error);
+  trilha_relay_free(take_relay);
+}
+
+static trilha_relay_counts counts_of(const trilha_relay *relay) {
+  trilha_relay_counts counts;
+  trilha_relay_counted(relay, &counts);
+  return counts;
+}
+
+/* Returns the delivery's attempt, once its failure is stored. */
+static int64_t fail_next(loop *l, const trilha_relay *relay, trilha_async_failure failure) {
+  const trilha_async_item *d = loop_next(l, TRILHA_ASYNC_DELIVERY);
+  const int64_t before = counts_of(relay).failed;
+  failure.size = sizeof failure;
+  CHECKED(trilha_async_ack(l->async, d->delivery, &failure, error));
+  WAIT_UNTIL(counts_of(relay).failed > before);
+  return d->attempt;
+}
+
+static void accept_next(loop *l, const char *tenant, const char *key) {
+  const trilha_async_item *d = loop_next(l, TRILHA_ASYNC_DELIVERY);
+  assert_string_equal(d->envelope->tenant_id.data, tenant);
+  assert_string_equal(d->envelope->aggregate_key.data, key);
+  loop_ack(l, d);
+}
+
+static trilha_status keep_breaker(void *user, const trilha_outbox_breaker *breaker) {
+  *(trilha_outbox_breaker *)user = *breaker;
+  return TRILHA_OK;
+}
+
+/* Of its texts, only the sizes are valid. */
+static trilha_outbox_breaker breaker_of(const loop *l) {
+  const trilha_outbox_options options = {.url = l->f->url, .schema = "shop"};
+  trilha_outbox_breaker breaker = {0};
+  trilha_outbox *outbox = NULL;
+  CHECKED(trilha_outbox_open(&options, &outbox, error));
+  CHECKED(trilha_outbox_breakers(outbox, keep_breaker, &breaker, error));
+  trilha_outbox_close(outbox);
+  return breaker;
+}
+
+static void the_calls_of_the_log_are_refused(void **state) {
+  loop *l = *state;
+  char *json = NULL;
+  CHECKED(trilha_async_open_without_log(NULL, &l->async, error));
+  assert_null(trilha_async_handle(l->async));
+  REFUSED(loop_try(l, "teste.a", 1, NULL, error), "LOG_NOT_OPEN");
+  REFUSED(trilha_async_subscribe(l->async, &(trilha_subscription){0}, 1, NULL, error), "LOG_NOT_OPEN");
+  REFUSED(trilha_async_consume(l->async, &(trilha_consumer_options){0}, false, 1, NULL, error), "LOG_NOT_OPEN");
+  REFUSED(trilha_async_forward(l->async, 1, NULL, error), "LOG_NOT_OPEN");
+  REFUSED(trilha_async_call(l->async, "lastSequence", NULL, NULL, NULL, &json, error), "LOG_NOT_OPEN");
+  REFUSED(trilha_async_call(l->async, "checkHealth", NULL, NULL, NULL, &json, error), "LOG_NOT_OPEN");
+  assert_int_equal(loop_counts(l).items, 0);
+}
+
+static void a_wait_ends_with_an_item_or_with_its_time(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 0);
+  assert_true(trilha_async_wait(l->async, -1) && trilha_async_wait(l->async, 0));
+  accept_next(l, "a", "1");
+  const trilha_deadline end = trilha_deadline_in_ms(30);
+  assert_false(trilha_async_wait(l->async, 0) || trilha_async_wait(l->async, 30));
+  assert_true(trilha_deadline_passed(end));
+  trilha_async_shutdown(l->async, 0);
+  assert_true(trilha_async_wait(l->async, PATIENCE_MS));
+  stop(l, relay);
+}
+
+static void a_message_that_is_given_back_uses_no_attempt_and_delays_only_its_lane(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 1);
+  trilha_async_failure failure = {.outcome = TRILHA_ASYNC_GIVEN_BACK};
+  for (int i = 0; i < 7; i++) assert_int_equal(fail_next(l, relay, failure), 1);
+  failure.retry_after_ms = HOUR_MS;
+  fail_next(l, relay, failure);
+  assert_int_equal(breaker_of(l).failures, 0);
+  enqueue(l, "a", "2");
+  accept_next(l, "a", "2");
+  assert_int_equal(counts_of(relay).dead, 0);
+  stop(l, relay);
+}
+
+static void a_destination_that_is_down_kills_no_message(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 6);
+  for (int i = 0; i < 10; i++) fail_next(l, relay, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN});
+  assert_true(breaker_of(l).open);
+  accept_next(l, "a", "1");
+  WAIT_UNTIL(!breaker_of(l).open);
+  assert_int_equal(counts_of(relay).dead, 0);
+  stop(l, relay);
+}
+
+static void retry_after_holds_only_the_tenant(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 1);
+  fail_next(l, relay, (trilha_async_failure){.retry_after_ms = HOUR_MS});
+  enqueue(l, "a", "2");
+  for (int i = 0; i < 3; i++) {
+    enqueue(l, "b", "3");
+    accept_next(l, "b", "3");
+  }
+  assert_int_equal(counts_of(relay).dead, 0);
+  stop(l, relay);
+}
+
+static void retry_after_of_a_destination_that_is_down_holds_every_tenant(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 1);
+  fail_next(l, relay, (trilha_async_failure){.outcome = TRILHA_ASYNC_DESTINATION_DOWN, .retry_after_ms = HOUR_MS});
+  enqueue(l, "b", "2");
+  trilha_relay_wake(relay);
+  assert_false(trilha_async_wait(l->async, 300));
+  assert_true(breaker_of(l).open && breaker_of(l).retry_at.size > 0);
+  assert_int_equal(counts_of(relay).dead, 0);
+  stop(l, relay);
+}
+
+static void health_reports_a_permanent_failure_whatever_its_outcome(void **state) {
+  loop *l = *state;
+  trilha_relay *relay = start(l, 0);
+  const trilha_async_failure unknown = {.size = sizeof unknown, .outcome = (trilha_async_outcome)3};
+  REFUSED(trilha_async_ack(l->async, 1, &unknown, error), "ARGUMENT_INVALID");
+  fail_next(l, relay, (trilha_async_failure){.permanent = true, .outcome = TRILHA_ASYNC_GIVEN_BACK});
+  expect_job(l, "checkHealth", "", "\"kind\":\"lanes_dead\"");
+  expect_job(l, "checkHealth", ",\"server\":true", "\"findings\":[");
+  expect_job(l, "listDeadMessages", ",\"limit\":1", "HANDLER_FAILED");
+  stop(l, relay);
+}
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      LOOP_TEST(the_calls_of_the_log_are_refused),
+      LOOP_TEST(a_wait_ends_with_an_item_or_with_its_time),
+      LOOP_TEST(a_message_that_is_given_back_uses_no_attempt_and_delays_only_its_lane),
+      LOOP_TEST(a_destination_that_is_down_kills_no_message),
+      LOOP_TEST(retry_after_holds_only_the_tenant),
+      LOOP_TEST(retry_after_of_a_destination_that_is_down_holds_every_tenant),
+      LOOP_TEST(health_reports_a_permanent_failure_whatever_its_outcome),
+  };
+  return cmocka_run_group_tests_name("async-outbox_only", tests, NULL, NULL);
+}
