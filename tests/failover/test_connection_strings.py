@@ -55,6 +55,56 @@ def test_the_strings_of_other_clients_and_env_files_work():
             assert "plpgsql" in folder.run(*words, "--print-sql", TRILHA_STORE=pairs).out
 
 
+def npgsql_string(database: Database) -> str:
+    u = urllib.parse.urlsplit(database.url)
+    return f"Host={u.hostname};Port={u.port};Database={database.name};Username={u.username};Password={u.password}"
+
+
+def test_every_keyword_of_npgsql_is_accepted_in_any_position() -> None:
+    keywords = (
+        "Passfile=/absent;Application Name='a;b';Enlist=false;Search Path=a,b;Client Encoding=LATIN1;Encoding=windows-1252;Timezone=America/Sao_Paulo;"
+        "SSL Mode=Prefer;SSL Negotiation=Postgres;GSS Encryption Mode=Disable;SSL Certificate=;SSL Key=;SSL Password=;Root Certificate=;"
+        "Trust Server Certificate=True;Check Certificate Revocation=False;Integrated Security=false;Kerberos Service Name=postgres;Include Realm=True;"
+        "Persist Security Info=True;Log Parameters=True;Include Error Detail=True;Include Failed Batched Command=True;Channel Binding=Prefer;Require Auth=;"
+        "Pooling=True;Minimum Pool Size=1;Maximum Pool Size=9;Connection Idle Lifetime=9;Connection Pruning Interval=9;Connection Lifetime=9;Timeout=60;"
+        "Command Timeout=9;Internal Command Timeout=-1;Cancellation Timeout=9;Target Session Attributes=PreferPrimary;Load Balance Hosts=True;"
+        "Host Recheck Seconds=9;Keepalive=9;TCP Keepalive=True;TCP Keepalive Time=9;TCP Keepalive Interval=9;Read Buffer Size=8192;Write Buffer Size=8192;"
+        "Socket Receive Buffer Size=9;Socket Send Buffer Size=9;Max Auto Prepare=9;Auto Prepare Min Usages=9;No Reset On Close=True;"
+        "Load Table Composites=True;Options=-c work_mem=8MB;Array Nullability Mode=Never;Multiplexing=False;Write Coalescing Buffer Threshold Bytes=9;"
+        "Server Compatibility Mode=NoTypeLoading;EF Template Database=t;EF Admin Database=a")
+    with Database() as database, PostgresStore(database.url), Folder() as folder:
+        text = npgsql_string(database)
+        firsts = (keywords, "Options=-c work_mem=8MB", 'Options="-c work_mem=8MB"', "Password=YQ==", "Password='it''s;' ", "GssEncryptionMode=Prefer")
+        expect_working(folder, *(f"{first};{text}" for first in firsts), "ConnectionStrings__Default=" + text, text.replace(";", " ;\r\n  "))
+
+
+def test_a_security_keyword_of_npgsql_is_never_ignored() -> None:
+    """The test server has neither TLS nor Kerberos, and asks for SCRAM."""
+    with Database() as database, PostgresStore(database.url), Folder() as folder:
+        for keyword, named in (("GSS Encryption Mode=Require", "GSSAPI"), ("Channel Binding=Require", "channel binding"), ("Require Auth=GSS", "require"),
+                               ("SSL Negotiation=Direct", "sslnegotiation"), ("Check Certificate Revocation=true", "sslcrl=FILE"),
+                               ("SSL Certificate=client.PFX", "PEM"), ("Username=;Include Realm=true", "NAME@REALM"),
+                               ("GSS Encryption Mode=Always", "gssencmode must be")):
+            outcome = folder.run("events", "list", TRILHA_STORE=f"{npgsql_string(database)};{keyword}")
+            assert outcome.status in (2, 4) and named in " ".join(outcome.err.split()), (keyword, outcome)
+
+
+def test_the_strings_of_microsoft_data_sqlite_name_their_file_or_are_refused() -> None:
+    with Folder() as folder:
+        for text in ("Data Source=app.db", 'Data Source="ação; 100%.db"'):
+            assert folder.run("init", TRILHA_STORE=text).status == 0
+        expect_working(folder, "DataSource=app.db;Cache=Shared", "filename = ./app.db ;", f"Mode=ReadWrite;Data Source='{folder.path}/app.db'",
+                       "Data Source=app.db;Foreign Keys=True;Recursive Triggers=False;Default Timeout=5;Pooling=False;Password=;Mode=ReadWriteCreate",
+                       "DataSource=file:app.db?cache=shared;Command Timeout=5", "Data Source=|DataDirectory|app.db", '"Data Source=app.db"\r\n',
+                       "ConnectionStrings__Default=Data Source=app.db", "Data Source=other.db;Filename=app.db")
+        for text, named in (("new.db;Password=S3CR;RET9=x", "encrypted"), ("new.db;Mode=Memory", "Mode must be"), ("app.db;Mode=ReadOnly", "Mode must be"),
+                            (":memory:", "in-memory"), ("file::memory:?cache=shared", "in-memory"), ("", "names no file"), ("new.db;Vfs=unix-none", "'Vfs'"),
+                            ("new.db;Mode=ReadWrite", "forbids creating"), ("server;Initial Catalog=shop;Password=S3CRET9", "'Initial Catalog'")):
+            outcome = folder.run("init", TRILHA_STORE="Data Source=" + text)
+            assert outcome.status != 0 and named in " ".join(outcome.err.split()) and "S3CR" not in outcome.err and "RET9" not in outcome.err, (text, outcome)
+        assert sorted(path.name for path in folder.path.glob("*.db")) == ["app.db", "ação; 100%.db"]
+
+
 def test_a_password_may_hold_unescaped_characters():
     with Database() as database, PostgresStore(database.url), Folder() as folder:
         u = urllib.parse.urlsplit(database.url)

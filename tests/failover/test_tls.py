@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import urllib.parse
 
-from test_connection_strings import Database, Folder, PostgresStore, login, postgres, program, tap, wait_until
+from test_connection_strings import Database, Folder, PostgresStore, login, npgsql_string, postgres, program, tap, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -69,11 +69,23 @@ def test_the_systems_libpq_verifies_against_the_systems_certificates():
     check_verification()
 
 
-def test_libpq_18_does_the_same():
+def libpq_18() -> str:
     found = subprocess.run([ROOT / "tools/install-postgres", "18", "--find"], capture_output=True, text=True, check=False)
     if found.returncode != 0:
         tap.skip("PostgreSQL 18 is not installed: run tools/install-postgres 18")
-    check_verification(LD_LIBRARY_PATH=str(pathlib.Path(found.stdout.strip(), "../lib").resolve(strict=True)))
+    return str(pathlib.Path(found.stdout.strip(), "../lib").resolve(strict=True))
+
+
+def test_libpq_18_does_the_same():
+    check_verification(LD_LIBRARY_PATH=libpq_18())
+
+
+def test_libpq_18_enforces_the_newer_keywords_of_npgsql() -> None:
+    with tls_server() as (database, _), Folder() as folder:
+        for keywords, status in (("Require Auth=MD5, ScramSHA256;Load Balance Hosts=True;SSL Negotiation=Postgres;Channel Binding=Require", 0),
+                                 ("Require Auth=!Password,!None", 0), ("Require Auth=!ScramSHA256", 4), ("Require Auth=MD5", 4), ("Require Auth=Scram", 2)):
+            outcome = folder.run("events", "list", TRILHA_STORE=f"{npgsql_string(database)};{keywords}", LD_LIBRARY_PATH=libpq_18())
+            assert outcome.status == status, (keywords, outcome)
 
 
 def test_a_rewritten_password_file_serves_a_running_process():

@@ -12,7 +12,8 @@ const held = new AsyncLocalStorage<{ file?: string }[]>();
 
 /** @internal Returns the real path of an SQLite URL's file, or undefined for another store. */
 export function sqliteFileOf(url: string): string | undefined {
-  const path = /^(?:jdbc:)?(?:sqlite[\w+]*|file):(?:\/\/)?(.*)/.exec(url.trim())?.[1];
+  const source = /(?:^|;)\s*(?:data ?source|filename)\s*=\s*(["']?)(?:file:)?(.*?)\1\s*(?:;|$)/i.exec(url)?.[2];
+  const path = /^(?:jdbc:)?(?:sqlite[\w+]*|file):(?:\/\/)?(.*)/.exec(url.trim())?.[1] ?? source;
   if (path === undefined) return undefined;
   const [bare] = path.split('?');
   const found = [path, bare, `./${bare}`, `prisma/${bare}`].find((each) => existsSync(each));

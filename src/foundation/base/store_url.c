@@ -85,13 +85,18 @@ static trilha_store_kind kind_by_scheme(trilha_text trimmed) {
   return TRILHA_STORE_KIND_UNKNOWN;
 }
 
-/* `NAME=` is an assignment, and not the first parameter, when a URL or one quoted text follows it. */
+static const char *const file_keys[] = {"data source", "datasource", "filename", NULL}; /* Microsoft.Data.Sqlite's */
+
+/* `NAME=` is an assignment, and not the first parameter, when a URL or one quoted text follows it, or .NET names it. */
 static trilha_text without_assignment(trilha_text text) {
   size_t end = 0;
   while (end < text.size && (is_letter(text.data[end]) || is_digit(text.data[end]) || text.data[end] == '_')) end++;
   trilha_text rest = without_space(from(text, end));
   if (end == 0 || rest.size == 0 || rest.data[0] != '=') return text;
   rest = without_space(from(rest, 1));
+  if (starts_with(text, "ConnectionStrings__")) return rest;
+  if (starts_with(rest, "file:") && trilha_text_find(rest, ';') != NULL && find_key(text, file_keys) <= text.size)
+    return text;
   trilha_text inner = without_quotes(rest);
   bool one_quoted_text = inner.size < rest.size && trilha_text_find(inner, rest.data[0]) == NULL;
   if (one_quoted_text && (trilha_text_find(inner, '=') != NULL || trilha_store_url_scheme_size(inner) > 0)) return rest;
@@ -112,8 +117,9 @@ trilha_store_kind trilha_store_url_kind(trilha_text url) {
   static const char *const keys[] = {"host", "hostaddr", "server", "dbname", "database", "service", NULL};
   url = trilha_store_url_trim(url);
   if (trilha_store_url_scheme_size(url) > 0) return kind_by_scheme(url);
-  bool has_parameters = url.size > 0 && is_letter(url.data[0]) && find_key(url, keys) <= url.size;
-  return has_parameters ? TRILHA_STORE_KIND_POSTGRES : TRILHA_STORE_KIND_UNKNOWN;
+  if (url.size == 0 || !is_letter(url.data[0])) return TRILHA_STORE_KIND_UNKNOWN;
+  if (find_key(url, keys) <= url.size) return TRILHA_STORE_KIND_POSTGRES;
+  return find_key(url, file_keys) <= url.size ? TRILHA_STORE_KIND_SQLITE : TRILHA_STORE_KIND_UNKNOWN;
 }
 
 const char *trilha_store_url_kind_name(trilha_text url) {

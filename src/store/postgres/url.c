@@ -8,15 +8,6 @@
 
 #include "base/error.h"
 
-trilha_status trilha_pg_url_refuse(trilha_error *err, const char *format, ...) {
-  char cause[TRILHA_ERROR_TEXT_MAX];
-  va_list arguments;
-  va_start(arguments, format);
-  vsnprintf(cause, sizeof cause, format, arguments);
-  va_end(arguments);
-  return trilha_error_set(err, TRILHA_USAGE, "STORE_URL_INVALID", "the store's URL is malformed: %s", cause);
-}
-
 void trilha_pg_conninfo_add(trilha_buffer *out, const char *keyword, const char *value) {
   trilha_buffer_add_string(out, keyword);
   trilha_buffer_add_string(out, "='");
@@ -28,13 +19,12 @@ void trilha_pg_conninfo_add(trilha_buffer *out, const char *keyword, const char 
 }
 
 trilha_status trilha_pg_url_translate(trilha_text url, trilha_buffer *out, bool *ret_pooled, trilha_error *err) {
-  trilha_pg_pairs pairs = {0};
-  trilha_status status = trilha_pg_url_split(url, &pairs, err);
+  trilha_url_pairs pairs = {0};
+  trilha_status status = trilha_url_split(url, &pairs, err);
   if (status == TRILHA_OK) status = trilha_libpq_load(err);
   if (status == TRILHA_OK) status = trilha_pg_url_map(&pairs, out, ret_pooled, err);
   if (status == TRILHA_OK) status = trilha_pg_url_add_trust(pairs.dialect, out, err);
-  if (pairs.texts.data != NULL) explicit_bzero(pairs.texts.data, pairs.texts.size);
-  trilha_buffer_done(&pairs.texts);
+  trilha_url_pairs_done(&pairs);
   return status;
 }
 

@@ -40,25 +40,25 @@ static const char *system_bundle(void) {
   return bundles[0];
 }
 
-static trilha_status add_trust(trilha_pg_dialect dialect, const char *mode, const char *root, trilha_buffer *conninfo,
+static trilha_status add_trust(trilha_url_dialect dialect, const char *mode, const char *root, trilha_buffer *conninfo,
                                trilha_error *err) {
   enum { FIRST_WITH_SYSTEM = 160000 };
   const bool asks_for_system = root != NULL && strcmp(root, "system") == 0;
   const bool verifies = strncmp(mode, "verify-", strlen("verify-")) == 0;
   if (!asks_for_system && (!verifies || !is_empty(root) || has_default_root_file())) return TRILHA_OK;
   if (strcmp(mode, "disable") == 0)
-    return trilha_pg_url_refuse(
+    return trilha_url_refuse(
         err,
         "sslrootcert=system (or PGSSLROOTCERT) asks to verify the server, but sslmode is disable; remove one of them");
   /* Anybody can get a certificate from a public CA, so the host name must match too. Only Npgsql does without. */
-  const bool checks_name = asks_for_system || dialect != TRILHA_PG_DIALECT_NPGSQL || strcmp(mode, "verify-full") == 0;
+  const bool checks_name = asks_for_system || dialect != TRILHA_URL_DIALECT_DOTNET || strcmp(mode, "verify-full") == 0;
   if (checks_name) trilha_pg_conninfo_add(conninfo, "sslmode", "verify-full");
   trilha_pg_conninfo_add(conninfo, "sslrootcert",
                          checks_name && PQlibVersion() >= FIRST_WITH_SYSTEM ? "system" : system_bundle());
   return trilha_buffer_check(conninfo, err);
 }
 
-trilha_status trilha_pg_url_add_trust(trilha_pg_dialect dialect, trilha_buffer *conninfo, trilha_error *err) {
+trilha_status trilha_pg_url_add_trust(trilha_url_dialect dialect, trilha_buffer *conninfo, trilha_error *err) {
   PQconninfoOption *options = trilha_pg_effective_options(trilha_buffer_text(conninfo).data);
   if (options == NULL) return trilha_error_no_memory(err);
   const char *mode = trilha_pg_conninfo_value(options, "sslmode");

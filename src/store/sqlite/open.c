@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/diagnostics.h"
+#include "base/store_url.h"
 #include "os/os.h"
 #include "store/inspect.h"
 #include "store/sqlite/delivery.h"
@@ -318,7 +319,8 @@ trilha_status trilha_sqlite_open(const trilha_store_options *options, trilha_sto
   status = name_store(s, options->url, err);
   if (status == TRILHA_OK) status = check_schema(s, deadline, err);
   if (status != TRILHA_OK) {
-    trilha_error_while(err, "opening the store '%.*s'", (int)options->url.size, options->url.data);
+    trilha_error_while(err, "opening the store '%.*s'", (int)trilha_store_url_password_at(options->url),
+                       options->url.data);
     close_store(&s->base);
     return status;
   }

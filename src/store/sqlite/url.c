@@ -1,5 +1,5 @@
-/* store/sqlite/url: reads Prisma's file: URLs and SQLAlchemy's and JDBC's sqlite URLs. A string that already names an
- * existing file as sqlite:PATH keeps that meaning. */
+/* store/sqlite/url: reads Prisma's file: URLs, SQLAlchemy's and JDBC's sqlite URLs, and Microsoft.Data.Sqlite's
+ * strings. A string that already names an existing file as sqlite:PATH keeps that meaning. */
 #include "store/sqlite/url.h"
 
 #include <limits.h>
@@ -10,6 +10,9 @@
 
 #include "base/error.h"
 #include "base/store_url.h"
+#include "base/url_pairs.h"
+
+enum { NAME_SHOWN_BYTES = 64 };
 
 static const char native[] = "sqlite:";
 
@@ -62,10 +65,11 @@ static void add_decoded(trilha_buffer *out, trilha_text path) {
 }
 
 /* Prisma resolves a relative path against the folder of its schema, usually prisma/. */
-static void add_file_url(trilha_buffer *out, trilha_text path) {
+static void add_file_url(trilha_buffer *out, trilha_text path, bool tries_prisma) {
   if (starts_with(path, "//localhost/")) path = from(path, strlen("//localhost"));
   if (starts_with(path, "///") || starts_with(path, "//./")) path = from(path, 2);
-  if (!starts_with(path, "/") && !exists("", path) && exists("prisma/", path)) trilha_buffer_add_string(out, "prisma/");
+  if (tries_prisma && !starts_with(path, "/") && !exists("", path) && exists("prisma/", path))
+    trilha_buffer_add_string(out, "prisma/");
   add_decoded(out, path);
 }
 
@@ -77,13 +81,7 @@ static bool means_relative(trilha_text path) {
   return exists("", relative) || (trilha_text_find(relative, '/') == NULL && access("/", W_OK) != 0);
 }
 
-trilha_status trilha_sqlite_url_translate(trilha_text url, trilha_buffer *out, trilha_error *err) {
-  bool names_a_file = starts_with(url, native) && exists("", from(url, strlen(native)));
-  if (names_a_file || trilha_store_url_kind(url) != TRILHA_STORE_KIND_SQLITE) {
-    trilha_buffer_add_text(out, url);
-    return trilha_buffer_check(out, err);
-  }
-  url = trilha_store_url_trim(url);
+static trilha_status add_url(trilha_text url, bool tries_prisma, trilha_buffer *out, trilha_error *err) {
   const trilha_text scheme = {url.data, trilha_store_url_scheme_size(url)};
   trilha_text path = from(url, scheme.size);
   bool is_file_url = starts_with(scheme, "file:"), three_slashes = starts_with(path, "///");
@@ -97,10 +95,76 @@ trilha_status trilha_sqlite_url_translate(trilha_text url, trilha_buffer *out, t
   }
   trilha_buffer_add_string(out, native);
   if (is_file_url)
-    add_file_url(out, path);
+    add_file_url(out, path, tries_prisma);
   else if (three_slashes && (trilha_text_find(scheme, '+') != NULL || means_relative(path)))
     trilha_buffer_add_text(out, from(path, strlen("///")));
   else
     trilha_buffer_add_text(out, path);
   return trilha_buffer_check(out, err);
+}
+
+/* Trilha's connections have their own pragmas and time limits. */
+static trilha_status check_keyword(trilha_url_pair pair, trilha_error *err) {
+  static const char *const ignored[] = {
+      "Cache", "Pooling", "Default Timeout", "Command Timeout", "Foreign Keys", "Recursive Triggers", NULL};
+  static const char *const modes[] = {"ReadWriteCreate", "ReadWrite", NULL};
+  if (*pair.value == '\0' || trilha_url_is_among(pair.name, ignored)) return TRILHA_OK;
+  if (trilha_url_is_password(pair.name))
+    return trilha_url_refuse(err,
+                             "Password is not supported, because Trilha cannot open an encrypted SQLite file; use a "
+                             "plain file on an encrypted volume");
+  if (!trilha_url_alike(pair.name, "Mode"))
+    return trilha_url_refuse(err,
+                             "Data Source names a SQLite file, for which '%.*s' is not supported; remove it, or write "
+                             "Host=NAME for PostgreSQL",
+                             (int)trilha_utf8_boundary(pair.name, strnlen(pair.name, NAME_SHOWN_BYTES)), pair.name);
+  return trilha_url_is_among(pair.value, modes)
+             ? TRILHA_OK
+             : trilha_url_refuse(err,
+                                 "Mode must be ReadWriteCreate or ReadWrite, because Trilha writes to a file on disk");
+}
+
+static trilha_status add_data_source(const trilha_url_pairs *pairs, trilha_buffer *out, trilha_error *err) {
+  static const char *const file_keys[] = {"Data Source", "Filename", NULL};
+  static const char data_directory[] = "|DataDirectory|";
+  const size_t start = out->size + strlen(native);
+  const char *path = NULL;
+  bool must_exist = false;
+  trilha_status status = TRILHA_OK;
+  for (trilha_url_pair pair = {0}; status == TRILHA_OK && trilha_url_next_pair(pairs, &pair);) {
+    if (trilha_url_is_among(pair.name, file_keys))
+      path = pair.value;
+    else
+      status = check_keyword(pair, err);
+    if (trilha_url_alike(pair.name, "Mode")) must_exist = trilha_url_alike(pair.value, "ReadWrite");
+  }
+  if (status != TRILHA_OK) return status;
+  if (path == NULL) return trilha_url_refuse(err, "it has no Data Source");
+  if (starts_with(trilha_text_of(path), data_directory))
+    path += strlen(data_directory) + strspn(path + strlen(data_directory), "/\\");
+  if (starts_with(trilha_text_of(path), "file:"))
+    status = add_url(trilha_text_of(path), false, out, err);
+  else
+    trilha_buffer_add_format(out, "%s%s", native, path);
+  if (status == TRILHA_OK) status = trilha_buffer_check(out, err);
+  if (status != TRILHA_OK || !must_exist || exists("", from(trilha_buffer_text(out), start))) return status;
+  return trilha_error_set(
+      err, TRILHA_NOT_FOUND, "STORE_FILE_MISSING",
+      "the database '%s' does not exist, and Mode=ReadWrite forbids creating it; correct the path or remove Mode",
+      out->data + start);
+}
+
+trilha_status trilha_sqlite_url_translate(trilha_text url, trilha_buffer *out, trilha_error *err) {
+  bool names_a_file = starts_with(url, native) && exists("", from(url, strlen(native)));
+  if (names_a_file || trilha_store_url_kind(url) != TRILHA_STORE_KIND_SQLITE) {
+    trilha_buffer_add_text(out, url);
+    return trilha_buffer_check(out, err);
+  }
+  url = trilha_store_url_trim(url);
+  if (trilha_store_url_scheme_size(url) > 0) return add_url(url, true, out, err);
+  trilha_url_pairs pairs = {0};
+  trilha_status status = trilha_url_split_dotnet(url, &pairs, err);
+  if (status == TRILHA_OK) status = add_data_source(&pairs, out, err);
+  trilha_url_pairs_done(&pairs);
+  return status;
 }

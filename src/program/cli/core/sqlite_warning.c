@@ -1,6 +1,7 @@
 /* cli/core/sqlite_warning: the warning about SQLite's WAL-reset bug. */
 #include "cli/core/sqlite_warning.h"
 
+#include "base/store_url.h"
 #include "trilha/sqlite.h"
 
 #define SAY_WAL_RESET_BUG                                                                                               \
@@ -11,8 +12,8 @@
       "3.44.6."
 
 void trilha_cli_warn_of_sqlite_bug(trilha_cli *cli) {
-  static const char scheme[] = "sqlite:";
-  if (cli->store_url != NULL && strncmp(cli->store_url, scheme, sizeof scheme - 1) != 0) return;
+  if (cli->store_url != NULL && trilha_store_url_kind(trilha_text_of(cli->store_url)) != TRILHA_STORE_KIND_SQLITE)
+    return;
   const char *version = trilha_sqlite_version_with_wal_reset_bug();
   if (version == NULL) return;
   trilha_cli_flush(&cli->out);

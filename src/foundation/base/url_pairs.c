@@ -1,13 +1,24 @@
-/* store/postgres/url_syntax: splits a connection string into names and values.
+/* base/url_pairs: splits a connection string into names and values.
  *
  * A password with an unescaped character can be misread as a port, a host or a parameter, and would then show in an
  * error or be sent to another machine. So a string with two possible readings is refused, and no message repeats any of
  * it. */
+#include "base/url_pairs.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "base/store_url.h"
-#include "url.h"
+
+trilha_status trilha_url_refuse(trilha_error *err, const char *format, ...) {
+  char cause[TRILHA_ERROR_TEXT_MAX];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(cause, sizeof cause, format, arguments);
+  va_end(arguments);
+  return trilha_error_set(err, TRILHA_USAGE, "STORE_URL_INVALID", "the store's URL is malformed: %s", cause);
+}
 
 static size_t index_of(trilha_text text, const char *set) {
   size_t i = 0;
@@ -47,7 +58,7 @@ static trilha_text trimmed(trilha_text text) {
   return text;
 }
 
-static void add_terminated(trilha_pg_pairs *pairs, trilha_text text) {
+static void add_terminated(trilha_url_pairs *pairs, trilha_text text) {
   trilha_buffer_add_text(&pairs->texts, text);
   trilha_buffer_add_char(&pairs->texts, '\0');
 }
@@ -80,11 +91,11 @@ static void add_decoded(trilha_buffer *out, trilha_text text) {
 }
 
 /* A password with a stray '%' was evidently not percent-encoded, and is taken as it stands. */
-static trilha_status add_encoded(trilha_pg_pairs *pairs, trilha_text name, trilha_text value, const char *part,
+static trilha_status add_encoded(trilha_url_pairs *pairs, trilha_text name, trilha_text value, const char *part,
                                  trilha_error *err) {
   bool encoded = escapes_are_valid(value);
   if (!escapes_are_valid(name) || (!encoded && !trilha_text_is(name, "password")))
-    return trilha_pg_url_refuse(err, "'%%' in %s must be followed by two hexadecimal digits other than 00", part);
+    return trilha_url_refuse(err, "'%%' in %s must be followed by two hexadecimal digits other than 00", part);
   add_decoded(&pairs->texts, name);
   trilha_buffer_add_char(&pairs->texts, '\0');
   if (encoded)
@@ -116,13 +127,13 @@ static bool hosts_are_valid(trilha_text hosts) {
   return true;
 }
 
-trilha_status trilha_pg_url_split_hosts(trilha_text hosts, const char *port, trilha_buffer *names, trilha_buffer *ports,
-                                        trilha_error *err) {
+trilha_status trilha_url_split_hosts(trilha_text hosts, const char *port, trilha_buffer *names, trilha_buffer *ports,
+                                     trilha_error *err) {
   for (;;) {
     size_t comma = index_of(hosts, ",");
     trilha_text name, own_port;
     if (!split_host(trimmed(before(hosts, comma)), &name, &own_port))
-      return trilha_pg_url_refuse(err, "a port is not a number (an IPv6 address needs [brackets])");
+      return trilha_url_refuse(err, "a port is not a number (an IPv6 address needs [brackets])");
     trilha_buffer_add_text(names, name);
     trilha_buffer_add_text(ports, own_port.size > 0 ? own_port : trilha_text_of(port));
     if (comma == hosts.size) break;
@@ -134,26 +145,26 @@ trilha_status trilha_pg_url_split_hosts(trilha_text hosts, const char *port, tri
   return status == TRILHA_OK ? trilha_buffer_check(ports, err) : status;
 }
 
-static trilha_status add_part(trilha_pg_pairs *pairs, const char *name, trilha_text value, const char *part,
+static trilha_status add_part(trilha_url_pairs *pairs, const char *name, trilha_text value, const char *part,
                               trilha_error *err) {
   return value.size == 0 ? TRILHA_OK : add_encoded(pairs, trilha_text_of(name), value, part, err);
 }
 
-static trilha_status add_hosts(trilha_pg_pairs *pairs, trilha_text hosts, trilha_error *err) {
+static trilha_status add_hosts(trilha_url_pairs *pairs, trilha_text hosts, trilha_error *err) {
   TRILHA_BUFFER_SCOPED names = {0}, ports = {0};
-  trilha_status status = trilha_pg_url_split_hosts(hosts, "", &names, &ports, err);
+  trilha_status status = trilha_url_split_hosts(hosts, "", &names, &ports, err);
   if (status == TRILHA_OK) status = add_part(pairs, "host", trilha_buffer_text(&names), "the host", err);
   return status == TRILHA_OK ? add_part(pairs, "port", trilha_buffer_text(&ports), "the port", err) : status;
 }
 
-static trilha_status add_query(trilha_pg_pairs *pairs, trilha_text query, trilha_error *err) {
+static trilha_status add_query(trilha_url_pairs *pairs, trilha_text query, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (; status == TRILHA_OK && query.size > 0; query = after(query, index_of(query, "&"))) {
     trilha_text parameter = before(query, index_of(query, "&"));
     size_t equals = index_of(parameter, "=");
     if (parameter.size == 0) continue;
     if (equals == parameter.size && !trilha_text_is(parameter, "ssl"))
-      return trilha_pg_url_refuse(err, "a parameter after '?' has no '='; write '&' in a value as %%26");
+      return trilha_url_refuse(err, "a parameter after '?' has no '='; write '&' in a value as %%26");
     status = add_encoded(pairs, before(parameter, equals), after(parameter, equals), "a parameter", err);
   }
   return status;
@@ -184,12 +195,12 @@ static bool find_user_end(trilha_text rest, size_t *ret_at) {
   return *ret_at == last_index_of(rest, '@');
 }
 
-static trilha_status split_url(trilha_text rest, trilha_pg_pairs *pairs, trilha_error *err) {
+static trilha_status split_url(trilha_text rest, trilha_url_pairs *pairs, trilha_error *err) {
   size_t at = 0;
   if (!find_user_end(rest, &at))
-    return trilha_pg_url_refuse(err,
-                                "it is unclear where the password ends; write '/', '?' and '@' in a user name, "
-                                "password, database or parameter as %%2F, %%3F and %%40");
+    return trilha_url_refuse(err,
+                             "it is unclear where the password ends; write '/', '?' and '@' in a user name, "
+                             "password, database or parameter as %%2F, %%3F and %%40");
   trilha_status status = TRILHA_OK;
   if (at < rest.size) {
     trilha_text user = before(rest, at);
@@ -223,8 +234,8 @@ static bool take_libpq_value(trilha_text *text, trilha_buffer *out) {
   return complete;
 }
 
-/* Npgsql's value: quoted with ' or ", which is doubled inside, or ended by ';'. */
-static bool take_npgsql_value(trilha_text *text, trilha_buffer *out) {
+/* .NET's value: quoted with ' or ", which is doubled inside, or ended by ';'. */
+static bool take_dotnet_value(trilha_text *text, trilha_buffer *out) {
   if (text->size == 0 || (text->data[0] != '\'' && text->data[0] != '"')) {
     size_t end = index_of(*text, ";");
     trilha_buffer_add_text(out, trimmed(before(*text, end)));
@@ -243,43 +254,99 @@ static bool take_npgsql_value(trilha_text *text, trilha_buffer *out) {
   return false;
 }
 
-/* Npgsql's if the first name has a space in it or the first value ends with ';'. */
+/* Npgsql's if the first name has a space in it or the first value ends with ';'. An '=' before that ';' usually belongs
+ * to libpq's next pair. After a capitalised name it belongs to the value, if that is one word or a list of options. */
 static bool uses_semicolons(trilha_text text) {
   size_t equals = index_of(text, "=");
   if (contains(trimmed(before(text, equals)), " ")) return true;
   trilha_text value = skip(after(text, equals), spaces);
-  size_t end = index_of(value, ";=");
-  return end < value.size && value.data[end] == ';' && value.data[0] != '\'';
+  const size_t end = index_of(value, ";");
+  if (end == value.size) return false;
+  const bool capitalised = text.data[0] >= 'A' && text.data[0] <= 'Z';
+  if (value.data[0] == '\'') {
+    TRILHA_BUFFER_SCOPED first = {0};
+    const bool closed = take_dotnet_value(&value, &first);
+    if (first.data != NULL) explicit_bzero(first.data, first.size);
+    value = skip(value, spaces);
+    return capitalised && closed && value.size > 0 && value.data[0] == ';';
+  }
+  if (!contains(before(value, end), "=")) return true;
+  return capitalised && (!contains(before(value, end), spaces) || strchr("-\"", value.data[0]) != NULL);
 }
 
-static trilha_status split_pairs(trilha_text text, trilha_pg_pairs *pairs, trilha_error *err) {
-  const bool npgsql = uses_semicolons(text);
-  const char *separators = npgsql ? "; \t\r\n" : spaces;
-  if (npgsql) pairs->dialect = TRILHA_PG_DIALECT_NPGSQL;
+static trilha_status split_pairs(trilha_text text, bool dotnet, trilha_url_pairs *pairs, trilha_error *err) {
+  const char *separators = dotnet ? "; \t\r\n" : spaces;
+  if (dotnet) pairs->dialect = TRILHA_URL_DIALECT_DOTNET;
   for (size_t number = 1; text.size > 0; number++, text = skip(text, separators)) {
     size_t equals = index_of(text, "=");
     trilha_text name = trimmed(before(text, equals));
-    if (equals == text.size || name.size == 0 || contains(name, npgsql ? ";" : spaces))
-      return trilha_pg_url_refuse(err, "parameter %zu is not NAME=VALUE; put a value with %s in single quotes", number,
-                                  npgsql ? "a ';'" : "a space");
+    if (equals == text.size || name.size == 0 || contains(name, dotnet ? ";" : spaces))
+      return trilha_url_refuse(err, "parameter %zu is not NAME=VALUE; put a value with %s in single quotes", number,
+                               dotnet ? "a ';'" : "a space");
     add_terminated(pairs, name);
     text = skip(after(text, equals), spaces);
-    if (!(npgsql ? take_npgsql_value(&text, &pairs->texts) : take_libpq_value(&text, &pairs->texts)))
-      return trilha_pg_url_refuse(err, "the quote in parameter %zu is not closed", number);
+    if (!(dotnet ? take_dotnet_value(&text, &pairs->texts) : take_libpq_value(&text, &pairs->texts)))
+      return trilha_url_refuse(err, "the quote in parameter %zu is not closed", number);
     trilha_buffer_add_char(&pairs->texts, '\0');
   }
   return TRILHA_OK;
 }
 
-trilha_status trilha_pg_url_split(trilha_text url, trilha_pg_pairs *pairs, trilha_error *err) {
-  if (trilha_text_find(url, '\0') != NULL) return trilha_pg_url_refuse(err, "it contains a NUL");
+trilha_status trilha_url_split(trilha_text url, trilha_url_pairs *pairs, trilha_error *err) {
+  if (trilha_text_find(url, '\0') != NULL) return trilha_url_refuse(err, "it contains a NUL");
   if (trilha_store_url_kind(url) != TRILHA_STORE_KIND_POSTGRES)
-    return trilha_pg_url_refuse(err, "it must begin with postgresql://");
+    return trilha_url_refuse(err, "it must begin with postgresql://");
   url = trilha_store_url_trim(url);
   size_t scheme = trilha_store_url_scheme_size(url);
   if (scheme > 0 && (url.size < scheme + 2 || memcmp(url.data + scheme, "//", 2) != 0))
-    return trilha_pg_url_refuse(err, "it must begin with postgresql://");
-  if (scheme > 0 && strncasecmp(url.data, "jdbc:", strlen("jdbc:")) == 0) pairs->dialect = TRILHA_PG_DIALECT_JDBC;
-  trilha_status status = scheme > 0 ? split_url(after(url, scheme + 1), pairs, err) : split_pairs(url, pairs, err);
+    return trilha_url_refuse(err, "it must begin with postgresql://");
+  if (scheme > 0 && strncasecmp(url.data, "jdbc:", strlen("jdbc:")) == 0) pairs->dialect = TRILHA_URL_DIALECT_JDBC;
+  trilha_status status =
+      scheme > 0 ? split_url(after(url, scheme + 1), pairs, err) : split_pairs(url, uses_semicolons(url), pairs, err);
   return status == TRILHA_OK ? trilha_buffer_check(&pairs->texts, err) : status;
+}
+
+trilha_status trilha_url_split_dotnet(trilha_text list, trilha_url_pairs *pairs, trilha_error *err) {
+  if (trilha_text_find(list, '\0') != NULL) return trilha_url_refuse(err, "it contains a NUL");
+  const trilha_status status = split_pairs(list, true, pairs, err);
+  return status == TRILHA_OK ? trilha_buffer_check(&pairs->texts, err) : status;
+}
+
+void trilha_url_pairs_done(trilha_url_pairs *pairs) {
+  if (pairs->texts.data != NULL) explicit_bzero(pairs->texts.data, pairs->texts.size);
+  trilha_buffer_done(&pairs->texts);
+}
+
+/* --- reading the pairs -------------------------------------------------------------------------------------------- */
+
+bool trilha_url_next_pair(const trilha_url_pairs *pairs, trilha_url_pair *pair) {
+  const size_t at = pair->value == NULL ? 0 : (size_t)(pair->value - pairs->texts.data) + strlen(pair->value) + 1;
+  if (at >= pairs->texts.size) return false;
+  pair->name = pairs->texts.data + at;
+  pair->value = pair->name + strlen(pair->name) + 1;
+  return true;
+}
+
+static char folded(char c) {
+  if (c >= 'A' && c <= 'Z') return (char)(c - 'A' + 'a');
+  return c;
+}
+
+bool trilha_url_alike(const char *a, const char *b) {
+  for (;; a++, b++) {
+    a += strspn(a, " _-");
+    b += strspn(b, " _-");
+    if (folded(*a) != folded(*b)) return false;
+    if (*a == '\0') return true;
+  }
+}
+
+bool trilha_url_is_among(const char *word, const char *const *words) {
+  while (*words != NULL && !trilha_url_alike(*words, word)) words++;
+  return *words != NULL;
+}
+
+bool trilha_url_is_password(const char *name) {
+  static const char *const names[] = {"password", "pwd", "psw", NULL};
+  return trilha_url_is_among(name, names);
 }
