@@ -2,8 +2,10 @@
 import base64
 
 from outboxes import SECRET
-from server import tap
+from server import KIND, tap
 from service import Site
+
+import postgres  # isort: skip
 
 LANES = range(4)
 
@@ -84,6 +86,33 @@ def test_a_bad_file_is_refused_and_a_rotated_secret_and_a_new_source_are_taken()
         assert site.receiver.got == [("/a", 1, 1, SECRET), ("/a", 1, 2, rotated)]
         service.until(lambda: service.metric('trilha_outbox_up{source="shop"}') is not None and service.metric("trilha_reload_refused") == 0)
         assert [entry["setting"] for entry in service.log("serve.restart_needed")] == ["serve.limits.workers"]
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_reload_takes_a_new_password_when_the_old_one_is_already_refused() -> None:
+    with Site() as site:
+        owner, role = site.url, site.database.name + "_login"
+        postgres.query(owner, f"CREATE ROLE {role} LOGIN SUPERUSER PASSWORD 'S3CRET0'")
+        site.callback(postgres.query, owner, f"REASSIGN OWNED BY {role} TO CURRENT_USER; DROP OWNED BY {role}; DROP ROLE {role}")
+
+        def configure(password: str, suffix: str = "") -> None:
+            site.url = f"postgresql://{role}:{password}@{owner.partition('@')[2]}{suffix}"
+            site.configure(f"{site.erp()}, {{name: log, types: ['*'], log: {{}}}}", ledger(0))
+            site.url = owner
+
+        configure("S3CRET0")
+        service = site.start()
+        site.register_type("invoice.issued")
+        for n in (1, 2):
+            postgres.query(owner, f"ALTER ROLE {role} PASSWORD 'S3CRET{n}'")
+            postgres.query(owner, f"SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = '{role}'")
+            configure(f"S3CRET{n}")
+            assert service.reload()
+            site.send(n, n)
+            service.until(lambda n=n: n in site.receiver.lanes() and n in [event["payload"]["n"] for event in site.lines("ledger")])
+        configure("S3CRET3", "_other")
+        assert not service.reload()
+        assert not service.log("serve.restart_needed") and "S3CRET" not in (site.folder.path / "serve1.log").read_text()
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "cli/kafka/settings.h"
 #include "cli/service/check.h"
+#include "cli/service/passwords.h"
 #include "view/object.h"
 
 static void write_metrics(void *user, trilha_buffer *out) {
@@ -121,6 +122,9 @@ trilha_status trilha_service_listen(trilha_service *service, trilha_error *error
 /* --- reloading -------------------------------------------------------------------------------------------------- */
 
 static bool has_changed(const trilha_config *a, const trilha_config *b, trilha_setting setting) {
+  if (setting == TRILHA_SETTING_STORE &&
+      trilha_only_password_differs(trilha_config_text(a, setting), trilha_config_text(b, setting)))
+    return false;
   size_t count = 0, other_count = 0;
   const trilha_text *list = trilha_config_list(a, setting, &count),
                     *other = trilha_config_list(b, setting, &other_count);
@@ -173,14 +177,17 @@ static trilha_status try_archive_settings(const trilha_service *service, const t
 }
 
 static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_error *error) {
-  if (service->server == NULL)
-    return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
-                            "a reload is audited in the event log, which is unreachable");
   trilha_status status = trilha_plan_make(plan, error);
   if (status != TRILHA_OK) return status;
   /* The parts would use another log than the API. */
   if (plan->count > 0 && has_changed(service->config, plan->config, TRILHA_SETTING_STORE))
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "store has changed, which needs a restart");
+  /* The remaining steps need the database, which may refuse the old password already. */
+  status = trilha_apply_passwords(plan->config, error);
+  if (status != TRILHA_OK) return status;
+  if (service->server == NULL)
+    return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
+                            "a reload is audited in the event log, which is unreachable");
   status = try_archive_settings(service, plan->config, error);
   return status == TRILHA_OK ? trilha_supervisor_validate(service->supervisor, plan, error) : status;
 }

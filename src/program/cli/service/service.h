@@ -24,8 +24,8 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
                                    trilha_error *error) TRILHA_MUST_USE;
 /* Starts the listeners. Succeeds without a server while the event log is unreachable: call it again later. */
 trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) TRILHA_MUST_USE;
-/* Applies all of a configuration or none of it, and logs which. `config` is NULL if the file could not be loaded, and
- * `unloaded` is then the cause. */
+/* Applies all of a configuration or none of it, and logs which. Only new passwords may outlast a refusal. `config` is
+ * NULL if the file could not be loaded, and `unloaded` is then the cause. */
 void trilha_service_reload(trilha_service *service, trilha_config *config, trilha_file_digest file,
                            const trilha_error *unloaded);
 /* Waits for the requests, sends and handlers that are under way. */
