@@ -1835,7 +1835,8 @@ CREATE TABLE core.kafka_position (
     moved_from bigint,
     replay_until bigint DEFAULT 0 NOT NULL,
     types_mark text,
-    server_started timestamp with time zone
+    server_started timestamp with time zone,
+    moved_at timestamp with time zone
 );
 CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1962,7 +1963,7 @@ BEGIN
     SELECT greatest(p.next_offset, 0) INTO before FROM core.kafka_position p
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
     UPDATE core.kafka_position p SET moved_from = coalesce(p.moved_from, before), next_offset = p_next, end_offset = p_end, token = p.token + 1, attempt = 0,
-        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp()
+        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp(), moved_at = clock_timestamp()
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
     -- In a partition that was never read, the group's types would otherwise begin at 0.
     INSERT INTO core.kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)
@@ -2035,6 +2036,17 @@ BEGIN
         expiring_offset = excluded.expiring_offset, code = excluded.code, reason = excluded.reason, asked_at = excluded.asked_at;
     DELETE FROM core.kafka_partition WHERE ctid = ANY (ARRAY(SELECT k.ctid FROM core.kafka_partition k WHERE k.asked_at <> now()
         AND k.topic IN (SELECT x.topic FROM core.kafka_partition x WHERE x.asked_at = now() AND x.part = 0) FOR UPDATE SKIP LOCKED));
+    INSERT INTO core.kafka_unread SELECT g.topic, g.part, u.key::bigint, u.value::bigint
+    FROM jsonb_to_recordset(p_survey) g (topic text, part bigint, unread jsonb), jsonb_each_text(g.unread) u ORDER BY 1, 2, 3 ON CONFLICT DO NOTHING;
+    DELETE FROM core.kafka_unread WHERE ctid = ANY (ARRAY(SELECT u.ctid FROM core.kafka_unread u WHERE NOT EXISTS (
+        SELECT FROM core.kafka_position p JOIN core.kafka_partition k USING (topic, part)
+        WHERE (p.topic, p.part, p.next_offset) = (u.topic, u.part, u.record_offset) AND k.end_offset > u.record_offset) FOR UPDATE SKIP LOCKED));
+    -- The survey matters most while the positions are locked, and is complete without them.
+    BEGIN
+        LOCK core.kafka_position IN ROW EXCLUSIVE MODE NOWAIT;
+    EXCEPTION WHEN lock_not_available THEN
+        RETURN;
+    END;
     -- SKIP LOCKED: a handler's open transaction must not hold up the lag of other partitions.
     UPDATE core.kafka_position p SET end_offset = due.end_offset, behind_since = coalesce(p.behind_since, clock_timestamp())
     FROM (SELECT x.colonia, x.grupo, x.topic, x.part, k.end_offset FROM core.kafka_position x JOIN core.kafka_partition k USING (topic, part)
@@ -2219,6 +2231,7 @@ BEGIN
     ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset, active = true;
     UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt,
         behind_since = CASE WHEN p_end > p_next THEN coalesce(p.behind_since, clock_timestamp()) END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR p.moved_at IS NULL THEN clock_timestamp() ELSE p.moved_at END,
         anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
         cluster_id = p_cluster, problem = p_problem, lost_records = p_lost, moved_from = NULL, replay_until = p_replay_until
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
@@ -2237,6 +2250,7 @@ BEGIN
     UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt, in_kafka = p_in_kafka,
         behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
         member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR cardinality(p_ids) > 0 THEN clock_timestamp() ELSE p.moved_at END,
         anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5]
     WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND p.next_offset >= p_from
         AND (NOT p_strict OR p.next_offset < p_next OR (p.next_offset = p_next AND cardinality(p_ids) > 0 AND 0 >= ALL (p_sequences)));
@@ -4232,6 +4246,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'kafka_handover', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_feed', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_topic', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_unread', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_note_sources(text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_carry(text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_park(text, text, text, boolean)', 'writer', 'EXECUTE', ''),
@@ -4894,6 +4909,12 @@ CREATE TABLE core.kafka_type (
     next_offset bigint NOT NULL,
     active boolean NOT NULL
 );
+CREATE TABLE core.kafka_unread (
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    record_offset bigint NOT NULL,
+    since_us bigint NOT NULL
+);
 CREATE TABLE core.kafka_window (
     colonia character varying(100) NOT NULL,
     grupo character varying(100) NOT NULL,
@@ -5091,6 +5112,8 @@ ALTER TABLE ONLY core.kafka_topic
     ADD CONSTRAINT kafka_topic_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_type
     ADD CONSTRAINT kafka_type_pkey PRIMARY KEY (colonia, grupo, topic, part, tipo);
+ALTER TABLE ONLY core.kafka_unread
+    ADD CONSTRAINT kafka_unread_pkey PRIMARY KEY (topic, part, record_offset);
 ALTER TABLE ONLY core.kafka_window
     ADD CONSTRAINT kafka_window_pkey PRIMARY KEY (colonia, grupo, topic, part, record_offset, event_id);
 ALTER TABLE ONLY core.outbox_progress
@@ -5741,6 +5764,9 @@ GRANT SELECT ON TABLE core.kafka_topic TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_unread TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_unread TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_unread TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_window TO trilha_writer;

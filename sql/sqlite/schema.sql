@@ -575,7 +575,7 @@ CREATE TABLE core_kafka_position (
     member          TEXT,                        -- the grupo of its holder's lease; NULL: released
     attempt         INTEGER NOT NULL DEFAULT 0,  -- recorded for the record at next_offset, after a crash
     in_kafka        INTEGER NOT NULL DEFAULT 0,  -- Kafka has had a committed offset too
-    updated_us      INTEGER NOT NULL, cluster_id TEXT, anchor_offset INTEGER NOT NULL DEFAULT -1, anchor_hash INTEGER NOT NULL DEFAULT 0, anchor_end INTEGER NOT NULL DEFAULT 0, last_offset INTEGER NOT NULL DEFAULT -1, last_hash INTEGER NOT NULL DEFAULT 0, problem TEXT, lost_records INTEGER NOT NULL DEFAULT 0, moved_from INTEGER, replay_until INTEGER NOT NULL DEFAULT 0, types_mark TEXT,
+    updated_us      INTEGER NOT NULL, cluster_id TEXT, anchor_offset INTEGER NOT NULL DEFAULT -1, anchor_hash INTEGER NOT NULL DEFAULT 0, anchor_end INTEGER NOT NULL DEFAULT 0, last_offset INTEGER NOT NULL DEFAULT -1, last_hash INTEGER NOT NULL DEFAULT 0, problem TEXT, lost_records INTEGER NOT NULL DEFAULT 0, moved_from INTEGER, replay_until INTEGER NOT NULL DEFAULT 0, types_mark TEXT, moved_us INTEGER,
     PRIMARY KEY (colonia, grupo, topic, part)
 ) STRICT, WITHOUT ROWID;
 
@@ -633,6 +633,14 @@ CREATE TABLE core_kafka_type (
     active      INTEGER NOT NULL,
     PRIMARY KEY (colonia, grupo, topic, part, tipo)
 ) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_unread (
+    topic TEXT NOT NULL,
+    part INTEGER NOT NULL,
+    record_offset INTEGER NOT NULL,
+    since_us INTEGER NOT NULL,
+    PRIMARY KEY (topic, part, record_offset)
+) WITHOUT ROWID;
 
 CREATE TABLE core_kafka_window (
     colonia       TEXT NOT NULL,

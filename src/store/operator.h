@@ -111,7 +111,7 @@ enum {
   X(last_answered, false, "tt") /* no parameters */ \
   X(unreconciled, false, "nn") /* destination, message ids as JSON */ \
   /* Kafka consumers, on the log, in queries/kafka_operator.sql. `partition` stands for colony, group, topic and number. */ \
-  X(kafka_partitions, false, "tttnnnnntnntnnnnnnttnnnt") /* colony or NULL, survey as JSON or NULL */ \
+  X(kafka_partitions, false, "tttnnnnntnntnnnnnnttnnntnnn") /* colony or NULL, survey as JSON or NULL */ \
   X(kafka_note_survey, true, "") /* survey as JSON */ \
   X(kafka_move, true, "n") /* partition, offset, end, audit: the previous offset */ \
   X(kafka_note_pending, true, "") /* partition, records as JSON */ \
@@ -212,7 +212,7 @@ typedef enum trilha_statement {
 } trilha_statement;
 /* clang-format on */
 
-enum { TRILHA_STATEMENT_COLUMNS = 24, TRILHA_STATEMENT_MS = 30000 };
+enum { TRILHA_STATEMENT_COLUMNS = 32, TRILHA_STATEMENT_MS = 30000 };
 
 typedef enum trilha_value_kind { TRILHA_VALUE_TEXT, TRILHA_VALUE_NUMBER, TRILHA_VALUE_TIME } trilha_value_kind;
 /* A parameter. An absent text is NULL of any type. A time is in microseconds, a multiple of 1/100 s. */

@@ -25,6 +25,7 @@ GROUPS = {
     "operating": ["operating", "watching"],
     "acting": ["moving", "pending"],
     "deploys": ["deploys"],
+    "progress": ["progress"],
     "stalls": ["stalls"],
     "tokens": ["tokens", "foreign", "simulated"],
 }

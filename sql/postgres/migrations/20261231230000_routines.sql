@@ -212,6 +212,31 @@ CREATE OR REPLACE FUNCTION core.kafka_feed_end(p_colonia text, p_tipo text) RETU
     DELETE FROM core.kafka_feed f WHERE (f.colonia, f.tipo) = (p_colonia, p_tipo)
 $$;
 
+-- source: core/kafka_move.sql 481dca878836d775311fc1a7cfb04edebb5eb66298b3dfa8876d8a0ff041ba27
+
+-- Moves a Kafka position for an operator.
+-- Returns the previous offset, which it adds to the audit row. Waits for a handler's open transaction; the new token refuses the holder's next write.
+CREATE OR REPLACE FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text,
+    p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    before bigint;
+BEGIN
+    INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset) VALUES (p_colonia, p_grupo, p_topic, p_part, 0) ON CONFLICT DO NOTHING;
+    SELECT greatest(p.next_offset, 0) INTO before FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
+    UPDATE core.kafka_position p SET moved_from = coalesce(p.moved_from, before), next_offset = p_next, end_offset = p_end, token = p.token + 1, attempt = 0,
+        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp(), moved_at = clock_timestamp()
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    -- In a partition that was never read, the group's types would otherwise begin at 0.
+    INSERT INTO core.kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)
+    SELECT p_colonia, p_grupo, p_topic, p_part, t.tipo, p_next, bool_or(t.active) FROM core.kafka_type t
+    WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic) GROUP BY t.tipo ON CONFLICT DO NOTHING;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('previous_sequence', before::text));
+    RETURN before;
+END
+$$;
+
 -- source: core/kafka_note_sources.sql 4fd7a177e6f174fd6cbf2119513cebe72365033dce6ee80c3ea55d53374fb541
 
 -- Records the topics in which the colony reads each type. For a type that an earlier release dropped, those are all in which it has an offset.
@@ -221,6 +246,39 @@ CREATE OR REPLACE FUNCTION core.kafka_note_sources(p_colonia text) RETURNS void
     WHERE t.colonia = p_colonia AND (t.active OR t.tipo NOT IN (SELECT a.tipo FROM core.kafka_type a WHERE a.colonia = p_colonia AND a.active
         UNION SELECT s.tipo FROM core.kafka_source s WHERE s.colonia = p_colonia))
     ORDER BY 2, 3 ON CONFLICT DO NOTHING
+$$;
+
+-- source: core/kafka_note_survey.sql 6502bb8db2f7f5b2b930788977b29fd68026522f67214cc5e5314d317dee90fb
+
+-- Stores a survey of Kafka partitions.
+-- p_survey is an array of rows of core.kafka_partition. A topic whose request failed keeps its earlier rows.
+-- The member `unread` of a row maps offsets to their since_us in core.kafka_unread.
+CREATE OR REPLACE FUNCTION core.kafka_note_survey(p_survey jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    WITH given AS (SELECT * FROM jsonb_populate_recordset(NULL::core.kafka_partition, p_survey))
+    INSERT INTO core.kafka_partition SELECT g.topic, g.part, g.first_offset, g.end_offset, g.expiring_offset, g.code, g.reason, now() FROM given g
+    ORDER BY g.topic, g.part ON CONFLICT ON CONSTRAINT kafka_partition_pkey DO UPDATE SET first_offset = excluded.first_offset, end_offset = excluded.end_offset,
+        expiring_offset = excluded.expiring_offset, code = excluded.code, reason = excluded.reason, asked_at = excluded.asked_at;
+    DELETE FROM core.kafka_partition WHERE ctid = ANY (ARRAY(SELECT k.ctid FROM core.kafka_partition k WHERE k.asked_at <> now()
+        AND k.topic IN (SELECT x.topic FROM core.kafka_partition x WHERE x.asked_at = now() AND x.part = 0) FOR UPDATE SKIP LOCKED));
+    INSERT INTO core.kafka_unread SELECT g.topic, g.part, u.key::bigint, u.value::bigint
+    FROM jsonb_to_recordset(p_survey) g (topic text, part bigint, unread jsonb), jsonb_each_text(g.unread) u ORDER BY 1, 2, 3 ON CONFLICT DO NOTHING;
+    DELETE FROM core.kafka_unread WHERE ctid = ANY (ARRAY(SELECT u.ctid FROM core.kafka_unread u WHERE NOT EXISTS (
+        SELECT FROM core.kafka_position p JOIN core.kafka_partition k USING (topic, part)
+        WHERE (p.topic, p.part, p.next_offset) = (u.topic, u.part, u.record_offset) AND k.end_offset > u.record_offset) FOR UPDATE SKIP LOCKED));
+    -- The survey matters most while the positions are locked, and is complete without them.
+    BEGIN
+        LOCK core.kafka_position IN ROW EXCLUSIVE MODE NOWAIT;
+    EXCEPTION WHEN lock_not_available THEN
+        RETURN;
+    END;
+    -- SKIP LOCKED: a handler's open transaction must not hold up the lag of other partitions.
+    UPDATE core.kafka_position p SET end_offset = due.end_offset, behind_since = coalesce(p.behind_since, clock_timestamp())
+    FROM (SELECT x.colonia, x.grupo, x.topic, x.part, k.end_offset FROM core.kafka_position x JOIN core.kafka_partition k USING (topic, part)
+        WHERE k.asked_at = now() AND x.end_offset < k.end_offset FOR UPDATE OF x SKIP LOCKED) due
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (due.colonia, due.grupo, due.topic, due.part);
+END
 $$;
 
 -- source: core/kafka_note_topics.sql f84c2c42ba1a251d40038b1adaf26f8d54a123b06fcb866f6ad0f4854d34b0da
@@ -255,6 +313,81 @@ BEGIN
     INSERT INTO core.consumer_retirement SELECT p_colonia, p_grupo, 'kafka:' || n FROM unnest(topics) n
     WHERE p_retire AND NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, n) AND t.active)
     ON CONFLICT DO NOTHING;
+END
+$$;
+
+-- source: core/kafka_start.sql d7f7def572545960511285fb01fa877cfea4ea79dced44cc448a8fd321f20637
+
+-- Stores where a new holder starts, with its types and their offsets. p_reset, unless it is -1, replaces the offsets of all other types.
+-- Returns false if the token is not the partition's.
+-- A reset or a replay also removes the rows of records that must be delivered again.
+CREATE OR REPLACE FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint,
+    p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    before bigint;
+    begins_replay boolean;
+BEGIN
+    SELECT p.next_offset, p.moved_from >= p.next_offset INTO before, begins_replay FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) FOR UPDATE;
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF p_reset >= 0 OR begins_replay THEN
+        DELETE FROM core.kafka_window w
+        WHERE (w.colonia, w.grupo, w.topic, w.part) = (p_colonia, p_grupo, p_topic, p_part) AND (p_reset >= 0 OR w.record_offset < p_replay_until);
+    END IF;
+    UPDATE core.kafka_type t SET next_offset = coalesce(nullif(p_reset, -1), greatest(t.next_offset, before)), active = false
+    WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part) AND (t.active OR p_reset >= 0);
+    INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, p_part, t.tipo, t.at, true FROM unnest(p_types, p_offsets) t (tipo, at)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset, active = true;
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(p.behind_since, clock_timestamp()) END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR p.moved_at IS NULL THEN clock_timestamp() ELSE p.moved_at END,
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
+        cluster_id = p_cluster, problem = p_problem, lost_records = p_lost, moved_from = NULL, replay_until = p_replay_until
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    RETURN true;
+END
+$$;
+
+-- source: core/kafka_step.sql be89f917e8dc9d2599f4cc95ac8c10d8a2c70db23eef46491f9b490cfae5e839
+
+-- Moves a position and records the handled ids; one with a positive number in p_sequences goes to core.kafka_handled. Returns false, and the caller must
+-- roll back, if the token is not the partition's or the database has lost the move to p_from. With p_strict also if these events were handled before.
+CREATE OR REPLACE FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint,
+    p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean)
+    RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    inbox text;
+    fresh bigint;
+BEGIN
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt, in_kafka = p_in_kafka,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
+        member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp(),
+        moved_at = CASE WHEN p_next <> p.next_offset OR cardinality(p_ids) > 0 THEN clock_timestamp() ELSE p.moved_at END,
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5]
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND p.next_offset >= p_from
+        AND (NOT p_strict OR p.next_offset < p_next OR (p.next_offset = p_next AND cardinality(p_ids) > 0 AND 0 >= ALL (p_sequences)));
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF 0 < ANY (p_sequences) THEN
+        INSERT INTO core.kafka_handled (colonia, grupo, first_sequence, last_sequence, event_ids)
+        SELECT p_colonia, p_grupo, min(i.n), max(i.n), array_agg(i.id) FROM (SELECT unnest(p_ids), unnest(p_sequences)) i (id, n)
+        WHERE i.n > 0 AND i.id IS NOT NULL GROUP BY i.n / 1024;
+        IF 0 < ALL (p_sequences) THEN RETURN true; END IF;
+        p_ids := ARRAY(SELECT i.id FROM unnest(p_ids, p_sequences) i (id, n) WHERE i.n <= 0);
+    END IF;
+    IF cardinality(p_ids) = 0 THEN RETURN true; END IF;
+    inbox := core.kafka_inbox_name(p_colonia, p_grupo);
+    IF cardinality(p_ids) >= 32 THEN -- ON CONFLICT descends the index twice for each id, and repeats are rare; fewer are not worth a subtransaction
+        BEGIN
+            INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i;
+            RETURN true;
+        EXCEPTION WHEN unique_violation THEN
+            IF p_strict THEN RETURN false; END IF;
+        END;
+    END IF;
+    INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS fresh = ROW_COUNT;
+    RETURN fresh = cardinality(p_ids) OR NOT p_strict;
 END
 $$;
 

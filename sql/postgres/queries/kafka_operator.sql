@@ -3,11 +3,15 @@
 -- name: kafka_partitions
 -- No locks. Reads all of core.kafka_position and core.kafka_partition. Index: consumer_lease_pkey, kafka_pending_pkey.
 -- $2, unless it is NULL, stands in for core.kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+-- A member's lease is named with the types_mark of its group's positions.
 -- z has a row for a partition with unread records that its recreated topic no longer has.
 WITH survey AS (
     SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, k.asked_at FROM core.kafka_partition k WHERE $2::text IS NULL
     UNION ALL SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, pg_catalog.clock_timestamp()
     FROM pg_catalog.jsonb_populate_recordset(NULL::core.kafka_partition, $2::text::jsonb) k),
+unread AS (SELECT u.topic, u.part, u.record_offset, pg_catalog.min(u.since_us) AS since_us FROM (SELECT * FROM core.kafka_unread
+    UNION ALL SELECT g.topic, g.part, j.key::int8, j.value::int8
+    FROM pg_catalog.jsonb_to_recordset($2::text::jsonb) g (topic text, part int8, unread jsonb), pg_catalog.jsonb_each_text(g.unread) j) u GROUP BY 1, 2, 3),
 placed AS (SELECT * FROM core.kafka_position p WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0),
 listed AS (SELECT p.colonia, p.grupo, p.topic, p.part FROM placed p
     UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
@@ -17,9 +21,12 @@ SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_off
     CASE WHEN z.part IS NULL THEN p.problem ELSE 'KAFKA_TOPIC_REPLACED' END, CASE WHEN z.part IS NULL THEN p.lost_records ELSE p.end_offset - p.next_offset END,
     s.first_offset, s.end_offset, s.expiring_offset, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - s.asked_at))::int8,
     (p.updated_at > s.asked_at)::int::int8, f.code, f.reason, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - f.asked_at))::int8,
-    w.records, w.lowest, w.version[2]
+    w.records, w.lowest, w.version[2], (extract(epoch FROM coalesce(p.moved_at, p.updated_at, s.asked_at)) * 1e6)::int8, u.since_us,
+    (SELECT pg_catalog.count(*) FROM core.consumer_lease m WHERE m.colonia = p.colonia AND m.grupo LIKE 'live kafka:%'
+        AND pg_catalog.substr(m.grupo, 21, 8) = p.types_mark AND m.expires_at > pg_catalog.clock_timestamp())
 FROM listed x LEFT JOIN placed p USING (colonia, grupo, topic, part) LEFT JOIN survey s ON (s.topic, s.part) = (x.topic, x.part)
 LEFT JOIN survey f ON (f.topic, f.part) = (x.topic, -1)
+LEFT JOIN unread u ON (u.topic, u.part, u.record_offset) = (x.topic, x.part, p.next_offset)
 LEFT JOIN survey z ON (z.topic, z.part) = (x.topic, 0) AND s.part IS NULL AND z.asked_at > p.updated_at
     AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
 LEFT JOIN core.consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.expires_at > pg_catalog.clock_timestamp()

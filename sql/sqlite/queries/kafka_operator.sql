@@ -4,11 +4,14 @@
 -- name: kafka_partitions
 -- No locks. Reads all of core_kafka_position and core_kafka_partition. Index: the primary keys of leases and pending records.
 -- ?2, unless it is NULL, stands in for core_kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+-- A member's lease is named with the types_mark of its group's positions.
 -- z has a row for a partition with unread records that its recreated topic no longer has.
 WITH survey AS MATERIALIZED (
     SELECT topic, part, first_offset, end_offset, expiring_offset, code, reason, asked_us FROM core_kafka_partition WHERE ?2 IS NULL
     UNION ALL SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'), json_extract(value, '$.code'),
         json_extract(value, '$.reason'), ?20 FROM json_each(?2)),
+unread AS (SELECT topic, part, record_offset, min(since_us) AS since_us FROM (SELECT * FROM core_kafka_unread
+    UNION ALL SELECT json_extract(g.value, '$.topic'), json_extract(g.value, '$.part'), CAST(j.key AS INTEGER), j.value FROM json_each(?2) g, json_each(g.value, '$.unread') j) GROUP BY 1, 2, 3),
 placed AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE (?1 IS NULL OR colonia = ?1) AND next_offset >= 0),
 listed AS (SELECT colonia, grupo, topic, part FROM placed
     UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
@@ -20,9 +23,12 @@ SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behin
     (SELECT min(k.record_offset) FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)),
     (SELECT k.tipo || '@' || k.versao FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)
         AND k.versao IS NOT NULL AND NOT EXISTS (SELECT 1 FROM core_event_type_version v WHERE v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL)
-        ORDER BY k.record_offset LIMIT 1)
+        ORDER BY k.record_offset LIMIT 1), coalesce(p.moved_us, p.updated_us, s.asked_us), u.since_us,
+    (SELECT count(*) FROM core_consumer_lease m WHERE m.colonia = p.colonia AND m.grupo LIKE 'live kafka:%' AND substr(m.grupo, 21, 8) = p.types_mark
+        AND m.boot_id IS ?21 AND m.boot_us > ?22)
 FROM listed x LEFT JOIN placed p ON (p.colonia, p.grupo, p.topic, p.part) = (x.colonia, x.grupo, x.topic, x.part)
 LEFT JOIN survey s ON s.topic = x.topic AND s.part = x.part LEFT JOIN survey f ON f.topic = x.topic AND f.part = -1
+LEFT JOIN unread u ON (u.topic, u.part, u.record_offset) = (x.topic, x.part, p.next_offset)
 LEFT JOIN survey z ON z.topic = x.topic AND z.part = 0 AND s.part IS NULL AND z.asked_us > p.updated_us AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
 LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?21 AND l.boot_us > ?22
 ORDER BY x.colonia, x.grupo, x.topic, x.part;
@@ -32,6 +38,10 @@ ORDER BY x.colonia, x.grupo, x.topic, x.part;
 DELETE FROM core_kafka_partition WHERE topic IN (SELECT json_extract(value, '$.topic') FROM json_each(?1) WHERE json_extract(value, '$.part') = 0);
 INSERT OR REPLACE INTO core_kafka_partition SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'),
     json_extract(value, '$.code'), json_extract(value, '$.reason'), ?20 FROM json_each(?1);
+INSERT OR IGNORE INTO core_kafka_unread
+SELECT json_extract(g.value, '$.topic'), json_extract(g.value, '$.part'), CAST(j.key AS INTEGER), j.value FROM json_each(?1) g, json_each(g.value, '$.unread') j;
+DELETE FROM core_kafka_unread WHERE (topic, part, record_offset) NOT IN (
+    SELECT p.topic, p.part, p.next_offset FROM core_kafka_position p JOIN core_kafka_partition k USING (topic, part) WHERE k.end_offset > p.next_offset);
 UPDATE core_kafka_position AS p SET end_offset = json_extract(j.value, '$.end_offset'), behind_since_us = coalesce(p.behind_since_us, ?20) FROM json_each(?1) j
 WHERE p.topic = json_extract(j.value, '$.topic') AND p.part = json_extract(j.value, '$.part') AND p.end_offset < json_extract(j.value, '$.end_offset');
 
@@ -45,7 +55,7 @@ SELECT ?7, ?8, ?9, ?10, ?11, json_set(?12, '$.previous_sequence', CAST(max(next_
 FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 SELECT max(next_offset, 0) FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 UPDATE core_kafka_position SET moved_from = coalesce(moved_from, max(next_offset, 0)), next_offset = ?5, end_offset = ?6, token = token + 1, attempt = 0,
-    problem = NULL, lost_records = 0, behind_since_us = iif(?6 > ?5, ?20, NULL), updated_us = ?20 WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+    problem = NULL, lost_records = 0, behind_since_us = iif(?6 > ?5, ?20, NULL), updated_us = ?20, moved_us = ?20 WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 
 -- name: kafka_note_pending
 -- Needs the write transaction. Index: core_kafka_pending's own, core_kafka_set_aside's unique one.

@@ -23,6 +23,7 @@ typedef struct trilha_doctor {
   trilha_error write_error;            /* why the log's database takes no writes, if the service's check found that */
   trilha_buffer unserved;              /* this outbox's destinations that are stalled or have no worker */
   trilha_buffer hung;                  /* those of them whose worker hangs */
+  trilha_consumer_states *partitions;  /* as the brokers just reported them, which the store may not have taken */
   bool is_locked_out;                  /* a check has timed out behind another session's lock */
 } trilha_doctor;
 

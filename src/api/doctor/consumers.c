@@ -79,6 +79,7 @@ typedef struct trouble {
   const trilha_consumer_state *first;
   const trilha_consumer_details *details; /* of the first */
   int64_t cursors, lag_events, lag_seconds;
+  int64_t due_seconds; /* a partition counts only while it is stalled */
 } trouble;
 
 /* While all calls are busy, a full window is only a backlog. */
@@ -104,15 +105,41 @@ static trilha_status note_recent(void *found, const trilha_dead_letter_group *gr
   return TRILHA_OK;
 }
 
+static bool restarts(const trilha_doctor *d, const trilha_consumer_state *c) {
+  const trilha_instance_part *part = part_for(d, c);
+  return part != NULL && part->retried.at != NULL && trilha_doctor_age_s(trilha_text_of(part->retried.at)) < STALLED_S;
+}
+
+/* A member serves its partitions in turn, so work on any of them counts. Work in the rest of the group counts only
+ * during a rebalance: just after the partition changed hands, or while it waits for a call that began before that. */
+static bool partition_is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
+  const trilha_consumer_state *c = &states->items[i];
+  const trilha_kafka_health *own = trilha_kafka_health_at(states, i);
+  if (own->due_seconds < STALLED_S || own->check_code != NULL) return false; /* failing brokers are reported */
+  /* A member of release 0.3.0 records neither its limit nor, on SQLite, its progress. */
+  if (c->holder != NULL && trilha_consumer_details_at(states, i)->time_limit_ms < 0) return false;
+  const int64_t written_s = trilha_doctor_age_s(trilha_text_of(c->updated_at));
+  for (size_t k = 0; k < states->count; k++) {
+    const trilha_consumer_state *other = &states->items[k];
+    const trilha_consumer_details *details = trilha_consumer_details_at(states, k);
+    const trilha_kafka_health *health = trilha_kafka_health_at(states, k);
+    if (health == NULL || strcmp(other->colonia, c->colonia) != 0 || strcmp(other->grupo, c->grupo) != 0) continue;
+    const bool works =
+        details->running_sequence != 0 || details->retry_failures > 0 || health->moved_seconds < STALLED_S;
+    const bool same_member = trilha_text_equal(trilha_text_of(c->holder), trilha_text_of(other->holder));
+    const bool rebalances = written_s < STALLED_S + (c->holder == NULL ? details->running_seconds : 0);
+    if (works && (same_member || rebalances)) return false;
+  }
+  return true;
+}
+
 /* Events are due, and the consumer has no call under way, has moved no cursor and has written no dead letter. Its calls
  * show only from its first renewal on, which one that keeps restarting after an error never reaches. */
 static bool is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
-  if (is_kafka(c) || c->lag_events <= 0 || c->lag_seconds < STALLED_S) return false;
-  const trilha_instance_part *part = part_for(d, c);
-  const bool restarts =
-      part != NULL && part->retried.at != NULL && trilha_doctor_age_s(trilha_text_of(part->retried.at)) < STALLED_S;
-  if (trilha_consumer_details_at(states, i)->time_limit_ms < 0 && !restarts) return false;
+  if (trilha_kafka_health_at(states, i) != NULL) return partition_is_stalled(d, states, i);
+  if (c->lag_events <= 0 || c->lag_seconds < STALLED_S) return false;
+  if (trilha_consumer_details_at(states, i)->time_limit_ms < 0 && !restarts(d, c)) return false;
   bool moves = false;
   for (size_t k = 0; k < states->count; k++) {
     const trilha_consumer_state *other = &states->items[k];
@@ -135,7 +162,7 @@ static condition condition_of(const trilha_doctor *d, const trilha_consumer_stat
   if (details->retry_failures != 0) return RETRYING;
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
-  if (c->holder == NULL && c->lag_events > 0) return STOPPED;
+  if (c->holder == NULL && c->lag_events > 0 && (health == NULL || health->members == 0)) return STOPPED;
   if (window_blocks(details) && details->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
   if (is_stalled(d, states, i)) return STALLED;
   if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
@@ -218,7 +245,7 @@ static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *st
     trilha_doctor_add_word(&retire, trilha_text_of(c->tipo));
   }
   trilha_doctor_report(
-      d, t->lag_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+      d, t->due_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
       "no process consumes %s for %s. Start the consumer: "
       "it resumes at its cursor. If it is gone for good, run `trilha consumers retire%s --reason REASON --yes`",
       "nenhum processo consome %s para %s. Inicie o "
@@ -236,12 +263,15 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
   /* A failing part is reported with its cause. */
   if (is_declared && ((part != NULL && part->failing) || trilha_instances_settling(d->instances, part))) return;
   /* One that runs is between two leases, and starting it cannot help. */
-  const bool runs = part != NULL && !trilha_instance_part_ended(part);
-  if ((runs || d->write_error.status != TRILHA_OK) && t->lag_seconds < STALLED_S) return;
-  if (runs && trilha_doctor_age_s(trilha_text_of(c->updated_at)) < STALLED_S) return; /* a handover during a backlog */
-  if (t->lag_seconds >= STALLED_S && when_resumed(d, c) == JUST_NOW) return;
+  const bool rejoins =
+      is_kafka(c) && t->due_seconds >= STALLED_S && trilha_doctor_age_s(trilha_text_of(c->updated_at)) < STALLED_S;
+  const bool runs = part != NULL ? !trilha_instance_part_ended(part) : rejoins;
+  if ((runs || d->write_error.status != TRILHA_OK) && t->due_seconds < STALLED_S) return;
+  /* A handover during a backlog. */
+  if (runs && !is_kafka(c) && trilha_doctor_age_s(trilha_text_of(c->updated_at)) < STALLED_S) return;
+  if (t->due_seconds >= STALLED_S && when_resumed(d, c) == JUST_NOW) return;
   add_waiting(d, t);
-  if (t->lag_seconds >= STALLED_S && report_stalled(d, t, types, runs)) return;
+  if (t->due_seconds >= STALLED_S && report_stalled(d, t, types, runs)) return;
   if (!is_declared) {
     report_undeclared(d, states, t, types);
     return;
@@ -250,7 +280,7 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
     trilha_doctor_fix_by_part(d, part);
   else
     (void)trilha_doctor_fix_by_serving(d);
-  trilha_doctor_report(d, t->lag_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+  trilha_doctor_report(d, t->due_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                        "no process consumes %s for %s. Start the "
                        "consumer: it resumes at its cursor",
                        "nenhum processo consome %s para %s. Inicie "
@@ -315,6 +345,11 @@ static void report_handler(trilha_doctor *d, const trouble *t) {
                          "a janela de %s está cheia atrás do evento %lld, e uma chave atrasa todas as outras. Acelere "
                          "os eventos dessa chave ou amplie a janela",
                          t->first->colonia, (long long)details->oldest_unfinished);
+  else if (t->condition == STUCK &&
+           trilha_doctor_explain_by_blocker(d, (trilha_stall){.seconds = details->running_seconds}))
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "a handler of %s has been running for %lld s on event %lld",
+                         "um handler de %s executa há %lld s no evento %lld", t->first->colonia,
+                         (long long)details->running_seconds, (long long)details->running_sequence);
   else if (t->condition == STUCK)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a handler of %s has been running for %lld s on event %lld. Restart its process, and set a "
@@ -364,6 +399,7 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
   } else if (t->condition == STOPPED) {
     report_stopped(d, states, t, types);
   } else if (t->condition == STALLED) {
+    if (is_kafka(c) && when_resumed(d, c) == JUST_NOW) return;
     add_waiting(d, t);
     (void)report_stalled(d, t, types, true);
   } else if (t->condition == BEHIND) {
@@ -377,18 +413,23 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
   }
 }
 
-static size_t gather(const trilha_doctor *d, const trilha_consumer_states *states, trouble *troubles) {
-  size_t count = 0;
+static size_t gather(const trilha_doctor *d, const trilha_consumer_states *states, trouble *troubles, size_t count) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
+    if (is_kafka(c) && d->partitions != NULL && states != d->partitions) continue;
     const condition what = condition_of(d, states, i);
     if (what == FINE) continue;
     trouble *t = troubles;
     while (t < troubles + count && !belongs_to(d, t, what, c)) t++;
-    if (t == troubles + count) troubles[count++] = (trouble){what, c, trilha_consumer_details_at(states, i), 0, 0, 0};
+    if (t == troubles + count) troubles[count++] = (trouble){what, c, trilha_consumer_details_at(states, i)};
     t->cursors++;
     if (c->lag_events > 0) t->lag_events += c->lag_events;
     if (c->lag_seconds > t->lag_seconds) t->lag_seconds = c->lag_seconds;
+    const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+    const int64_t due_s = health == NULL                       ? c->lag_seconds
+                          : partition_is_stalled(d, states, i) ? health->due_seconds
+                                                               : 0;
+    if (due_s > t->due_seconds) t->due_seconds = due_s;
   }
   return count;
 }
@@ -400,8 +441,9 @@ void trilha_doctor_cursors(trilha_doctor *d) {
     trilha_doctor_report_error(d, &error);
     return;
   }
-  trouble *troubles = calloc(states->count + 1, sizeof *troubles);
-  const size_t count = troubles == NULL ? 0 : gather(d, states, troubles);
+  trouble *troubles = calloc(states->count + (d->partitions == NULL ? 0 : d->partitions->count) + 1, sizeof *troubles);
+  size_t count = troubles == NULL ? 0 : gather(d, states, troubles, 0);
+  if (troubles != NULL && d->partitions != NULL) count = gather(d, d->partitions, troubles, count);
   trilha_doctor_forwarder(d);
   const bool is_held = d->reported > 0; /* then that finding has the cause of its stall */
   for (const trouble *t = troubles; t != NULL && t < troubles + count; t++)

@@ -163,6 +163,8 @@ static trilha_status open_log(trilha_doctor *d, trilha_error *error) {
 }
 
 static void close_log(trilha_doctor *d) {
+  trilha_consumer_states_free(d->partitions);
+  d->partitions = NULL;
   if (d->log != d->options->log) trilha_close(d->log);
   d->log = NULL;
 }

@@ -131,7 +131,7 @@ void trilha_doctor_kafka_consumers(trilha_doctor *d) {
     unasked = unasked || check_asked(d, c, h, settings != NULL);
   }
   if (states->count == 0) d->reported++; /* most installations have no Kafka */
-  trilha_consumer_states_free(states);
+  d->partitions = states;
 }
 
 /* --- set-aside records ------------------------------------------------------------------------------------------ */

@@ -53,6 +53,7 @@ trilha_status trilha_consumer_configure(trilha_consumer *c, const trilha_handler
     return bad_option(err, "a consumer cannot have both batches and concurrency: choose one");
   if (o.window != 0 && (o.window < o.concurrency || o.window > TRILHA_WINDOW_EVENTS_MAX))
     return bad_option(err, "the window must be between the concurrency and 100000 events");
+  c->own_limit_ms = o.own_timeout_ms < UINT32_MAX ? (unsigned)o.own_timeout_ms : UINT32_MAX;
   if (o.concurrency != 0) c->concurrency.calls = o.concurrency;
   if (o.window != 0) c->concurrency.window = o.window;
   (void)!trilha_random_bytes(&c->concurrency.seed, sizeof c->concurrency.seed);

@@ -72,9 +72,10 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_retry retry;  /* with concurrency: a copy of the oldest retry, for operators */
-  int64_t limit_token; /* of the lease that has the time limit; the heartbeat's own */
-  unsigned limit_ms;   /* as recorded on that lease */
+  trilha_retry retry;    /* with concurrency: a copy of the oldest retry, for operators */
+  int64_t limit_token;   /* of the lease that has the time limit; the heartbeat's own */
+  unsigned limit_ms;     /* as recorded on that lease */
+  unsigned own_limit_ms; /* that the handler enforces itself */
   trilha_concurrency concurrency;
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */

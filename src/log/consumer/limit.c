@@ -5,7 +5,8 @@
 #include "store/operator.h"
 
 void trilha_consumer_publish_limit(trilha_consumer *c) {
-  const unsigned limit_ms = trilha_bus_longest_timeout_ms(c->bus, c->options.colonia);
+  const unsigned of_colony_ms = trilha_bus_longest_timeout_ms(c->bus, c->options.colonia);
+  const unsigned limit_ms = c->own_limit_ms > of_colony_ms ? c->own_limit_ms : of_colony_ms;
   if (c->limit_token == c->lease.token && c->limit_ms == limit_ms) return;
   const trilha_value values[] = {trilha_value_text(c->lease.colonia), trilha_value_text(c->lease.grupo),
                                  trilha_value_number(c->lease.token), trilha_value_number(limit_ms)};

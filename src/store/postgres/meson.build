@@ -71,6 +71,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261231090000_jump_rule.sql',
     '../../../sql/postgres/migrations/20261231120000_kafka_handover.sql',
     '../../../sql/postgres/migrations/20261231123000_lease_limit.sql',
+    '../../../sql/postgres/migrations/20261231131500_kafka_progress.sql',
     '../../../sql/postgres/migrations/20261231230000_routines.sql',
     '../../../sql/postgres/migrations/20261231235959_needs_0_3_0.sql',
   ),

@@ -234,7 +234,9 @@ static trilha_status apply_move(trilha_sqlite_connection *c, const trilha_kafka_
   trilha_status status = prepare_move(c, trilha_sql_sqlite_kafka_advance, move, &update, err);
   if (status != TRILHA_OK) return status;
   bind_numbers(update, 15,
-               (const int64_t[]){move->record_us, move->in_kafka, move->release, move->from_offset, highest}, 5);
+               (const int64_t[]){move->record_us, move->in_kafka, move->release, move->from_offset, highest,
+                                 (int64_t)handled->count},
+               6);
   status = trilha_sqlite_change(c, update, &changes, err);
   if (status == TRILHA_OK && changes == 0) return lease_lost(err);
   if (status == TRILHA_OK && handled->count > 0)

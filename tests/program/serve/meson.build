@@ -57,3 +57,5 @@ test('serve schemathesis', python, args : [files('test_schemathesis.py'), exe_tr
   timeout : 600)
 test('serve connections', python, args : [files('test_connections.py'), exe_trilha], protocol : 'tap', suite : ['serve', 'plain'],
   depends : exe_trilha, env : ['TRILHA_TEST_STORE=postgresql'], timeout : 300)
+test('serve hung parts', python, args : [files('test_hung_parts.py'), exe_trilha, shared_module('hung_disk', 'hung_disk.c', override_options : 'b_sanitize=none')],
+  protocol : 'tap', suite : ['serve', 'plain'], priority : 1, timeout : 900)

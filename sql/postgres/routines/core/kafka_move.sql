@@ -9,7 +9,7 @@ BEGIN
     SELECT greatest(p.next_offset, 0) INTO before FROM core.kafka_position p
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
     UPDATE core.kafka_position p SET moved_from = coalesce(p.moved_from, before), next_offset = p_next, end_offset = p_end, token = p.token + 1, attempt = 0,
-        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp()
+        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp(), moved_at = clock_timestamp()
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
     -- In a partition that was never read, the group's types would otherwise begin at 0.
     INSERT INTO core.kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)

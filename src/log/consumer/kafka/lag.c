@@ -5,7 +5,8 @@
 
 /* clang-format off */
 enum { COLONIA, GRUPO, TOPIC, PART, NEXT, END, BEHIND_SINCE_US, UPDATED_US, HOLDER, RUNNING_SEQUENCE, RUNNING_MS, PROBLEM, LOST,
-       FIRST_ASKED, END_ASKED, EXPIRING, ASKED_S, MOVED_SINCE, FAILURE, FAILURE_TEXT, FAILED_S, WAITING, LOWEST_WAITING, VERSION };
+       FIRST_ASKED, END_ASKED, EXPIRING, ASKED_S, MOVED_SINCE, FAILURE, FAILURE_TEXT, FAILED_S, WAITING, LOWEST_WAITING, VERSION,
+       MOVED_US, UNREAD_SINCE_US, MEMBERS };
 /* clang-format on */
 
 typedef struct listing {
@@ -44,6 +45,21 @@ static trilha_kafka_health health_of(const trilha_cell *c) {
   return h;
 }
 
+/* behind_since can be the time of the last handled record, so without a survey only the last write dates the wait. */
+static void add_progress(const trilha_cell *c, trilha_kafka_listed *listed) {
+  const int64_t now_us = trilha_clock_wall_us(), moved_us = c[MOVED_US].number;
+  const bool was_caught_up = !c[END_ASKED].is_null && c[END_ASKED].number <= c[NEXT].number;
+  listed->is_dated = !c[UNREAD_SINCE_US].is_null;
+  listed->due_after_us = larger(moved_us, was_caught_up ? now_us - c[ASKED_S].number * 1000000 : 0);
+  listed->health.moved_seconds = larger(now_us - moved_us, 0) / 1000000;
+  listed->health.members = c[MEMBERS].number;
+  if (listed->row.lag_events == 0 || (!listed->is_dated && c[BEHIND_SINCE_US].is_null)) return;
+  const int64_t since_us =
+      listed->is_dated ? c[UNREAD_SINCE_US].number : larger(c[BEHIND_SINCE_US].number, c[UPDATED_US].number);
+  listed->health.due_seconds = larger(now_us - larger(since_us, moved_us), 0) / 1000000;
+  if (c[BEHIND_SINCE_US].is_null || since_us < listed->row.oldest_lag_us) listed->row.oldest_lag_us = since_us;
+}
+
 static const char *state_of(const trilha_kafka_health *h, bool held) {
   if (h->problem == NULL) return h->check_code != NULL && held ? "unknown" : NULL;
   if (strcmp(h->problem, "KAFKA_OFFSET_LOST") == 0) return "records-lost";
@@ -68,6 +84,7 @@ static trilha_status visit_row(void *user, const trilha_cell *c, trilha_error *e
       .health = health_of(c),
       .topic = c[TOPIC].text,
       .partition = c[PART].number};
+  add_progress(c, &listed);
   listed.state = state_of(&listed.health, listed.row.live);
   return l->visit(l->user, &listed, err);
 }

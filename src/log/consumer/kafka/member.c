@@ -342,6 +342,7 @@ trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err) {
   atomic_store(&c->lost, false);
   trilha_status status = trilha_kafka_stand_by(c->feed, err);
   if (status == TRILHA_OK && c->lease.token != 0) {
+    trilha_consumer_publish_limit(c); /* now, since a member that keeps failing never renews its lease */
     trilha_periodic heartbeat;
     trilha_periodic_init(&heartbeat, renew, c);
     status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, err);

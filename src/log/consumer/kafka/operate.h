@@ -13,6 +13,8 @@ typedef struct trilha_kafka_listed {
   const char *state; /* NULL: as for a cursor of the log */
   trilha_text topic;
   int64_t partition;
+  bool is_dated;        /* a survey has recorded since when the record at the position waits */
+  int64_t due_after_us; /* that record was not due before this time, whatever its timestamp says */
 } trilha_kafka_listed;
 typedef trilha_status (*trilha_kafka_listed_visit)(void *user, const trilha_kafka_listed *partition, trilha_error *err);
 /* Visits by colony, group, topic and partition. `survey` absent: the stored one. The visitor must not call the store.

@@ -1,4 +1,5 @@
-/* consumer/kafka/survey: asks the brokers where each consumed partition begins and ends, and what expires soon. */
+/* consumer/kafka/survey: asks the brokers where each consumed partition begins and ends, what expires soon, and how
+ * long unread records have waited. */
 #include "base/error.h"
 #include "consumer/kafka/operate.h"
 #include "json/json.h"
@@ -6,6 +7,14 @@
 #include "store/operator.h"
 
 enum { FAILURE_ROW = -1 }; /* in place of a partition: the row has the error of the whole topic */
+enum { STEP_S = 5, DATING_MS = 2000, INSPECT_SAVE_MS = 2000 };
+
+/* A position whose next record, if it has one, no survey has dated yet. */
+typedef struct undated {
+  const char *topic;
+  int64_t partition, offset, due_after_us;
+  int64_t since_us; /* 0: it has no record */
+} undated;
 
 typedef struct survey {
   const trilha_kafka_settings *settings;
@@ -13,6 +22,7 @@ typedef struct survey {
   uint64_t topics;      /* one bit for each topic of the settings that must be asked about */
   trilha_buffer json;   /* an array of rows of kafka_partition */
   trilha_error failure; /* the first */
+  trilha_buffer undated;
 } survey;
 
 /* The settings with the former topics, in which the store has positions too. */
@@ -28,9 +38,12 @@ static trilha_status note_topic(void *user, const trilha_kafka_listed *listed, t
   size_t i = 0;
   if (listed->health.checked_seconds >= 0 && listed->health.checked_seconds < c->survey->max_age_s) return TRILHA_OK;
   const trilha_status status = trilha_kafka_settings_add_topic(&c->settings, c->arena, listed->topic, &i, NULL);
-  if (status == TRILHA_OK)
-    *(i < c->survey->settings->topic_count ? &c->survey->topics : &c->former) |= (uint64_t)1 << i;
-  return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
+  *(i < c->survey->settings->topic_count ? &c->survey->topics : &c->former) |= (uint64_t)1 << i;
+  const undated position = {c->settings.topics[i].name, listed->partition, listed->row.last_sequence,
+                            listed->due_after_us};
+  if (!listed->is_dated) trilha_buffer_append(&c->survey->undated, &position, sizeof position);
+  return trilha_buffer_check(&c->survey->undated, err);
 }
 
 static void begin_row(survey *s, const char *topic, int64_t part, int64_t first, int64_t end, int64_t expiring) {
@@ -50,11 +63,49 @@ static void add_failure(survey *s, const char *topic, const trilha_error *error)
   trilha_buffer_add_char(&s->json, '}');
 }
 
+/* Asks for the offsets at ever earlier times, which needs no right to read records. An age is a lower bound: the
+ * steps grow by a third, and a failed request ends the search. `before` has space for each partition's offset. */
+static void date_unread(survey *s, trilha_kafka_client *admin, const trilha_kafka_topic *t, const int64_t *end,
+                        int64_t *before) {
+  undated *positions = (undated *)(void *)s->undated.data;
+  const int64_t now_us = trilha_clock_wall_us();
+  const trilha_deadline deadline = trilha_deadline_in_ms(DATING_MS);
+  memcpy(before, end, (size_t)t->partitions * sizeof *before);
+  for (int64_t at_us = now_us, age_s = STEP_S;; age_s += age_s / 3 > STEP_S ? age_s / 3 : STEP_S) {
+    const int64_t earlier_us = now_us - age_s * 1000000;
+    bool goes_on = false;
+    for (size_t i = 0; i < s->undated.size / sizeof *positions; i++) {
+      undated *p = &positions[i];
+      if (strcmp(p->topic, t->name) != 0 || p->partition >= t->partitions || p->offset >= before[p->partition])
+        continue;
+      if (p->since_us == 0 || at_us >= p->due_after_us) p->since_us = at_us;
+      goes_on |= earlier_us >= p->due_after_us;
+    }
+    at_us = earlier_us;
+    if (!goes_on || trilha_deadline_passed(deadline) ||
+        trilha_kafka_topic_offsets(admin, t, at_us / 1000, before, NULL) != TRILHA_OK)
+      return;
+  }
+}
+
+static void add_unread(survey *s, const char *topic, int64_t partition) {
+  const undated *positions = (const undated *)(void *)s->undated.data;
+  const char *comma = "";
+  trilha_buffer_add_string(&s->json, ",\"unread\":{");
+  for (size_t i = 0; i < s->undated.size / sizeof *positions; i++) {
+    const undated *p = &positions[i];
+    if (p->since_us == 0 || p->partition != partition || strcmp(p->topic, topic) != 0) continue;
+    trilha_buffer_add_format(&s->json, "%s\"%lld\":%lld", comma, (long long)p->offset, (long long)p->since_us);
+    comma = ",";
+  }
+  trilha_buffer_add_char(&s->json, '}');
+}
+
 /* A record expires soon in the last quarter of retention.ms. Where size limits the topic, or the login may not read
  * its configuration, that is the oldest quarter of a partition from which records have been deleted. */
 static trilha_status add_topic(survey *s, trilha_kafka_client *admin, const trilha_kafka_topic *t, trilha_error *err) {
   TRILHA_ARENA_SCOPED arena = {0};
-  int64_t *first = trilha_arena_array(&arena, 3 * (size_t)t->partitions, sizeof *first);
+  int64_t *first = trilha_arena_array(&arena, 4 * (size_t)t->partitions, sizeof *first);
   if (first == NULL) return trilha_error_no_memory(err);
   int64_t *end = first + t->partitions, *aged = end + t->partitions;
   const int64_t aged_ms = trilha_clock_wall_us() / 1000 - t->retention_ms / 4 * 3;
@@ -62,9 +113,11 @@ static trilha_status add_topic(survey *s, trilha_kafka_client *admin, const tril
   if (status == TRILHA_OK && t->retention_ms > 0 && aged_ms > 0)
     status = trilha_kafka_topic_offsets(admin, t, aged_ms, aged, err);
   if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_END, end, err);
+  if (status == TRILHA_OK) date_unread(s, admin, t, end, aged + t->partitions);
   for (int64_t i = 0; status == TRILHA_OK && i < t->partitions; i++) {
     const int64_t by_size = t->retention_bytes >= 0 && first[i] > 0 ? first[i] + (end[i] - first[i]) / 4 : 0;
     begin_row(s, t->name, i, first[i], end[i], aged[i] > by_size ? aged[i] : by_size);
+    add_unread(s, t->name, i);
     trilha_buffer_add_char(&s->json, '}');
   }
   return status;
@@ -92,34 +145,38 @@ static trilha_status ask(trilha_store *store, survey *s, trilha_text colonia, tr
   return trilha_buffer_check(&s->json, err);
 }
 
-static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
+static void survey_done(survey *s) {
+  trilha_buffer_done(&s->json);
+  trilha_buffer_done(&s->undated);
 }
 
-static trilha_status save(trilha_store *store, const survey *s, trilha_error *err) {
+static trilha_status save(trilha_store *store, const survey *s, const trilha_deadline *deadline, trilha_error *err) {
   const trilha_value value = trilha_value_text(trilha_buffer_text(&s->json));
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_survey, &value, 1, ignore, NULL};
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_survey, &value, 1, .deadline = deadline};
   return s->json.size == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
 }
 
 trilha_status trilha_kafka_refresh(trilha_store *store, const trilha_kafka_settings *settings, trilha_error *err) {
   survey s = {.settings = settings};
   trilha_status status = ask(store, &s, (trilha_text){0}, err);
-  if (status == TRILHA_OK) status = save(store, &s, err);
-  trilha_buffer_done(&s.json);
+  if (status == TRILHA_OK) status = save(store, &s, NULL, err);
+  survey_done(&s);
   return status == TRILHA_OK ? trilha_error_copy(err, &s.failure) : status;
 }
 
-/* A role that may only read, or a read replica, cannot store the survey and compares with it all the same. */
+/* A role that may only read, a read replica or a locked store cannot store the survey and compares with it all the
+ * same. */
 trilha_status trilha_kafka_inspect(trilha_store *store, const trilha_kafka_settings *settings, trilha_text colonia,
                                    int64_t max_age_s, trilha_consumer_states **ret_states, trilha_error *err) {
   survey s = {.settings = settings, .max_age_s = max_age_s};
   trilha_error unsaved = {0};
   trilha_status status = settings == NULL ? TRILHA_OK : ask(store, &s, colonia, err);
   if (status == TRILHA_OK) {
-    const trilha_text own = save(store, &s, &unsaved) == TRILHA_OK ? (trilha_text){0} : trilha_buffer_text(&s.json);
+    const trilha_deadline deadline = trilha_deadline_in_ms(INSPECT_SAVE_MS);
+    const trilha_text own =
+        save(store, &s, &deadline, &unsaved) == TRILHA_OK ? (trilha_text){0} : trilha_buffer_text(&s.json);
     status = trilha_consumer_states_of_kafka(store, colonia, own, ret_states, err);
   }
-  trilha_buffer_done(&s.json);
+  survey_done(&s);
   return status;
 }

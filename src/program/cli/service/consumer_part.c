@@ -98,6 +98,7 @@ static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
   c->job.options.handler = trilha_cli_programs_handle;
   c->job.options.handler_nome = trilha_text_of(exec->name);
   c->job.options.user = &c->programs;
+  c->job.more.own_timeout_ms = (uint64_t)exec->timeout_ms;
   if (status == TRILHA_OK)
     status =
         trilha_cli_programs_init(&c->programs, exec, c->job.more.concurrency == 0 ? 1 : c->job.more.concurrency, error);
