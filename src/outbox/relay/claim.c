@@ -57,6 +57,7 @@ void trilha_relay_close_lane(trilha_sending *lane) {
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
   round->open--;
+  trilha_relay_window_note_close(round, group);
   if (--group->open > 0) return;
   trilha_relay_window_judge(round, group);
   put_group_by(round, group);
@@ -89,9 +90,14 @@ typedef struct reading {
 } reading;
 
 /* By the database's clock: the lease began when the lane was claimed. */
-static bool is_fresh(const reading *r, const trilha_outbox_row *row) {
-  int64_t claimed_us = r->group->leases[row->lane].until_us - r->lease_ms * 1000;
-  return row->created_at_us > claimed_us - TRILHA_RELAY_FRESH_MS * INT64_C(1000);
+static void note_age(const reading *r, const trilha_outbox_row *head) {
+  trilha_relay_group *group = r->group;
+  const trilha_lane_lease *lease = &group->leases[head->lane];
+  const int64_t age_ms = (lease->until_us - head->created_at_us) / 1000 - r->lease_ms;
+  if (lease->failed_us == 0 && age_ms > group->oldest_ms) group->oldest_ms = age_ms;
+  if (age_ms >= TRILHA_RELAY_FRESH_MS) return;
+  if (!group->fresh || age_ms < group->youngest_ms) group->youngest_ms = age_ms;
+  group->fresh = true;
 }
 
 static trilha_status keep_message(void *user, const trilha_outbox_row *row, trilha_error *err) {
@@ -107,7 +113,7 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
     lane->messages = more;
   }
   lane->messages[lane->count] = *row; /* its texts live as long as the group */
-  if (lane->count == 0 && is_fresh(r, row)) r->group->fresh = true;
+  if (lane->count == 0) note_age(r, row);
   r->group->bytes += row->payload.size;
   lane->count++;
   return TRILHA_OK;
@@ -291,7 +297,7 @@ static void plan_next(trilha_relay_round *round, size_t lanes) {
 
 static size_t room_in(trilha_relay_round *round) {
   const trilha_transport *transport = round->transport;
-  size_t room = round->window > round->open ? round->window - round->open : 0;
+  size_t room = trilha_relay_window_room(round);
   if (room == 0 || transport->capacity == NULL) return room;
   int64_t again_ms = 0;
   size_t most = transport->capacity(transport->user, &again_ms);
@@ -334,7 +340,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   }
   size_t count = group->count;
   group->open = *ret_count = count;
-  group->window = round->window;
+  trilha_relay_window_note_claim(round, group);
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
   return TRILHA_OK;
 }
@@ -344,7 +350,7 @@ void trilha_relay_claim_soon(trilha_relay_round *round) {
 }
 
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
-  if (round->open >= round->window || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
+  if (trilha_relay_window_room(round) == 0 || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
   const trilha_lanes lanes = trilha_relay_lanes(round);
   if (lanes.free == 0) return TRILHA_OK;
   trilha_claim asked = trilha_relay_claim_of(round, lanes.free);

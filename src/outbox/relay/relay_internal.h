@@ -22,6 +22,8 @@ enum {
   TRILHA_RELAY_LANES_FIRST = 16, /* in flight, of a relay that is told no number: it takes more while a backlog lasts */
   TRILHA_RELAY_TENANT_LANES = 8, /* of those, of one tenant */
   TRILHA_RELAY_QUICK_MS = 100,   /* lanes that were all settled by then were not too many */
+  TRILHA_RELAY_QUICK_CLAIMS = 8, /* or within this multiple of the fastest claim */
+  TRILHA_RELAY_OVERSIZED = 8,    /* a window shrinks if it exceeds this multiple of what live traffic uses */
   TRILHA_RELAY_BATCH_BYTES_AIM = 4 << 20, /* of payload; more lanes would be too much to hold */
   TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
   TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
@@ -104,7 +106,11 @@ struct trilha_relay_group {
   size_t window;    /* the round's, when it was claimed */
   int64_t begun_ns; /* when it was claimed */
   bool fresh;       /* a head was enqueued just now */
+  bool overtakes;   /* and that head is much younger than others */
   size_t bytes;     /* of payload */
+
+  int64_t youngest_ms, oldest_ms; /* the ages of its youngest fresh head, and of its oldest head that is no retry */
+  uint64_t closed_before;         /* the round's `closed`, when it was claimed */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -160,6 +166,10 @@ struct trilha_relay_round {
   size_t window;                 /* most lanes under lease at once, now: window.c */
   size_t batch_size;             /* most messages of a batch, now: batch.c */
   trilha_deadline small_until;   /* it does not grow before */
+  uint64_t claims, closed;       /* claims that gave lanes, and closed lanes, since the start */
+  size_t load;                   /* the open lanes, each weighted by the window of its claim */
+  int64_t fastest_claim_ns;      /* with the read of its messages */
+  int64_t oldest_ms;             /* of the last group */
   trilha_relay_group *spare;     /* whose memory the next claim takes, or NULL */
   trilha_lane_outcome *outcomes; /* room for as many as may be open, as the next two */
   trilha_service_grant *asked;
@@ -278,6 +288,12 @@ void trilha_relay_promote_soon(trilha_relay_worker *worker);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);
+/* Call it once the group's messages are read. */
+void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_group *group);
+/* Call it for each of the group's lanes. */
+void trilha_relay_window_note_close(trilha_relay_round *round, const trilha_relay_group *group);
+/* The lanes that may be claimed now. */
+size_t trilha_relay_window_room(const trilha_relay_round *round);
 /* Most lanes of one tenant in flight at the round's destination, now. The default counts this worker's lanes, and a
  * configured quota those of all workers. */
 unsigned trilha_relay_quota(const trilha_relay_round *round);

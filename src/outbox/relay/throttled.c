@@ -47,10 +47,11 @@ static trilha_status offer_single_lane(trilha_relay_round *round, trilha_error *
 }
 
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) {
-  if (!round->gate.any_throttled || round->open >= round->window || !trilha_deadline_passed(round->throttled_by))
+  if (!round->gate.any_throttled || trilha_relay_window_room(round) == 0 ||
+      !trilha_deadline_passed(round->throttled_by))
     return TRILHA_OK;
   trilha_status status = offer_single_lane(round, err);
-  if (status != TRILHA_OK || round->open >= round->window) return status;
+  if (status != TRILHA_OK || trilha_relay_window_room(round) == 0) return status;
   const trilha_lanes lanes = trilha_relay_lanes(round);
   const int64_t scan_ms = round->worker->relay->options.scan_ms;
   size_t taken = 0;

@@ -1,8 +1,8 @@
-/* relay/window: how many lanes a worker has in flight for one destination. What is told stands. Of a relay that is told
- * nothing the number grows while a backlog lasts and its lanes are settled at once, since a claim and a settlement cost
- * nearly the same for one lane and for a hundred; a tenant's part grows with it. It is small again as soon as somebody
- * waits: a lane whose message was enqueued just now would wait for the whole of a large batch, and lanes that wait for
- * a slow destination would be any other worker's. */
+/* relay/window: how many lanes a worker has in flight for one destination, unless that is configured.
+ *
+ * A claim and a settlement cost nearly the same for one lane and for a hundred, so the window grows while it is in full
+ * use and its lanes are settled quickly. A tenant's share grows with it. It shrinks for a slow destination, whose lanes
+ * other workers could take, and when a fresh message overtakes a backlog, since it would wait for a large batch. */
 #include "relay/relay_internal.h"
 
 void trilha_relay_window_init(trilha_relay_round *round) {
@@ -21,16 +21,56 @@ unsigned trilha_relay_quota_to_tell(trilha_relay *relay) {
   return told > 0 ? told : relay->options.tenant_quota;
 }
 
+/* A lane occupies the same fraction of a shrunk window as of that in which it was claimed. Otherwise a tenant that
+ * hangs with half of a large window would fill a small one, and stop all others. */
+static size_t weight_in(const trilha_relay_round *round, size_t window) {
+  return round->worker->relay->options.lanes / window;
+}
+
+size_t trilha_relay_window_room(const trilha_relay_round *round) {
+  const size_t weight = weight_in(round, round->window), scaled = (round->load + weight - 1) / weight;
+  const size_t occupied = scaled < round->open ? scaled : round->open;
+  return round->window > occupied ? round->window - occupied : 0;
+}
+
+void trilha_relay_window_note_close(trilha_relay_round *round, const trilha_relay_group *group) {
+  round->closed++;
+  round->load -= weight_in(round, group->window);
+}
+
+void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_group *group) {
+  const int64_t took_ns = trilha_clock_monotonic_ns() - group->begun_ns;
+  if (round->claims++ == 0 || took_ns < round->fastest_claim_ns) round->fastest_claim_ns = took_ns;
+  /* The previous claim counts too: a tenant with a backlog is missing from this one if its share is in flight. */
+  const int64_t backlog_ms = group->oldest_ms > round->oldest_ms ? group->oldest_ms : round->oldest_ms;
+  group->overtakes = group->fresh && backlog_ms - group->youngest_ms >= TRILHA_RELAY_FRESH_MS;
+  group->window = round->window;
+  group->closed_before = round->closed;
+  round->oldest_ms = group->oldest_ms;
+  round->load += group->count * weight_in(round, group->window);
+}
+
+/* With a distant database no batch meets the fixed limit, although that is where large ones gain most. The first claim
+ * alone says nothing about the distance, because it prepares statements. */
+static bool was_quick(const trilha_relay_round *round, const trilha_relay_group *group) {
+  const int64_t took_ns = trilha_clock_monotonic_ns() - group->begun_ns;
+  const int64_t usual_ns = TRILHA_RELAY_QUICK_MS * INT64_C(1000000);
+  if (took_ns > usual_ns * TRILHA_RELAY_WIDE_PATIENCE) return false;
+  return took_ns <= usual_ns || round->wide ||
+         (round->claims > 1 && took_ns <= TRILHA_RELAY_QUICK_CLAIMS * round->fastest_claim_ns);
+}
+
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {
   if (!round->worker->relay->lanes_grow || group->window != round->window) return;
-  const int64_t quick_ms = (int64_t)TRILHA_RELAY_QUICK_MS * (round->wide ? TRILHA_RELAY_WIDE_PATIENCE : 1);
-  bool quick = trilha_clock_monotonic_ns() - group->begun_ns <= quick_ms * INT64_C(1000000);
-  if (group->fresh) {
+  /* Claims are small when lanes finish one by one, so all lanes that finished meanwhile count. Hanging ones do not. */
+  const uint64_t used = round->closed - group->closed_before;
+  const bool oversized = group->fresh && TRILHA_RELAY_OVERSIZED * used < round->window;
+  if (group->overtakes) {
     round->window = TRILHA_RELAY_LANES_FIRST;
     round->small_until = trilha_deadline_in_ms(TRILHA_RELAY_FRESH_MS);
-  } else if (!quick || group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM) {
+  } else if (oversized || !was_quick(round, group) || group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM) {
     round->window = round->window / 2 > TRILHA_RELAY_LANES_FIRST ? round->window / 2 : TRILHA_RELAY_LANES_FIRST;
-  } else if (2 * group->count >= round->window && trilha_deadline_passed(round->small_until)) {
+  } else if (2 * used >= round->window && trilha_deadline_passed(round->small_until)) {
     size_t more = 2 * round->window; /* else there was no more to take: one tenant alone gives half */
     round->window = more < round->worker->relay->options.lanes ? more : round->worker->relay->options.lanes;
   }

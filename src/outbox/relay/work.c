@@ -89,7 +89,7 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
   trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
   for (size_t i = 0; i < rounds_of(w); i++) {
     const trilha_relay_round *round = &w->rounds[i];
-    bool full = round->open >= round->window;
+    bool full = trilha_relay_window_room(round) == 0;
     if (may_begin(round) || is_time_to_settle(round)) return trilha_deadline_in_ms(0);
     if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);

@@ -20,15 +20,31 @@ static void begin(paced *p, unsigned lanes, unsigned quota) {
   trilha_relay_window_init(&p->round);
 }
 
-/* A claim of `lanes` that took so long until the last was settled. */
-static size_t settle(paced *p, size_t lanes, int64_t took_ms, bool fresh, size_t bytes) {
-  const trilha_relay_group group = {.count = lanes,
-                                    .window = p->round.window,
-                                    .begun_ns = trilha_clock_monotonic_ns() - took_ms * 1000000,
-                                    .fresh = fresh,
-                                    .bytes = bytes};
+enum { OLD_MS = 60000 };
+
+static trilha_relay_group claim(paced *p, trilha_relay_group group, int64_t took_ms) {
+  group.begun_ns = trilha_clock_monotonic_ns() - took_ms * 1000000;
+  trilha_relay_window_note_claim(&p->round, &group);
+  p->round.open += group.count;
+  return group;
+}
+
+static size_t finish(paced *p, trilha_relay_group group, int64_t took_ms) {
+  for (size_t i = 0; i < group.count; i++) trilha_relay_window_note_close(&p->round, &group);
+  p->round.open -= group.count;
+  group.begun_ns = trilha_clock_monotonic_ns() - took_ms * 1000000;
   trilha_relay_window_judge(&p->round, &group);
   return p->round.window;
+}
+
+/* A claim of `lanes` of a backlog that took so long until the last was settled. */
+static size_t settle(paced *p, size_t lanes, int64_t took_ms, bool fresh, size_t bytes) {
+  const trilha_relay_group group = {.count = lanes, .oldest_ms = OLD_MS, .fresh = fresh, .bytes = bytes};
+  return finish(p, claim(p, group, 0), took_ms);
+}
+
+static trilha_relay_group claim_fresh(paced *p, size_t lanes) {
+  return claim(p, (trilha_relay_group){.count = lanes, .fresh = true}, 0);
 }
 
 static void it_grows_while_a_backlog_is_settled_at_once(void **state) {
@@ -66,6 +82,67 @@ static void it_is_small_at_once_when_a_message_is_new(void **state) {
   }
   assert_int_equal(settle(&p, 256, 0, true, 1000), TRILHA_RELAY_LANES_FIRST);
   assert_int_equal(settle(&p, 16, 0, false, 1000), TRILHA_RELAY_LANES_FIRST); /* and stays it for a while */
+}
+
+static void a_fresh_burst_of_one_tenant_takes_few_claims(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  int claims = 0;
+  for (size_t sent = 0; sent < 1000; claims++) {
+    const size_t share = trilha_relay_quota(&p.round);
+    finish(&p, claim_fresh(&p, share), 10);
+    sent += share;
+  }
+  assert_int_equal(claims, 11);
+  for (int i = 0; i < 4; i++) finish(&p, claim_fresh(&p, 1), 10); /* the burst is over */
+  assert_int_equal(p.round.window, TRILHA_RELAY_LANES_FIRST);
+}
+
+static void a_fresh_message_between_two_claims_of_a_backlog_makes_it_small(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  while (settle(&p, p.round.window, 0, false, 1000) < TRILHA_RELAY_LANES_MAX) {
+  }
+  assert_int_equal(finish(&p, claim_fresh(&p, 1), 0), TRILHA_RELAY_LANES_FIRST);
+}
+
+static void finished_lanes_of_other_claims_make_it_grow_and_hanging_ones_do_not(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  claim_fresh(&p, 8);
+  const trilha_relay_group first = claim_fresh(&p, 4), second = claim_fresh(&p, 4);
+  assert_int_equal(finish(&p, first, 0), 16);
+  assert_int_equal(finish(&p, second, 0), 32);
+}
+
+static void a_tenant_that_hangs_with_a_large_share_leaves_half_of_a_small_window(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  while (settle(&p, p.round.window, 0, false, 1000) < TRILHA_RELAY_LANES_MAX) {
+  }
+  const trilha_relay_group hanging = claim(&p, (trilha_relay_group){.count = 128}, 0);
+  assert_int_equal(trilha_relay_window_room(&p.round), 128);
+  assert_int_equal(settle(&p, 1, 0, true, 1000), 16);
+  assert_int_equal(trilha_relay_window_room(&p.round), 8);
+  claim_fresh(&p, 8);
+  assert_int_equal(trilha_relay_window_room(&p.round), 0);
+  finish(&p, hanging, OLD_MS);
+  assert_int_equal(trilha_relay_window_room(&p.round), 8);
+}
+
+static void it_grows_with_a_distant_database_but_not_after_one_slow_claim(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  const trilha_relay_group full = {.count = 16};
+  assert_int_equal(finish(&p, claim(&p, full, 100), 200), 16);
+  assert_int_equal(finish(&p, claim(&p, full, 100), 200), 32);
+  assert_int_equal(finish(&p, claim(&p, full, 0), 400), 16);
+  assert_int_equal(finish(&p, claim(&p, full, 300), 400), 16);
 }
 
 static void what_is_told_stands(void **state) {
@@ -200,6 +277,11 @@ int main(void) {
       cmocka_unit_test(it_grows_while_a_backlog_is_settled_at_once),
       cmocka_unit_test(it_is_halved_when_lanes_wait_or_weigh_too_much),
       cmocka_unit_test(it_is_small_at_once_when_a_message_is_new),
+      cmocka_unit_test(a_fresh_burst_of_one_tenant_takes_few_claims),
+      cmocka_unit_test(a_fresh_message_between_two_claims_of_a_backlog_makes_it_small),
+      cmocka_unit_test(finished_lanes_of_other_claims_make_it_grow_and_hanging_ones_do_not),
+      cmocka_unit_test(a_tenant_that_hangs_with_a_large_share_leaves_half_of_a_small_window),
+      cmocka_unit_test(it_grows_with_a_distant_database_but_not_after_one_slow_claim),
       cmocka_unit_test(what_is_told_stands),
       TEST(a_backlog_whose_destination_becomes_slow_comes_once_and_loses_no_lease),
       TEST(a_lane_whose_row_moved_is_settled_all_the_same),
