@@ -559,6 +559,22 @@ BEGIN
     JOIN "billing".outbox_destination d ON d.destination = x.destination ORDER BY x.attempt IS NULL, x.at, d.name, x.attempt;
 END
 $$;
+CREATE FUNCTION billing.outbox_audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    same_owner boolean := (SELECT bool_and(pg_get_userbyid(p.proowner) = current_user) FROM pg_proc p
+        WHERE p.proname = 'audit_write' AND p.pronamespace = to_regnamespace('core'));
+BEGIN
+    IF same_owner IS NULL THEN
+        RAISE EXCEPTION 'the audit trail of this database is missing or outdated: run `trilha init` on it' USING ERRCODE = 'TL072';
+    ELSIF NOT same_owner THEN
+        RAISE EXCEPTION 'the audit trail and this outbox have different owners: call core.audit_write, with the duty writer' USING ERRCODE = '42501';
+    END IF;
+    PERFORM core.audit_write(entity, entity_id, change_type, action, user_name, metadata);
+END
+$$;
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3232,6 +3248,24 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_require_standby() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        BEGIN
+            PERFORM pg_logical_emit_message(true, 'trilha', '');
+        EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
+            PERFORM lo_unlink(lo_create(0));
+        END;
+    END IF;
+    RETURN true;
+END
+$$;
 CREATE FUNCTION billing.outbox_resend(p_destination text, p_lanes jsonb, p_user text, p_reason text) RETURNS TABLE(aggregate bigint, head bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3845,7 +3879,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_subject_erase(uuid, bigint, text, text, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'inbox_subject_rows(uuid, text, jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_subject_pending(jsonb)', 'operator,reader', 'EXECUTE', ''),
-    ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', '')),
+    ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
+    ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'outbox_migration' WHERE n.nspname = 'billing'),

@@ -474,6 +474,45 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+BEGIN
+    IF action IS NULL OR length(action) > 80 OR action COLLATE "C" !~ '^[a-z][a-z0-9-]*[.][a-z][a-z0-9-]*[.][a-z][a-z0-9-]*$' THEN
+        RAISE EXCEPTION 'an action must have the form {module}.{aggregate}.{past-verb}: at most 80 characters of a-z, 0-9 and hyphens, each segment starting with a letter'
+            USING ERRCODE = 'TL070';
+    ELSIF action LIKE 'trilha.%' THEN
+        RAISE EXCEPTION 'the module trilha is reserved: begin the action with the name of your own module' USING ERRCODE = 'TL070';
+    ELSIF NOT EXISTS (SELECT FROM unnest(string_to_array(split_part(action, '.', 3), '-')) w (value)
+        WHERE (w.value LIKE '%__ed' AND w.value NOT IN (
+            'bed', 'bleed', 'breed', 'embed', 'exceed', 'feed', 'heed', 'need', 'proceed', 'reed', 'red', 'seed', 'shred', 'speed', 'succeed', 'weed'))
+        OR w.value IN (
+            'arisen', 'awoken', 'beaten', 'became', 'become', 'befallen', 'begun', 'bent', 'beset', 'bet', 'bid', 'bitten', 'bled', 'blown', 'born',
+            'borne', 'bought', 'bound', 'bred', 'broadcast', 'broken', 'brought', 'built', 'burnt', 'burst', 'cast', 'caught', 'chosen', 'clung', 'come',
+            'cost', 'crept', 'cut', 'dealt', 'done', 'drawn', 'driven', 'drunk', 'dug', 'dwelt', 'eaten', 'fallen', 'fed', 'felt', 'fled', 'flown', 'flung',
+            'forbidden', 'foregone', 'foreseen', 'forgiven', 'forgotten', 'forsaken', 'fought', 'found', 'frozen', 'given', 'gone', 'got', 'gotten',
+            'ground', 'grown', 'heard', 'held', 'hidden', 'hit', 'hung', 'hurt', 'inset', 'kept', 'kneelt', 'known', 'laid', 'lain', 'leant', 'learnt',
+            'led', 'left', 'lent', 'let', 'lit', 'lost', 'made', 'meant', 'met', 'misled', 'misread', 'mistaken', 'mown', 'offset', 'outdone', 'output',
+            'outrun', 'overcome', 'overdone', 'overdrawn', 'overheard', 'overlaid', 'overridden', 'overrun', 'overseen', 'overtaken', 'overthrown',
+            'overwritten', 'paid', 'proven', 'put', 'quit', 'read', 'rebound', 'rebuilt', 'recast', 'redone', 'redrawn', 'regrown', 'remade', 'repaid',
+            'reran', 'rerun', 'resent', 'reset', 'resold', 'retaken', 'rethought', 'retold', 'rewound', 'rewritten', 'ridden', 'risen', 'run', 'rung',
+            'said', 'sawn', 'seen', 'sent', 'set', 'sewn', 'shaken', 'shed', 'shone', 'shot', 'shown', 'shrunk', 'shut', 'slain', 'slept', 'slid', 'slit',
+            'slung', 'smelt', 'sold', 'sought', 'sown', 'sped', 'spelt', 'spent', 'spilt', 'split', 'spoilt', 'spoken', 'spread', 'sprung', 'spun',
+            'stolen', 'stood', 'strewn', 'struck', 'strung', 'stuck', 'stung', 'sublet', 'sung', 'sunk', 'swept', 'swollen', 'sworn', 'swum', 'swung',
+            'taken', 'taught', 'thought', 'thrown', 'thrust', 'told', 'torn', 'trodden', 'unbound', 'undergone', 'underpaid', 'understood', 'undertaken',
+            'underwritten', 'undone', 'undrawn', 'unsent', 'unset', 'unwound', 'upheld', 'upset', 'wed', 'wept', 'withdrawn', 'withheld', 'withstood',
+            'woken', 'won', 'worn', 'wound', 'woven', 'written', 'wrung')) THEN
+        RAISE EXCEPTION 'the verb of an action must be in the past tense, as in shop.order.approved' USING ERRCODE = 'TL070';
+    ELSIF (entity <> '' AND entity_id <> '' AND change_type IN ('Created', 'Updated', 'Deleted', 'Accessed')) IS NOT TRUE THEN
+        RAISE EXCEPTION 'an audit entry requires an entity, an id and a change type (Created, Updated, Deleted, Accessed)' USING ERRCODE = 'TL071';
+    ELSIF jsonb_typeof(metadata) <> 'object' THEN
+        RAISE EXCEPTION 'the metadata of an audit entry must be a JSON object' USING ERRCODE = 'TL071';
+    END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (entity, entity_id, change_type, action, coalesce(user_name, 'unknown'), coalesce(metadata, '{}'));
+END
+$_$;
 CREATE FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3908,6 +3947,24 @@ BEGIN
         USING ERRCODE = 'foreign_key_violation', SCHEMA = 'core', TABLE = 'dead_letter_queue', CONSTRAINT = 'dead_letter_queue_event_id_fkey';
 END
 $$;
+CREATE FUNCTION core.require_standby() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        BEGIN
+            PERFORM pg_logical_emit_message(true, 'trilha', '');
+        EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
+            PERFORM lo_unlink(lo_create(0));
+        END;
+    END IF;
+    RETURN true;
+END
+$$;
 CREATE FUNCTION core.resolve_erased_letter() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4380,7 +4437,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'sealed_grant', 'operator', 'DELETE', ''),
     ('function', 'resolve_erased_letter()', '', 'EXECUTE', ''),
     ('function', 'dead_letters_remove_texts(jsonb, text)', 'operator', 'EXECUTE', ''),
-    ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', '')),
+    ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator,colony', 'EXECUTE', ''),
+    ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
@@ -5261,6 +5320,9 @@ REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FR
 REVOKE ALL ON FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.archive_return_keys(p_rows json, p_sweep boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_sweep_keys(p_limit bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.audit_write(entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.audit_write(entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.audit_write(entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.consumer_end_retirement() FROM PUBLIC;
@@ -5630,6 +5692,9 @@ REVOKE ALL ON FUNCTION core.request_withdraw(p_request bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.require_dead_letter_event() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.require_standby() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.require_standby() TO trilha_operator;
+GRANT ALL ON FUNCTION core.require_standby() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.resolve_erased_letter() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_identity() FROM PUBLIC;

@@ -1,4 +1,5 @@
 """The error codes that the C, SQL and TypeScript sources can report."""
+import json
 import pathlib
 import re
 
@@ -47,6 +48,8 @@ def codes(root: pathlib.Path) -> dict[str, list[str]]:
     for path in (root / "bindings/node/src").rglob("*.ts"):
         for code in IN_TYPESCRIPT.findall(path.read_text(encoding="utf-8")):
             found.setdefault(code, ["", ""])
+    for rule in json.loads((root / "sql/errors.json").read_text(encoding="utf-8"))["rules"]:
+        found.setdefault(rule["code"], ["", ""])
     return found
 
 

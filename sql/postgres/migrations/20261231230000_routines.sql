@@ -20,6 +20,48 @@ BEGIN
 END
 $$;
 
+-- source: core/audit_write.sql 72e161a3b681edf0ffa8e1965d992941ee7272c59721711ecae291d1ac0cdf5a
+
+-- Adds a row to the audit trail in the caller's transaction.
+-- The verbs are those of src/log/audit/action.c and of SQLite's core_audit_write; the test audit-sql compares them.
+CREATE OR REPLACE FUNCTION core.audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL,
+    metadata jsonb DEFAULT NULL) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF action IS NULL OR length(action) > 80 OR action COLLATE "C" !~ '^[a-z][a-z0-9-]*[.][a-z][a-z0-9-]*[.][a-z][a-z0-9-]*$' THEN
+        RAISE EXCEPTION 'an action must have the form {module}.{aggregate}.{past-verb}: at most 80 characters of a-z, 0-9 and hyphens, each segment starting with a letter'
+            USING ERRCODE = 'TL070';
+    ELSIF action LIKE 'trilha.%' THEN
+        RAISE EXCEPTION 'the module trilha is reserved: begin the action with the name of your own module' USING ERRCODE = 'TL070';
+    ELSIF NOT EXISTS (SELECT FROM unnest(string_to_array(split_part(action, '.', 3), '-')) w (value)
+        WHERE (w.value LIKE '%__ed' AND w.value NOT IN (
+            'bed', 'bleed', 'breed', 'embed', 'exceed', 'feed', 'heed', 'need', 'proceed', 'reed', 'red', 'seed', 'shred', 'speed', 'succeed', 'weed'))
+        OR w.value IN (
+            'arisen', 'awoken', 'beaten', 'became', 'become', 'befallen', 'begun', 'bent', 'beset', 'bet', 'bid', 'bitten', 'bled', 'blown', 'born',
+            'borne', 'bought', 'bound', 'bred', 'broadcast', 'broken', 'brought', 'built', 'burnt', 'burst', 'cast', 'caught', 'chosen', 'clung', 'come',
+            'cost', 'crept', 'cut', 'dealt', 'done', 'drawn', 'driven', 'drunk', 'dug', 'dwelt', 'eaten', 'fallen', 'fed', 'felt', 'fled', 'flown', 'flung',
+            'forbidden', 'foregone', 'foreseen', 'forgiven', 'forgotten', 'forsaken', 'fought', 'found', 'frozen', 'given', 'gone', 'got', 'gotten',
+            'ground', 'grown', 'heard', 'held', 'hidden', 'hit', 'hung', 'hurt', 'inset', 'kept', 'kneelt', 'known', 'laid', 'lain', 'leant', 'learnt',
+            'led', 'left', 'lent', 'let', 'lit', 'lost', 'made', 'meant', 'met', 'misled', 'misread', 'mistaken', 'mown', 'offset', 'outdone', 'output',
+            'outrun', 'overcome', 'overdone', 'overdrawn', 'overheard', 'overlaid', 'overridden', 'overrun', 'overseen', 'overtaken', 'overthrown',
+            'overwritten', 'paid', 'proven', 'put', 'quit', 'read', 'rebound', 'rebuilt', 'recast', 'redone', 'redrawn', 'regrown', 'remade', 'repaid',
+            'reran', 'rerun', 'resent', 'reset', 'resold', 'retaken', 'rethought', 'retold', 'rewound', 'rewritten', 'ridden', 'risen', 'run', 'rung',
+            'said', 'sawn', 'seen', 'sent', 'set', 'sewn', 'shaken', 'shed', 'shone', 'shot', 'shown', 'shrunk', 'shut', 'slain', 'slept', 'slid', 'slit',
+            'slung', 'smelt', 'sold', 'sought', 'sown', 'sped', 'spelt', 'spent', 'spilt', 'split', 'spoilt', 'spoken', 'spread', 'sprung', 'spun',
+            'stolen', 'stood', 'strewn', 'struck', 'strung', 'stuck', 'stung', 'sublet', 'sung', 'sunk', 'swept', 'swollen', 'sworn', 'swum', 'swung',
+            'taken', 'taught', 'thought', 'thrown', 'thrust', 'told', 'torn', 'trodden', 'unbound', 'undergone', 'underpaid', 'understood', 'undertaken',
+            'underwritten', 'undone', 'undrawn', 'unsent', 'unset', 'unwound', 'upheld', 'upset', 'wed', 'wept', 'withdrawn', 'withheld', 'withstood',
+            'woken', 'won', 'worn', 'wound', 'woven', 'written', 'wrung')) THEN
+        RAISE EXCEPTION 'the verb of an action must be in the past tense, as in shop.order.approved' USING ERRCODE = 'TL070';
+    ELSIF (entity <> '' AND entity_id <> '' AND change_type IN ('Created', 'Updated', 'Deleted', 'Accessed')) IS NOT TRUE THEN
+        RAISE EXCEPTION 'an audit entry requires an entity, an id and a change type (Created, Updated, Deleted, Accessed)' USING ERRCODE = 'TL071';
+    ELSIF jsonb_typeof(metadata) <> 'object' THEN
+        RAISE EXCEPTION 'the metadata of an audit entry must be a JSON object' USING ERRCODE = 'TL071';
+    END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (entity, entity_id, change_type, action, coalesce(user_name, 'unknown'), coalesce(metadata, '{}'));
+END
+$$;
+
 -- source: core/consumer_fail.sql 41117437ec1524145633991766468dbfddb330a732a85b244c9c5ddb388249ad
 
 -- dead_letter_fail for a durable consumer, which also counts the holder's write. NULL: refused, and nothing was changed.
@@ -472,6 +514,27 @@ $$;
 CREATE OR REPLACE FUNCTION core.partition_order_locks() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RETURN core.partition_install_variants('converting');
+END
+$$;
+
+-- source: core/require_standby.sql 712b11f59a140c8901c44cc0e588118f496c01ced372541e9dea492f5bbf7941
+
+-- Makes the caller's COMMIT wait for a synchronous standby, and returns whether one is configured.
+-- Call it last. It overrides settings that would skip the wait, or hide the warning of a cancelled one. A transaction that wrote nothing gets a WAL record,
+-- because the rows that it found may be missing on the standby. No locks. outbox_require_standby has the same body: a database may have only one of them.
+CREATE OR REPLACE FUNCTION core.require_standby() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('synchronous_standby_names') = '' THEN RETURN false; END IF;
+    PERFORM set_config('client_min_messages', 'warning', true);
+    IF current_setting('synchronous_commit') IN ('off', 'local') THEN PERFORM set_config('synchronous_commit', 'on', true); END IF;
+    IF pg_current_xact_id_if_assigned() IS NULL AND NOT current_setting('transaction_read_only')::boolean THEN
+        BEGIN
+            PERFORM pg_logical_emit_message(true, 'trilha', '');
+        EXCEPTION WHEN OTHERS THEN -- a hosted server may refuse that function
+            PERFORM lo_unlink(lo_create(0));
+        END;
+    END IF;
+    RETURN true;
 END
 $$;
 

@@ -65,6 +65,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261231120000_kafka_handover.sql',
     '../../../sql/sqlite/migrations/20261231123000_lease_limit.sql',
     '../../../sql/sqlite/migrations/20261231131500_kafka_progress.sql',
+    '../../../sql/sqlite/migrations/20261231133000_audit_write.sql',
     '../../../sql/sqlite/migrations/20261231235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -1,0 +1,16 @@
+-- Adds a row to the database's audit trail in the caller's transaction, for a role that has no duty in the log.
+-- It calls core.audit_write as the outbox's owner, and only if both functions have that owner: another role's code must not run with its rights.
+CREATE OR REPLACE FUNCTION {{p}}outbox_audit_write(entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL,
+    metadata jsonb DEFAULT NULL) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    same_owner boolean := (SELECT bool_and(pg_get_userbyid(p.proowner) = current_user) FROM pg_proc p
+        WHERE p.proname = 'audit_write' AND p.pronamespace = to_regnamespace('core'));
+BEGIN
+    IF same_owner IS NULL THEN
+        RAISE EXCEPTION 'the audit trail of this database is missing or outdated: run `trilha init` on it' USING ERRCODE = 'TL072';
+    ELSIF NOT same_owner THEN
+        RAISE EXCEPTION 'the audit trail and this outbox have different owners: call core.audit_write, with the duty writer' USING ERRCODE = '42501';
+    END IF;
+    PERFORM core.audit_write(entity, entity_id, change_type, action, user_name, metadata);
+END
+$$;
