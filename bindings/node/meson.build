@@ -50,6 +50,7 @@ if get_option('tests')
     ['lifecycle', ['sqlite'], ['node', 'processes']],
     ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['inbox', ['postgresql'], ['node', 'processes']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],
     ['package', ['sqlite'], ['node', 'processes']],

@@ -21,7 +21,7 @@ PACKAGE = program.ROOT / "bindings/node"
 MODULES = program.ROOT / "tests/orm/node_modules"
 APPLICATION = """
 const { PACKAGE, STORE, CORRELATION } = process.env;
-const { openBus } = require(PACKAGE), { Inbox, transaction } = require(`${PACKAGE}/dist/src/outbox`);
+const { openBus } = require(PACKAGE), { Inbox, Outbox, transaction } = require(`${PACKAGE}/dist/src/outbox`);
 const pool = new (require('pg').Pool)({ connectionString: STORE });
 const insert = (key) => `INSERT INTO effect VALUES ('${key}') ON CONFLICT DO NOTHING`;
 let bus, typeorm;
@@ -34,6 +34,21 @@ const commands = {
   typeorm: async (key) => void await transaction(typeorm ??= await new (require('typeorm').DataSource)({ type: 'postgres', url: STORE }).initialize(),
     (tx) => tx.query(insert(key))),
   inbox: async (message_id) => void await new Inbox(pool, { schema: 'billing', consumer: 'c' }).process({ message_id, body: '{}' }, () => 1),
+  // The effect turns the wait off, and ends as a role that may call nothing of Trilha's.
+  careless: async (message_id) => void await new Inbox(pool, { schema: 'billing', consumer: 'c' }).process({ message_id, body: '{}' },
+    async (tx) => void await tx.query('SET LOCAL synchronous_commit = off; SET LOCAL ROLE pg_monitor')),
+  unwritten: (role) => transaction(pool, async (tx) => {
+    await new Outbox({ schema: 'billing' }).cancelDelayed(tx, 'absent');
+    await tx.query(`SET LOCAL ROLE ${role}`);
+  }),
+  // Without transaction(), as another binding does it.
+  async sql(name) {
+    const client = await pool.connect();
+    let answer = 'ok';
+    client.once('notice', ({ routine }) => { answer = routine; });
+    await client.query(`BEGIN; SELECT ${name}(); COMMIT`).finally(() => client.release(true));
+    return answer;
+  },
 };
 require('node:readline').createInterface({ input: process.stdin }).on('line', (line) => {
   const [name, argument] = line.split(' ');
@@ -67,6 +82,33 @@ def test_nothing_resolves_that_the_standby_lacks_nor_does_its_retry():
             answer = node.ask_cancelled(primary, line)
             assert answer.endswith("COMMIT_UNKNOWN"), (line, answer)
     assert {node.ask(line) for line in lines} == {"ok"}
+
+
+def test_a_commit_waits_through_a_pooler_with_the_standby_function_and_without_it() -> None:
+    compile_package()
+    primary = Primary()
+    store = CLEANUP.enter_context(PostgresStore(primary.url))
+    assert store.run("outbox", "install", "-S", "billing").status == 0
+    node = start(primary.pooled)
+    functions = ("core.require_standby", "billing.outbox_require_standby")
+    assert primary.sql("SELECT count(*), count(DISTINCT prosrc) FROM pg_proc WHERE proname LIKE '%require_standby'") == [("2", "1")]
+    assert primary.sql("SELECT core.require_standby(), pg_current_xact_id_if_assigned()") == [("f", "")]
+
+    def all_wait() -> None:
+        for line in 2 * [f"inbox {uuid.uuid4()}", f"careless {uuid.uuid4()}", "unwritten NONE", "unwritten pg_monitor"]:
+            assert node.ask_cancelled(primary, line) == "COMMIT_UNKNOWN", line
+    with primary.standby_away():
+        all_wait()
+        assert primary.sql("SET TRANSACTION READ ONLY; SELECT core.require_standby()") == [("t",)]
+        assert {node.ask_cancelled(primary, f"sql {name}") for name in functions} == {"SyncRepWaitForLSN"}
+        [(emit,)] = primary.sql("SELECT oid::regprocedure FROM pg_proc WHERE prosrc = 'pg_logical_emit_message_text'")
+        primary.sql(f"ALTER FUNCTION {emit} RENAME TO hidden; ALTER FUNCTION {emit.replace('text,text', 'text,bytea')} RENAME TO hidden")
+        assert {node.ask_cancelled(primary, f"sql {name}") for name in functions} == {"SyncRepWaitForLSN"}
+        primary.sql("CREATE OR REPLACE FUNCTION billing.outbox_require_standby() RETURNS boolean LANGUAGE sql AS 'SELECT 1 / 0 = 1'")
+        assert node.ask("unwritten NONE") == "DATABASE_ERROR"  # so it is called
+        primary.sql("DROP FUNCTION billing.outbox_require_standby")  # as before the upgrade
+        all_wait()
+    assert node.ask(f"careless {uuid.uuid4()}") == "ok"
 
 
 def test_a_role_with_a_statement_timeout_and_local_commits_loses_nothing_in_a_failover():

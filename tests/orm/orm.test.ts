@@ -323,6 +323,29 @@ for (const [name, open] of Object.entries(LIBRARIES))
       assert.deepEqual(await stored(key), [1, 0]);
     });
 
+    test('the handlers of all inboxes leave one connection of the pool free', async () => {
+      const key = randomUUID();
+      let running = 0,
+        release!: () => void;
+      const released = new Promise<void>((resolve) => (release = resolve));
+      const calls = Array.from({ length: 30 }, async (_, i) =>
+        new Inbox(lib.db, { schema: 'shop', consumer: `share-${i}` }).handler(async (tx) => {
+          running++;
+          await released;
+          await lib.insert(tx, key, i < 10 ? 'x' : '1');
+        })({ message_id: key, body: '' } as never, undefined as never),
+      );
+      try {
+        await until(() => running === 9);
+        await watched((tx) => lib.insert(tx, key));
+        assert.equal(running, 9);
+      } finally {
+        release();
+        await Promise.allSettled(calls);
+      }
+      assert.deepEqual(await stored(key), [21, 0]);
+    });
+
     test('a relay delivers in order through the inbox, and a redelivery repeats no effect', async () => {
       const key = randomUUID();
       const seen: OutboxEnvelope[] = [];

@@ -1,6 +1,14 @@
 // Turns the errors of drivers and ORMs into TrilhaErrors. Drizzle puts a statement's parameters into its error's message,
 // TypeORM into its properties, and PostgreSQL puts rows into DETAIL, so the original is never kept as `cause`.
 import { type ErrorKind, TrilhaError } from '../errors.js';
+import table from './error-table.json'; // a link to sql/errors.json, which all bindings share
+
+interface Rule {
+  sqlstate: string;
+  contains?: string;
+  code: string;
+  kind: ErrorKind;
+}
 
 interface Wrapped {
   name?: unknown;
@@ -21,25 +29,12 @@ interface Wrapped {
 }
 
 const WRAPPERS_MAX = 6;
-const KNOWN: Record<string, [code: string, kind: ErrorKind]> = {
-  TL001: ['MESSAGE_REFUSED', 'invalid'],
-  TL002: ['NO_ROUTE', 'not found'],
-  TL007: ['NOT_ACCEPTED', 'usage'],
-  TL015: ['PATH_HELD', 'conflict'],
-  '25P02': ['TRANSACTION_ABORTED', 'conflict'],
-  40001: ['STORE_CONTENTION', 'unavailable'],
-  '40P01': ['STORE_CONTENTION', 'unavailable'],
-  42501: ['DATABASE_ERROR', 'denied'],
-};
-/** Classes of SQLSTATE whose primary message names objects and never values. */
-const WITHOUT_VALUES = /^(TL|08|23|25|28|3F|40|42501|42883|42P01|42703|53|55|57)/;
-const SQLITE_WITHOUT_VALUES =
-  /^([A-Z ]+ constraint failed|no such table|database |disk I\/O|attempt to write|cannot (start|commit|store))/;
-const ID_TAKEN: [string, ErrorKind] = ['MESSAGE_ID_TAKEN', 'conflict'];
+const RULES = table.rules as Rule[];
 const ABORTED = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
 const NO_OUTBOX =
   "; if the outbox is missing from this transaction's database, create it with bus.installOutbox(), or give OutboxModule that url";
-const TRANSIENT = /^(08|53|57|55P03)/;
+
+const matches = (pattern: string, text: string): boolean => new RegExp(pattern).test(text);
 
 function layers(error: unknown): Wrapped[] {
   const found: Wrapped[] = [];
@@ -77,17 +72,17 @@ export function abortedError(what: string): TrilhaError {
 function sqliteFailure(what: string, text: string): TrilhaError {
   const failure = (code: string, kind: ErrorKind, message: string): TrilhaError =>
     new TrilhaError({ code, kind, retriable: kind === 'timeout', message: `${what} failed: ${message}` });
-  const raised = [...Object.values(KNOWN), ID_TAKEN].find(([code]) => text.startsWith(`${code}: `));
-  if (raised !== undefined) return failure(...raised, text.slice(raised[0].length + 2));
-  if (text.startsWith('database is locked'))
+  const raised = RULES.find(({ code }) => text.startsWith(`${code}: `));
+  if (raised !== undefined) return failure(raised.code, raised.kind, text.slice(raised.code.length + 2));
+  if (matches(table.sqlite.busy, text))
     return failure(
       'STORE_BUSY',
       'timeout',
       'another connection is writing to the SQLite file, or wrote after this transaction had read: use transaction(), which waits for the write lock',
     );
-  if (/^no such table: \w+_(out|in)box_/.test(text)) return failure('DATABASE_ERROR', 'invalid', text + NO_OUTBOX);
+  if (matches(table.sqlite.not_installed, text)) return failure('DATABASE_ERROR', 'invalid', text + NO_OUTBOX);
   const withheld = "SQLite's message is withheld because it can quote data";
-  return failure('DATABASE_ERROR', 'invalid', SQLITE_WITHOUT_VALUES.test(text) ? text : withheld);
+  return failure('DATABASE_ERROR', 'invalid', matches(table.sqlite.without_values, text) ? text : withheld);
 }
 
 function serverError(error: unknown): { sqlstate: string; message: string } | undefined {
@@ -149,14 +144,15 @@ export function databaseError(what: string, error: unknown): TrilhaError {
     });
   }
   const { sqlstate } = server;
-  let message = WITHOUT_VALUES.test(sqlstate)
+  let message = matches(table.postgres.without_values, sqlstate)
     ? server.message
     : "the server's message is withheld because it can quote data";
-  let [code, kind] = KNOWN[sqlstate] ?? ['DATABASE_ERROR', TRANSIENT.test(sqlstate) ? 'unavailable' : 'invalid'];
-  if (sqlstate === '23505' && message.includes('outbox_message')) [code, kind] = ID_TAKEN;
-  if (sqlstate === '55000' && message.startsWith('LEASE_LOST')) [code, kind] = ['LEASE_LOST', 'conflict'];
-  if (sqlstate === '25P02') message = ABORTED;
-  if (sqlstate === '3F000' || sqlstate === '42883') message += NO_OUTBOX;
+  // The last rule matches everything.
+  const { code, kind } = RULES.find(
+    (rule) => sqlstate.startsWith(rule.sqlstate) && server.message.includes(rule.contains ?? ''),
+  ) as Rule;
+  if (code === 'TRANSACTION_ABORTED') message = ABORTED;
+  if (matches(table.postgres.not_installed, sqlstate)) message += NO_OUTBOX;
   return new TrilhaError({
     code,
     kind,

@@ -1,6 +1,7 @@
 // What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../errors.js';
+import type { PgPipeline } from './pg-pipeline.js';
 
 /** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource, or a Drizzle or SQLite database. */
 export type TransactionOf<D> = D extends { $connect: unknown }
@@ -281,7 +282,12 @@ export function connectionOf(transaction: object): Connection {
 
 const busyClients = new WeakSet<object>();
 
-async function pgTransaction(db: Required<Shapes>, work: Work, level: string | undefined): Promise<unknown> {
+async function pgTransaction(
+  db: Required<Shapes>,
+  work: Work,
+  level: string | undefined,
+  pipeline?: PgPipeline,
+): Promise<unknown> {
   const pooled = db.totalCount !== undefined;
   if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(db.getTransactionStatus?.() ?? ''))) {
     throw invalidArgument(
@@ -295,9 +301,10 @@ async function pgTransaction(db: Required<Shapes>, work: Work, level: string | u
   busyClients.add(client);
   client.on('error', onError);
   try {
-    await client.query(level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`);
+    const opening = level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`;
+    if (!pipeline?.deferBegin(client, opening)) await client.query(opening);
     const result = await work(client);
-    await client.query('COMMIT');
+    if (!pipeline?.committed) await client.query('COMMIT');
     return result;
   } catch (error) {
     await client.query('ROLLBACK').catch(onError);
@@ -342,6 +349,7 @@ export function begin(
   database: object,
   work: Work,
   { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
+  pipeline?: PgPipeline,
 ): Promise<unknown> {
   const db = database as Required<Shapes>;
   switch (libraryOf(db)) {
@@ -358,6 +366,6 @@ export function begin(
     case 'drizzle':
       return db.transaction(work, isolationLevel && { isolationLevel });
     default:
-      return pgTransaction(db, work, isolationLevel);
+      return pgTransaction(db, work, isolationLevel, pipeline);
   }
 }

@@ -3,7 +3,7 @@
 import { TrilhaError } from '../errors.js';
 import { type Connection, type Row, type Values, notInTransaction } from './database.js';
 import { abortedError, databaseError, sqliteErrorOf } from './database-errors.js';
-import { STANDBYS, type StandbyWait } from './standby.js';
+import type { StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
 
 /** @internal With a `refusal`, the values are NULLs and the transaction must fail. */
@@ -23,7 +23,8 @@ interface Dialect {
 
 const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
 const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true) = 'on'";
-const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
+/** @internal */
+export const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
 const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
 
 const postgres: Dialect = {
@@ -39,8 +40,8 @@ const postgres: Dialect = {
     return Number((await connection.query(ADD_CALLBACK, [String(number)]))[0].mark);
   },
   async beforeCommit(connection, _marked, standby) {
-    const [{ mark, standbys }] = await connection.query(`${LAST_CALLBACK}, ${STANDBYS}`, []);
-    if (standbys) await standby?.start(connection);
+    const [{ mark, way }] = await connection.query(standby ? `${LAST_CALLBACK}, ${standby.column}` : LAST_CALLBACK, []);
+    if (way) await standby?.start(connection, way);
     return Number(mark);
   },
 };

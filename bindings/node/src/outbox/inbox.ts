@@ -4,10 +4,13 @@ import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
+import type { RunningDelivery } from '../running-delivery.js';
 import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
 import { UUID, textValue } from './outbox.js';
+import { PgPipeline } from './pg-pipeline.js';
+import { withinPoolShare } from './pool-share.js';
 import { inboxStatements } from './statements.js';
-import { type WatchedTransactionOptions, statement, transaction, withoutData } from './transaction.js';
+import { type WatchedTransactionOptions, runTransaction, statement, withoutData } from './transaction.js';
 import { warnIgnored, warnProcess } from './warnings.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -112,7 +115,13 @@ export class Inbox<D extends object> {
 
   /** In a transaction of its own: accepts the message, runs the effect if it is new, and stores the result for duplicates. */
   process<R>(message: InboxMessage, effect: (tx: TransactionOf<D>) => R | PromiseLike<R>): Promise<InboxResult<R>> {
-    return transaction(this.#db, (tx) => this.accept(tx as object, message, () => effect(tx)), this.#transaction);
+    const pipeline = new PgPipeline();
+    const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
+      this.accept(tx as object, message, () => {
+        pipeline.noteWrite(); // the new message's row
+        return effect(tx);
+      });
+    return runTransaction(this.#db, work, this.#transaction, pipeline);
   }
 
   /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
@@ -134,12 +143,18 @@ export class Inbox<D extends object> {
     return { outcome, result };
   }
 
-  /** Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried. */
+  /**
+   * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
+   *
+   * Together, such handlers leave one connection of a `pg` pool to the rest of the application.
+   */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     return async (envelope, delivery) => {
-      const { outcome } = await withoutData(
-        this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))),
-      );
+      const { outcome } = await withinPoolShare(this.#db, () => {
+        // Reading the signal of a running delivery would discard its late result.
+        if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
+        return withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
+      });
       if (outcome === 'held') {
         throw new TrilhaError({
           code: 'INBOX_HELD',

@@ -3,13 +3,21 @@ import { TrilhaError } from '../errors.js';
 import type { Connection } from './database.js';
 import { databaseError } from './database-errors.js';
 
-/** @internal A column for the last statement before the commit. */
-export const STANDBYS = "pg_catalog.current_setting('synchronous_standby_names') AS standbys";
+const HAS_STANDBY = "pg_catalog.current_setting('synchronous_standby_names') <> ''";
+
+/** @internal A column with the settings of require_standby(). They suffice after a write, and any role may make them. */
+export const STANDBY_SETTINGS = `CASE WHEN ${HAS_STANDBY} THEN pg_catalog.set_config('client_min_messages', 'warning', true) ||
+  CASE WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN pg_catalog.set_config('synchronous_commit', 'on', true) END
+  END AS settings`;
 
 const DURABLE = `SELECT pg_catalog.pg_current_xact_id_if_assigned()::text AS xid, pg_catalog.current_setting('transaction_read_only') AS read_only,
-  pg_catalog.set_config('client_min_messages', 'warning', true) AS messages,
-  pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN 'on'
-    ELSE pg_catalog.current_setting('synchronous_commit') END, true) AS level`;
+  ${STANDBY_SETTINGS}`;
+
+/** @internal The function require_standby() of the log or of an outbox. Both names are checked identifiers. */
+export interface StandbyFunction {
+  schema: string;
+  name: string;
+}
 
 /** A commit that wrote nothing would not wait, although the work that it found done may be missing on the standby. */
 async function writeWalRecord(connection: Connection): Promise<void> {
@@ -30,14 +38,43 @@ export class StandbyWait {
   readonly #onNotice = ({ routine }: { routine?: string }): void =>
     void (this.#cancelled ||= routine === 'SyncRepWaitForLSN');
 
+  /** That of the schema which the transaction used last. */
+  function: StandbyFunction | undefined;
+
+  get #call(): string {
+    return `"${this.function?.schema}".${this.function?.name}()`;
+  }
+
+  /**
+   * A column for the last statement before the commit: NULL without a standby, and otherwise the `way` for start().
+   * The function is missing from an older schema, and may be denied after SET ROLE.
+   */
+  get column(): string {
+    const callable =
+      this.function === undefined
+        ? 'false'
+        : `CASE WHEN pg_catalog.has_schema_privilege(pg_catalog.to_regnamespace('"${this.function.schema}"'), 'USAGE')
+          THEN pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('${this.#call}'), 'EXECUTE') END`;
+    return `CASE WHEN NOT ${HAS_STANDBY} THEN NULL WHEN ${callable} THEN 'function' ELSE 'statements' END AS way`;
+  }
+
   /** Call it just before the commit, and stop() after it. */
-  async start(connection: Connection): Promise<void> {
+  async start(connection: Connection, way: string): Promise<void> {
     try {
-      const [{ xid, read_only: readOnly }] = await connection.query(DURABLE, []);
-      if (xid === null && readOnly === 'off') await writeWalRecord(connection);
+      if (way === 'function') {
+        await connection.query(`SELECT ${this.#call}::text AS required`, []);
+      } else {
+        const [{ xid, read_only: readOnly }] = await connection.query(DURABLE, []);
+        if (xid === null && readOnly === 'off') await writeWalRecord(connection);
+      }
     } catch (error) {
       throw databaseError('the commit', error);
     }
+    this.listen(connection);
+  }
+
+  /** In place of start(), for a commit that follows STANDBY_SETTINGS. */
+  listen(connection: Connection): void {
     this.#connection = connection;
     connection.client?.on?.('notice', this.#onNotice);
   }

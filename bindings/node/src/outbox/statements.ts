@@ -3,11 +3,13 @@
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
 import { invalidArgument } from '../errors.js';
+import type { StandbyFunction } from './standby.js';
 
 /** @internal */
 export interface Statement {
   /** A SELECT without WHERE that returns one row. */
   postgres: string;
+  standby: StandbyFunction;
   /** Returns at most one row. Absent: only PostgreSQL can do it. */
   sqlite?: string;
   /** Runs after `sqlite`. */
@@ -18,6 +20,8 @@ export interface Statement {
 
 /** @internal */
 export const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
+
+const standbyOf = (schema: string): StandbyFunction => ({ schema, name: 'outbox_require_standby' });
 
 function checkSchema(schema: unknown): void {
   if (typeof schema !== 'string' || !/^[a-z_][a-z0-9_]{0,62}$/.test(schema))
@@ -45,16 +49,19 @@ export function outboxStatements(
     `(SELECT CAST(${value} AS TEXT) FROM ${schema}_outbox_delayed d ORDER BY d.id DESC LIMIT 1)`;
   return {
     enqueue: {
+      standby: standbyOf(schema),
       postgres: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM "${schema}".outbox_enqueue(${casts.join(', ')}) e`,
       sqlite: `INSERT INTO ${view} (${names.join(', ')}) VALUES (${marks})
         RETURNING ${enqueued('message_id')} AS id, ${enqueued('aggregate_sequence')} AS sequence`,
     },
     enqueueDelayed: {
+      standby: standbyOf(schema),
       postgres: `SELECT e.message_id::text AS id, (extract(epoch FROM e.due_at) * 1000)::text AS due, e.replaced::text AS replaced FROM "${schema}".outbox_enqueue_delayed(${delayed.join(', ')}) e`,
       sqlite: `INSERT INTO ${view}_delayed (${names.join(', ')}, due_at, delay_ms, delay_key) VALUES (${marks}, ?, CAST(? AS INTEGER), ?)
         RETURNING ${newest('d.message_id')} AS id, ${newest('d.due_us / 1000')} AS due, ${newest("iif(d.replacements > 0, 'true', 'false')")} AS replaced`,
     },
     cancelDelayed: {
+      standby: standbyOf(schema),
       postgres: `SELECT "${schema}".outbox_cancel_delayed($1::text, $2::text)::text AS cancelled`,
       sqlite: `DELETE FROM ${schema}_outbox_delayed WHERE tenant_id = ? AND delay_key = ? RETURNING 'true' AS cancelled`,
     },
@@ -75,11 +82,13 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
   const answer = `${schema}_inbox_answer`;
   return {
     accept: {
+      standby: standbyOf(schema),
       postgres: `SELECT a.outcome, a.result FROM "${schema}".${postgres} a`,
       sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
       sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
     },
     finish: {
+      standby: standbyOf(schema),
       // Prisma cannot read a column of type void.
       postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${key})`,
       sqlite: `INSERT INTO ${schema}_inbox_finish VALUES (?, ?, ?, ?) RETURNING 'done' AS done`,

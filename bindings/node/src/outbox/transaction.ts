@@ -16,9 +16,10 @@ import {
   sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
-import { type Call, inDialect } from './dialects.js';
+import { type Call, LAST_CALLBACK, inDialect } from './dialects.js';
+import type { PgPipeline } from './pg-pipeline.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
-import { StandbyWait } from './standby.js';
+import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
 
 export interface WatchedTransactionOptions extends TransactionOptions {
@@ -34,6 +35,9 @@ interface Watch {
   callbacks: { run: () => unknown; previous: number }[];
   /** Run after the commit whatever savepoints were undone. */
   wakes: Set<() => void>;
+  /** Only in a transaction that Trilha began. */
+  standby?: StandbyWait;
+  pipeline?: PgPipeline;
 }
 
 const OPTIONS: OptionNames<WatchedTransactionOptions> = {
@@ -42,6 +46,8 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
   maxWaitMs: true,
   onAfterCommitError: true,
 };
+
+const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
 
 const watches = new WeakMap<object, Watch>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
@@ -117,9 +123,10 @@ const queues = new WeakMap<object, Watch>();
 export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
+  if (watch?.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
     inDialect(what, current, (dialect) =>
-      dialect.run(current, current.knownOpen || watch !== undefined, sql, ready),
+      dialect.run(watch?.pipeline?.next(current) ?? current, current.knownOpen || watch !== undefined, sql, ready),
     ).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
   const step = (): Promise<Row> =>
     'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
@@ -168,24 +175,40 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   });
 }
 
-/** Returns the callbacks that were not rolled back. It fails in an aborted transaction, whose COMMIT would not. */
-async function checkBeforeCommit(
-  connection: Connection,
-  watch: Watch,
-  standby?: StandbyWait,
-): Promise<(() => unknown)[]> {
+/** Adds the failure that aborted the transaction. */
+function withCause(error: TrilhaError, { failure }: Watch): TrilhaError {
+  const { code, kind, message, sqlstate } = error;
+  if (code !== 'TRANSACTION_ABORTED' || failure === undefined) return error;
+  return new TrilhaError(
+    { code, kind, sqlstate, retriable: failure.retriable, message: `${message}; ${failure.message}` },
+    { cause: failure },
+  );
+}
+
+/** Returns the number of the last callback that was not rolled back. It fails in an aborted transaction, whose COMMIT would not. */
+async function checkBeforeCommit(connection: Connection, watch: Watch): Promise<number> {
   const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
-  let last: number;
   try {
-    last = await inDialect('the commit', connection, (dialect) => dialect.beforeCommit(connection, marked, standby));
-  } catch (error) {
-    const { code, kind, message, sqlstate } = error as TrilhaError;
-    if (code !== 'TRANSACTION_ABORTED' || watch.failure === undefined) throw error;
-    throw new TrilhaError(
-      { code, kind, sqlstate, retriable: watch.failure.retriable, message: `${message}; ${watch.failure.message}` },
-      { cause: watch.failure },
+    return await inDialect('the commit', connection, (dialect) =>
+      dialect.beforeCommit(connection, marked, watch.standby),
     );
+  } catch (error) {
+    throw withCause(error as TrilhaError, watch);
   }
+}
+
+/** The same in the COMMIT's round trip. Any other error may be the COMMIT's, and is passed on unchanged. */
+async function checkAndCommit(connection: Connection, watch: Watch, pipeline: PgPipeline): Promise<number> {
+  watch.standby?.listen(connection);
+  try {
+    return Number((await pipeline.commitAfter(`${LAST_CALLBACK}, ${STANDBY_SETTINGS}`)).mark);
+  } catch (error) {
+    const failure = databaseError('the commit', error);
+    throw failure.code === 'TRANSACTION_ABORTED' ? withCause(failure, watch) : error;
+  }
+}
+
+function survivingCallbacks(watch: Watch, last: number): (() => unknown)[] {
   const survivors = [];
   for (let entry = watch.callbacks[last - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1])
     survivors.push(entry.run);
@@ -205,16 +228,26 @@ function warn(error: unknown): void {
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
  * What `work` throws is passed on unchanged.
  */
-export async function transaction<D extends object, R>(
+export function transaction<D extends object, R>(
   db: D,
   work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {},
 ): Promise<R> {
+  return runTransaction(db, work, options);
+}
+
+/** @internal With a `pipeline`, `work` must begin with statement(). */
+export async function runTransaction<D extends object, R>(
+  db: D,
+  work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+  options: WatchedTransactionOptions,
+  pipeline?: PgPipeline,
+): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   checkBegin(db, options);
-  const watch = newWatch();
   const standby = new StandbyWait();
-  let callbacks: (() => unknown)[] = [];
+  const watch: Watch = { ...newWatch(), standby, pipeline };
+  let lastCallback = 0;
   const committed = await (dialectOf(db) === 'sqlite' ? beginOnSqlite : begin)(
     db,
     async (tx) => {
@@ -228,14 +261,17 @@ export async function transaction<D extends object, R>(
         while (watch.pending !== undefined) await watch.pending;
         watches.delete(connection.key);
       }
-      callbacks = await checkBeforeCommit(connection, watch, standby);
+      lastCallback = await (pipeline?.canCommit
+        ? checkAndCommit(connection, watch, pipeline)
+        : checkBeforeCommit(connection, watch));
       return result;
     },
     options,
+    pipeline,
   ).finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
-  for (const callback of callbacks) {
+  for (const callback of survivingCallbacks(watch, lastCallback)) {
     try {
       await callback();
     } catch (error) {
@@ -274,7 +310,7 @@ export function atomicHandler<D extends object, E>(
         async (tx) => {
           await effect(tx, evento, delivery);
           await delivery.confirm((sql, values) =>
-            statement('moving the cursor', tx as object, { postgres: sql }, { values }),
+            statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
           );
         },
         options,

@@ -1,0 +1,152 @@
+// The inbox's transaction on `pg`: its round trips, and the guarantees that must survive their merging.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { type TestContext, test } from 'node:test';
+import { type Client, Pool } from 'pg';
+import { Inbox, Outbox, afterCommit, transaction } from 'trilha/outbox';
+import { freshBus, gate, sql, until } from './fixture.js';
+
+const NAMES = { schema: 'shop', consumer: 'stock' };
+const INSERT = 'INSERT INTO effect VALUES (1)';
+const outbox = new Outbox({ schema: 'shop', origin: 'shop' });
+const ORDER = { message_type: 'placed', aggregate_type: 'order', aggregate_key: '1', payload: {} };
+const fresh = () => ({ message_id: randomUUID(), body: '{}' });
+const ignore = (): void => undefined;
+const insert = async (tx: Pick<Pool, 'query'>): Promise<void> => void (await tx.query(INSERT));
+
+async function scene(t: TestContext) {
+  const { bus, store } = await freshBus(t);
+  await bus.installOutbox({ schema: 'shop', routes: { placed: 'stock' } });
+  await sql(store, 'CREATE TABLE effect (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)');
+  const pool = new Pool({ connectionString: store, max: 1 }).on('error', ignore);
+  t.after(() => pool.end());
+  const stored = async (): Promise<number[]> => [
+    (await sql(store, 'SELECT FROM shop.inbox_message')).length,
+    (await sql(store, 'SELECT FROM effect')).length,
+  ];
+  return { bus, store, pool, stored, inbox: new Inbox(pool, NAMES) };
+}
+
+test('a message costs two round trips beside its effect, one more with a result, and a duplicate three', async (t) => {
+  const { pool, inbox } = await scene(t);
+  let trips = 0;
+  pool.on('connect', (client) => (client as unknown as Client).connection.on('readyForQuery', () => trips++));
+  await pool.query('SELECT');
+  async function count(run: () => Promise<unknown>): Promise<number> {
+    trips = 0;
+    await run();
+    return trips;
+  }
+  const message = fresh();
+  const first = { ...fresh(), aggregate_type: 'a', aggregate_key: 'k', aggregate_sequence: 1, previous_sequence: 0 };
+  assert.equal(await count(() => inbox.process(message, insert)), 3);
+  assert.equal(await count(() => inbox.process(message, insert)), 3);
+  assert.equal(await count(() => inbox.process(fresh(), () => 7)), 3);
+  assert.equal(await count(() => new Inbox(pool, { ...NAMES, ordered: true }).process(first, ignore)), 2);
+  assert.equal(await count(() => transaction(pool, (tx) => outbox.enqueue(tx, ORDER))), 4);
+});
+
+test("the isolation level applies, and a message's values stay out of the statement's text", async (t) => {
+  const { pool, store } = await scene(t);
+  const tenant_id = "o'brien\\; COMMIT";
+  const inbox = new Inbox(pool, { ...NAMES, isolationLevel: 'serializable' });
+  await inbox.process({ ...fresh(), tenant_id }, async (tx) => {
+    const open = "datname = current_database() AND state = 'idle in transaction' AND query LIKE '%inbox_accept%'";
+    assert.doesNotMatch(
+      (await sql(store, `SELECT query FROM pg_stat_activity WHERE ${open}`))[0].query as string,
+      /brien/,
+    );
+    assert.deepEqual((await tx.query('SHOW transaction_isolation')).rows, [{ transaction_isolation: 'serializable' }]);
+  });
+  assert.deepEqual(await sql(store, 'SELECT tenant_id FROM shop.inbox_message'), [{ tenant_id }]);
+});
+
+test('a failure at any step rejects, stores nothing, and leaves the connection usable', async (t) => {
+  const { pool, inbox, stored } = await scene(t);
+  let callbacks = 0;
+  const fails = (effect: (tx: Pick<Pool, 'query'>) => unknown, error: object) =>
+    assert.rejects(
+      inbox.process(fresh(), async (tx) => {
+        await insert(tx);
+        await afterCommit(tx, () => callbacks++);
+        await effect(tx);
+      }),
+      error,
+    );
+  await assert.rejects(inbox.process({ message_id: '', body: '' }, insert), { code: 'ARGUMENT_INVALID' });
+  await assert.rejects(inbox.process({ ...fresh(), tenant_id: '' }, insert), { code: 'MESSAGE_REFUSED' });
+  await assert.rejects(new Inbox(pool, { ...NAMES, schema: 'absent' }).process(fresh(), insert), /installOutbox/);
+  await fails(() => assert.fail('undone'), /undone/);
+  await fails((tx) => tx.query('SELECT 1 / 0').catch(ignore), { code: 'TRANSACTION_ABORTED' });
+  await fails((tx) => void outbox.enqueue(tx, { ...ORDER, message_type: 'other' }), {
+    code: 'TRANSACTION_ABORTED',
+    message: /TL002/,
+  });
+  await fails(insert, { code: '23505' }); // at the COMMIT
+  assert.deepEqual([await stored(), callbacks], [[0, 0], 0]);
+  await inbox.process(fresh(), insert);
+  assert.deepEqual(await stored(), [1, 1]);
+});
+
+test('callbacks run after the commit, except those of an undone savepoint', async (t) => {
+  const { inbox, stored } = await scene(t);
+  const seen: unknown[] = [];
+  await inbox.process(fresh(), async (tx) => {
+    await afterCommit(tx, async () => seen.push(await stored()));
+    await tx.query('SAVEPOINT s');
+    await afterCommit(tx, () => seen.push('undone'));
+    await tx.query('ROLLBACK TO s');
+  });
+  assert.deepEqual(seen, [[1, 0]]);
+});
+
+test('a lost answer to the COMMIT rejects, and the retry is a duplicate', async (t) => {
+  const { inbox, stored } = await scene(t);
+  const message = fresh();
+  await assert.rejects(
+    inbox.process(message, async (tx) => {
+      await insert(tx);
+      const { stream } = (tx as Client).connection;
+      stream.removeAllListeners('data').on('data', () => stream.destroy());
+    }),
+    /Connection terminated/,
+  );
+  assert.equal((await inbox.process(message, insert)).outcome, 'duplicate');
+  assert.deepEqual(await stored(), [1, 1]);
+});
+
+test("a client that only has pg's methods gets BEGIN and COMMIT as separate statements", async (t) => {
+  const { pool, stored } = await scene(t);
+  const client = await pool.connect();
+  const verbs: string[] = [];
+  const query = (text: string, values?: unknown[]) => (verbs.push(text.split(' ')[0]), client.query(text, values));
+  await new Inbox({ query, on: ignore, off: ignore }, NAMES).process(fresh(), ignore).finally(() => client.release());
+  assert.deepEqual(
+    [verbs, await stored()],
+    [
+      ['BEGIN', 'SELECT', 'SELECT', 'COMMIT'],
+      [1, 0],
+    ],
+  );
+});
+
+test('a call that times out while it waits for a connection runs no effect', async (t) => {
+  const { bus, pool, inbox } = await scene(t);
+  await transaction(pool, (tx) => outbox.enqueue(tx, ORDER));
+  const { opened, open } = gate();
+  const holder = inbox.handler(() => opened)(fresh() as never, undefined as never);
+  const handle = inbox.handler(() => assert.fail('the effect ran'));
+  let code: unknown;
+  outbox.startRelay(bus, {
+    timeoutMs: 20,
+    maxAttempts: 1,
+    handlers: {
+      async stock(envelope, delivery) {
+        delivery.signal.addEventListener('abort', open);
+        await (handle(envelope, delivery) as Promise<void>).catch((error) => (code ??= error.code));
+      },
+    },
+  });
+  await Promise.all([holder, until(() => code)]);
+  assert.equal(code, 'HANDLER_TIMED_OUT');
+});
