@@ -10,26 +10,6 @@
 
 #include "store/store.h"
 
-/* X(name, access); see store/operator.h. The second list exists only on PostgreSQL. */
-/* clang-format off */
-#define TRILHA_ARCHIVE_STATEMENTS(X) \
-  X(parts, false) X(summaries, false) X(locate, false) X(next_of_types, false) X(count_of_type, false) \
-  X(oldest_of_type, false) X(newest_of_type, false) X(count_of_correlation, false) X(page_of_correlation, false) \
-  X(attachments, false) X(readable, false) X(blocker, false) X(any_removed, false) X(database_file, false) \
-  X(place, false) X(find_claim, false) X(count_lacking, false) X(log_sizes, false) X(log_partitions, false) \
-  X(partition_state, false) X(plan, true) X(confirm, true) X(restore_begin, true) X(restore_rows, true) \
-  X(restore_end, true) X(claim, true) X(confirm_claim, true) X(recover_begin, true) X(recover_rows, true) \
-  X(summarise, TRILHA_WRITES_UNSYNCED) X(remove, TRILHA_WRITES_UNSYNCED) X(prepare, TRILHA_ALTERS) \
-  X(tail, false) X(totals, false) X(expired_files, false) X(expiry_due, false) \
-  X(expiry_obstacles, false) X(expiry_types, false) X(expiry_unswept, false) X(expiry_behind, false) \
-  X(expiry_fingerprints, TRILHA_WRITES_UNSYNCED) X(expiry_mark, true) X(expiry_sweep, TRILHA_WRITES_UNSYNCED) \
-  X(expiry_return_keys, TRILHA_WRITES_UNSYNCED) X(expiry_end, true) X(expiry_progress, TRILHA_WRITES_UNSYNCED)
-#define TRILHA_POSTGRES_ARCHIVE_STATEMENTS(X) \
-  X(exclude_older, TRILHA_ALTERS) X(partition_obstacles, false) X(partition_kept, false) \
-  X(partition_estimate, false) X(partition_convert, TRILHA_ALTERS) X(partition_maintain, TRILHA_ALTERS) \
-  X(exclude_key_readers, TRILHA_ALTERS)
-/* clang-format on */
-
 /* The boundary is the last sequence number that is read from the archive; 0 without one. The horizon is the last one
  * whose id has expired: up to there the database has only some events' keys. */
 typedef struct trilha_archive_watch {

@@ -1,5 +1,15 @@
+statement_files = []
+foreach name : ['archive', 'archive_boundary', 'copy', 'delayed', 'expiry', 'growth', 'instances', 'kafka_handover', 'kafka_operator', 'operator',
+    'partition', 'person', 'progress', 'purge', 'registry_applied', 'repair', 'resend', 'subjects', 'window']
+  statement_files += files('../../sql/postgres/queries/' + name + '.sql')
+endforeach
+statements = custom_target('statements', output : ['statements.c', 'statements.h'], input : statement_files,
+  depend_files : files('../../tools/sql_statements/c_code.py', '../../tools/sql_statements/declarations.py'),
+  command : [python, '-B', files('../../tools/statements'), '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 # Ports, and the one rule that both adapters share: the domain cannot reach an adapter from here.
-lib_store = static_library('trilha_store', files('breaker.c', 'colony.c', 'guarantee.c', 'migrations.c', 'operator.c', 'outbox.c'), include_directories : [include_public, include_modules],
+lib_store = static_library('trilha_store', files('breaker.c', 'colony.c', 'fields.c', 'guarantee.c', 'migrations.c', 'operator.c', 'outbox.c'), statements,
+  include_directories : [include_public, include_modules],
   dependencies : [dep_base])
-dep_store = declare_dependency(link_with : lib_store, include_directories : [include_public, include_modules],
+dep_store = declare_dependency(link_with : lib_store, sources : statements[1], include_directories : [include_public, include_modules],
   dependencies : [dep_base])

@@ -62,16 +62,16 @@ trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha
                           needed[0], needed[1], needed[2]);
 }
 
-static trilha_status check_mark(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status check_mark(void *user, const trilha_sql_needed_release_row *row, trilha_error *err) {
   trilha_migrations m = {.outbox = true};
   (void)user;
-  snprintf(m.newer, sizeof m.newer, "%.*s", (int)row[0].text.size, row[0].text.data);
+  snprintf(m.newer, sizeof m.newer, "%.*s", (int)row->migration.size, row->migration.data);
   return trilha_migrations_check_release(&m, err);
 }
 
 trilha_status trilha_migrations_check_outbox(trilha_outbox_store *store, trilha_error *err) {
   trilha_error own = {0};
-  const trilha_statement_call call = {TRILHA_STATEMENT_needed_release, .visit = check_mark};
+  const trilha_statement_call call = trilha_sql_needed_release(check_mark, NULL);
   const trilha_status status = store->op->statements->on_outbox(store, &call, &own);
   if (status == TRILHA_OK || status == TRILHA_NOT_FOUND || status == TRILHA_DENIED) return TRILHA_OK;
   return trilha_error_copy(err, &own);

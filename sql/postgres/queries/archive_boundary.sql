@@ -6,6 +6,9 @@ SELECT (SELECT b.last_sequence FROM core.archive_part b WHERE b.state <> 'planne
     (SELECT h.last_sequence FROM core.archive_part h WHERE h.keys_swept_to IS NOT NULL ORDER BY h.last_sequence DESC LIMIT 1);
 
 -- name: archive_readable
+-- statement: reads
+-- params: sound_to int
+-- row: restricted bool, boundary int, stranded int, month text
 -- Whether this role may read only a part of the log; the boundary; and the first event above $1 that is below the boundary and may be in no file,
 -- with its part's month. No locks. Index: the primary keys.
 WITH last AS (SELECT (SELECT coalesce(max(p.last_sequence), 0) FROM core.archive_part p WHERE p.state <> 'planned' AND p.last_sequence > $1::int8) AS boundary,

@@ -1,6 +1,9 @@
--- Expired ids: more statements of store/archive.h. sql/sqlite/queries/expiry.sql has the same names, parameters and results.
+-- Expired ids: more statements of the archive. sql/sqlite/queries/expiry.sql has the same names, parameters and results.
 
 -- name: expired_files
+-- statement: reads
+-- params: first int, last int, limit int, from_us int, to_us int, positions json, probes json
+-- row: first_sequence int, last_sequence int, rows int, min_timestamp_us int, max_timestamp_us int, summary text, matches int, after int
 -- The first $3 expired files with events from $1 to $2 and timestamps from $4 to $5. With $6, {"type": after, ...}: that have such an event. With $7,
 -- [[bucket, fingerprint], ...]: that may have one of these values. Returns the columns of `summaries`, the number of events of these types, and the
 -- lowest `after` of the types that it has. No locks. Index: archive_part_expired_idx, then one descent of archive_fingerprint_pkey for each value.
@@ -17,6 +20,9 @@ WHERE p.keys_swept_to IS NOT NULL AND p.last_sequence >= $1::int8 AND p.first_se
 ORDER BY p.last_sequence LIMIT $3::int8;
 
 -- name: expiry_due
+-- statement: reads
+-- params: after int, before text
+-- row: last_sequence int, awaited_by text
 -- The end of the first archived part after $1 and the horizon, if its last event was stored before $2. Then a colony that has yet to handle one of its
 -- events. No locks. Index: the primary keys.
 SELECT p.last_sequence, (SELECT w.colonia FROM core.archive_first_awaited() w WHERE w.sequence_number <= p.last_sequence)
@@ -24,20 +30,30 @@ FROM (SELECT * FROM core.archive_part o WHERE o.last_sequence > (SELECT greatest
 WHERE p.state = 'archived' AND (SELECT a.criado_em FROM core.archived_event a WHERE a.sequence_number = p.last_sequence) < $2::text::timestamptz;
 
 -- name: expiry_obstacles
+-- statement: reads
+-- row: finding text
 -- No locks. Reads the catalogs.
 SELECT o FROM core.archive_expiry_obstacles() o ORDER BY 1;
 
 -- name: expiry_types
+-- statement: reads
+-- params: first int, last int
+-- row: types json
 -- The types that the part from $1 to $2 has, as in the column `types`. No locks. Index: archived_event_pkey.
 SELECT pg_catalog.jsonb_object_agg(t.tipo, t.counts)::text FROM (SELECT a.tipo, pg_catalog.jsonb_build_array(count(*), max(a.sequence_number)) AS counts
     FROM core.archived_event a WHERE a.sequence_number BETWEEN $1::int8 AND $2::int8 GROUP BY a.tipo) t;
 
 -- name: expiry_fingerprints
+-- statement: writes_unsynced
+-- params: last int, sha256 text, rows json
 -- Stores the rows $3, [[first bucket, fingerprints], ...], of the part that ends at $1 and has the SHA-256 $2. Share-locks the part's row.
 INSERT INTO core.archive_fingerprint SELECT p.last_sequence, (v ->> 0)::int8, v ->> 1 FROM core.archive_part p, pg_catalog.jsonb_array_elements($3::text::jsonb) v
 WHERE p.last_sequence = $1::int8 AND p.sha256 = $2::text ON CONFLICT DO NOTHING;
 
 -- name: expiry_mark
+-- statement: writes
+-- params: last int, sha256 text, fingerprint_rows int, types json, user text
+-- row: marked int
 -- Moves the horizon to the end $1 of the next part, if it has the SHA-256 $2, the $3 rows of fingerprints, and the events that the types $4 count.
 -- $5 user. Returns a row if it did. Locks the part's row.
 WITH marked AS (UPDATE core.archive_part p SET keys_swept_to = p.first_sequence - 1,
@@ -53,27 +69,43 @@ SELECT 'archive', m.first_sequence || '-' || m.last_sequence, 'Updated', 'trilha
     pg_catalog.jsonb_build_object('file', m.file, 'events', m.events) FROM marked m RETURNING 1::int8;
 
 -- name: expiry_unswept
+-- statement: reads
+-- row: any int
 -- A row if an expired part has keys to delete that no consumer awaits. No locks. Index: archive_part_unswept_idx.
 SELECT 1::int8 FROM (SELECT o.keys_swept_to FROM core.archive_part o WHERE o.keys_swept_to < o.last_sequence ORDER BY o.last_sequence LIMIT 1) p
 WHERE NOT EXISTS (SELECT FROM core.archive_first_awaited() w WHERE w.sequence_number <= p.keys_swept_to + 1);
 
 -- name: expiry_sweep
+-- statement: writes_unsynced
+-- params: limit int
+-- row: advanced int
 -- $1 limit. Returns 1 if it got further. Locks core.archive_part.
 SELECT core.archive_sweep_keys($1::int8)::int4::int8;
 
 -- name: expiry_progress
+-- statement: writes_unsynced
+-- params: age_ms int, limit int
+-- row: deleted int
 -- $1 age in ms, $2 limit. Returns the number of deleted rows of core.outbox_progress. Locks only those.
 SELECT core.outbox_progress_expire($1::int8, $2::int8);
 
 -- name: expiry_return_keys
+-- statement: writes_unsynced
+-- params: rows json, sweep_again bool
+-- row: reused_sequence int
 -- $1 rows as JSON, $2 1 if the next sweep is to examine them. Returns the first event whose id another one has. Locks the part's row.
 SELECT core.archive_return_keys($1::text::json, $2::int8 = 1);
 
 -- name: expiry_end
+-- statement: writes
+-- params: last int
+-- row: ended int
 -- $1 the part's end. Returns 1 if it has all its keys and is not expired. Locks core.archive_part.
 SELECT core.archive_end_expiry($1::int8)::int4::int8;
 
 -- name: expiry_behind
+-- statement: reads
+-- row: colonia text
 -- The colonies that have yet to handle events whose ids have expired. No locks. Index: archive_part_expired_idx, one entry.
 SELECT DISTINCT c.colonia::text COLLATE "C" FROM core.cursor_anchor c WHERE c.last_sequence < (SELECT core.archive_horizon())
     AND NOT EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (c.colonia, '', c.tipo))
@@ -81,6 +113,7 @@ SELECT DISTINCT c.colonia::text COLLATE "C" FROM core.cursor_anchor c WHERE c.la
 ORDER BY 1;
 
 -- name: exclude_key_readers
+-- statement: alters, postgres only
 -- Makes the reads of release 0.2.0 fail, since they would skip events whose ids have expired. It works like exclude_older, on the statement with which
 -- that release asks for the archive's boundary in every read. Locks core.archive_part; blocks no publisher.
 DO $do$

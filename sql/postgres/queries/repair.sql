@@ -1,23 +1,39 @@
 -- Dismissing dead letters, retiring consumers, and receivers' answers. The functions' migrations describe their arguments, locks and indexes.
 
 -- name: letters_dismiss
+-- statement: writes
+-- params: colonia text, ids json, reason text, audit audit
+-- row: dismissed int
 -- Locks the dead letters. Index: the primary keys.
 SELECT core.dead_letters_dismiss($1::text, $2::text::jsonb, $3::text, $4::text, $5::text, $6::text, $7::text, $8::text, $9::text::jsonb);
 
 -- name: letter_dismissals
+-- statement: reads
+-- params: ids json
+-- row: id int, dismissed_at time, user text, reason text
 -- No locks. Index: the primary key.
 SELECT x.dead_letter_id, x.dismissed_at, x.user_name, x.reason FROM core.dead_letter_dismissal x
 WHERE x.dead_letter_id = ANY (ARRAY(SELECT pg_catalog.jsonb_array_elements_text($1::text::jsonb)::int8)) ORDER BY 1;
 
 -- name: retirements
+-- statement: reads
+-- params: colonia text
+-- row: colonia text, grupo text, tipo text
 -- No locks. Reads one row for each retired cursor or topic.
 SELECT r.colonia, r.grupo, r.tipo FROM core.consumer_retirement r WHERE $1::text IS NULL OR r.colonia = $1::text;
 
 -- name: consumers_retire
+-- statement: writes
+-- params: colonia text, chosen json, audit audit
+-- row: retired int
+-- `chosen` is an array of [group, type]. Counts those that were not retired before; -1: one is running.
 -- Locks the colony's registration, leases and positions. Index: the primary keys.
 SELECT core.consumers_retire($1::text, $2::text::jsonb, $3::text, $4::text, $5::text, $6::text, $7::text, $8::text::jsonb);
 
 -- name: letters_of_retired
+-- statement: reads
+-- params: colonia text, chosen json, whole_colony bool
+-- row: id int
 -- No locks. Index: the one on status and colonia. Leaves out the types that a running process or another Kafka group still handles.
 WITH chosen AS (SELECT e ->> 0 AS grupo, e ->> 1 AS tipo FROM pg_catalog.jsonb_array_elements($2::text::jsonb) e),
 kafka AS (SELECT DISTINCT k.tipo, (k.grupo::text, 'kafka:' || k.topic) IN (SELECT * FROM chosen) AS chosen FROM core.kafka_type k
@@ -33,26 +49,43 @@ WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = $1::text
 ORDER BY d.id + 0;
 
 -- name: answers_store
+-- statement: writes
+-- params: destination text, answers json
 -- Share-locks the lanes. Index: outbox_lane_leased.
 /* acknowledges nothing */
 SELECT {{p}}outbox_answers_store($1::text, $2::text::jsonb);
 
 -- name: attempts_reveal
+-- statement: writes
+-- params: message_id uuid, user text, reason text
+-- row: destination text, attempt int?, at time, worker text, error_code text, content text, status int, duration_ms int?
+-- A row of NULLs if the message exists, then its attempts and answers.
 -- No locks. Index: the one on message_id, and the primary keys.
 SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.content, f.status, f.duration_ms FROM {{p}}outbox_attempts_reveal($1::uuid, $2::text, $3::text) f;
 
 -- name: last_answered
+-- statement: reads
+-- row: destination text, message_id text
 -- No locks. Reads the answers once for each open breaker.
 SELECT f.destination, f.message_id::text FROM {{p}}outbox_last_answered() f;
 
 -- name: unreconciled
+-- statement: reads
+-- params: destination text, message_ids json
+-- row: unknown int, refused int
 -- No locks. Index: the one on message_id, and those of the lanes.
 SELECT f.unknown, f.refused FROM {{p}}outbox_unreconciled($1::text, $2::text::jsonb) f;
 
 -- name: letters_purgeable
+-- statement: reads
+-- params: as letters_purge
+-- row: count int
 -- No locks. Index: dead_letter_queue_resolved_idx.
 SELECT count(*) FROM core.dead_letters_purgeable(pg_catalog.clock_timestamp() - $1::int8 * interval '1 millisecond', NULL);
 
 -- name: letters_purge
+-- statement: writes
+-- params: age_ms int, limit int, user text
+-- row: count int
 -- Locks the dead letters that it deletes. Index: dead_letter_queue_resolved_idx.
 SELECT core.dead_letters_purge($1::int8, $2::int8, $3::text);

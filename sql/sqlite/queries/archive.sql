@@ -1,4 +1,4 @@
--- The statements of store/archive.h. sql/postgres/queries/archive.sql has the same names, parameters and results. A section may hold several
+-- The statements of the archive. sql/postgres/queries/archive.sql has the same names, parameters and results. A section may hold several
 -- statements; they share the parameters and one transaction.
 
 -- name: parts
@@ -291,4 +291,4 @@ SELECT (page_count - freelist_count) * page_size, -1, freelist_count * page_size
 
 -- name: log_partitions
 -- SQLite has none.
-SELECT '', '', 0, 0 WHERE 0;
+SELECT '', '', 0, 0, NULL WHERE 0;

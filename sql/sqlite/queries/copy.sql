@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h that detach a copy of a database. ?1 of a `detach` is true for a dry run.
+-- The statements that detach a copy of a database. ?1 of a `detach` is true for a dry run.
 -- ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
 
 -- name: log_activity

@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h about delayed messages. ?20 is the wall clock. With one writer at a time, no delayed message loses its id to another.
+-- The statements about delayed messages. ?20 is the wall clock. With one writer at a time, no delayed message loses its id to another.
 
 -- name: delayed_next
 -- No locks. Index: outbox_delayed_due.

@@ -1,4 +1,4 @@
--- Expired ids: more statements of store/archive.h. sql/postgres/queries/expiry.sql describes their parameters and results.
+-- Expired ids: more statements of the archive. sql/postgres/queries/expiry.sql describes their parameters and results.
 
 -- name: expired_files
 -- Index: the table itself, then one descent of core_archive_fingerprint's for each value.

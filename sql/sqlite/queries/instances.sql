@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h on the instances of the service. ?20 is the wall clock in microseconds.
+-- The statements on the instances of the service. ?20 is the wall clock in microseconds.
 
 -- name: instances
 -- No locks. Reads the table, which has one row for each process.

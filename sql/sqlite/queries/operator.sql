@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h, which lists their parameters and columns.
+-- The statements of operators. sql/README.md describes how they are declared.
 -- A section may hold several statements. ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
 
 -- name: events_top

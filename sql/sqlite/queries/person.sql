@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h that find and erase a person's data outside the events. ?20 is the wall clock.
+-- The statements that find and erase a person's data outside the events. ?20 is the wall clock.
 
 -- name: person_facts
 -- No locks. Reads the log without an index, up to its first event with a tenant.

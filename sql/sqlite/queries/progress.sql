@@ -1,4 +1,4 @@
--- What the health checks need to judge progress. src/store/operator.h lists the parameters and columns; ?20 is the wall clock in microseconds.
+-- What the health checks need to judge progress. ?20 is the wall clock in microseconds.
 
 -- name: lease_set_limit
 -- Needs the write transaction. Index: the primary key.

@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h that purge an outbox. ?8 - ?1 * 1000 is the cutoff, and ?20 the wall clock.
+-- The statements that purge an outbox. ?8 - ?1 * 1000 is the cutoff, and ?20 the wall clock.
 -- A `purge` needs the write transaction, and lists its batch in outbox_purge_page. A `plan` takes no locks.
 
 -- name: purge_claim

@@ -1,4 +1,4 @@
--- The statements of src/store/operator.h that compare an outbox with a destination and send messages again. Times are microseconds since 1970.
+-- The statements that compare an outbox with a destination and send messages again. Times are microseconds since 1970.
 -- ?1 is the destination's name, and ?20 the wall clock.
 
 -- name: resend_range

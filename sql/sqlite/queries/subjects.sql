@@ -1,4 +1,4 @@
--- Subject keys and grants to open sealed fields. Parameters and columns are texts; src/store/subjects.h lists them.
+-- Subject keys and grants to open sealed fields. Parameters and columns are texts.
 
 -- name: keys_of_subject
 -- Index: the table itself.

@@ -98,10 +98,10 @@ typedef struct partition_list {
   void *user;
 } partition_list;
 
-static trilha_status visit_partition(void *user, const trilha_cell *c, trilha_error *err) {
+static trilha_status visit_partition(void *user, const trilha_sql_archive_log_partitions_row *row, trilha_error *err) {
   const partition_list *list = user;
-  const trilha_log_partition_size partition = {sizeof partition, c[0].text,   c[1].text,
-                                               c[2].number,      c[3].number, c[4].text};
+  const trilha_log_partition_size partition = {sizeof partition, row->name, row->bounds,
+                                               row->bytes,       row->rows, row->month};
   trilha_status status = list->visit(list->user, &partition);
   return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
 }
@@ -109,9 +109,8 @@ static trilha_status visit_partition(void *user, const trilha_cell *c, trilha_er
 trilha_status trilha_log_partition_sizes(trilha *handle, trilha_log_partition_size_visit visit, void *user,
                                          trilha_error *error) {
   partition_list list = {visit, user};
-  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_log_partitions, .visit = visit_partition,
-                                           .user = &list};
+  const trilha_statement_call statement = trilha_sql_archive_log_partitions(visit_partition, &list);
   trilha_status status = check(handle, visit != NULL, "visit", error);
   if (status != TRILHA_OK) return status;
-  return trilha_archive_sql(trilha_archive_of(handle->store), &statement, trilha_deadline_in_ms(STATEMENT_MS), error);
+  return trilha_archive_sql(trilha_archive_of(handle->store), statement, trilha_deadline_in_ms(STATEMENT_MS), error);
 }

@@ -17,22 +17,22 @@ static trilha_status read_options(const trilha_copy_options *given, trilha_copy_
 }
 
 static trilha_status run(const trilha_copy_options *o, trilha_statement_call call, trilha_error *err) {
-  return o->log != NULL ? trilha_statement_on_log(o->log->store, &call, err)
-                        : trilha_statement_on_outbox(o->outbox->store, &call, err);
+  return o->log != NULL ? trilha_statement_on_log(o->log->store, call, err)
+                        : trilha_statement_on_outbox(o->outbox->store, call, err);
 }
 
-static trilha_status keep_outbox_counts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_outbox_counts(void *user, const trilha_sql_outbox_detach_row *row, trilha_error *err) {
   trilha_copy_counts *counts = user;
-  counts->messages = row[0].number;
-  counts->unsettled = row[1].number;
+  counts->messages = row->messages;
+  counts->unsettled = row->unsettled;
   return TRILHA_OK;
 }
 
-static trilha_status keep_log_counts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_log_counts(void *user, const trilha_sql_log_detach_row *row, trilha_error *err) {
   trilha_copy_counts *counts = user;
-  counts->dead_letters = row[0].number;
-  counts->requests = row[1].number;
-  counts->kafka_colonies = row[2].number;
+  counts->dead_letters = row->letters;
+  counts->requests = row->requests;
+  counts->kafka_colonies = row->colonies;
   return TRILHA_OK;
 }
 
@@ -57,23 +57,21 @@ static trilha_status move_cursors(const trilha_copy_options *o, int64_t end, int
 }
 
 static trilha_status detach(const trilha_copy_options *o, trilha_copy_counts *counts, trilha_error *err) {
-  trilha_value values[] = {trilha_value_number(o->dry_run), trilha_value_text(o->user), trilha_value_text(o->reason),
-                           trilha_value_number(0)};
-  if (o->outbox != NULL)
-    return run(o, (trilha_statement_call){TRILHA_STATEMENT_outbox_detach, values, 3, keep_outbox_counts, counts}, err);
-  const trilha_value any = trilha_value_number(INT64_MAX);
-  int64_t *end = &values[3].number;
-  trilha_status status =
-      run(o, (trilha_statement_call){TRILHA_STATEMENT_events_top, &any, 1, trilha_cells_first_number, end}, err);
-  if (status == TRILHA_OK)
-    status = run(o, (trilha_statement_call){TRILHA_STATEMENT_log_detach, values, 4, keep_log_counts, counts}, err);
-  return status == TRILHA_OK ? move_cursors(o, *end, &counts->cursors, err) : status;
+  if (o->outbox != NULL) {
+    const trilha_sql_outbox_detach_params params = {.dry_run = o->dry_run, .user = o->user, .reason = o->reason};
+    return run(o, trilha_sql_outbox_detach(&params, keep_outbox_counts, counts), err);
+  }
+  const trilha_sql_events_top_params all = {.below = INT64_MAX};
+  trilha_sql_log_detach_params params = {.dry_run = o->dry_run, .user = o->user, .reason = o->reason};
+  trilha_status status = run(o, trilha_sql_events_top_into(&all, &params.log_end), err);
+  if (status == TRILHA_OK) status = run(o, trilha_sql_log_detach(&params, keep_log_counts, counts), err);
+  return status == TRILHA_OK ? move_cursors(o, params.log_end, &counts->cursors, err) : status;
 }
 
 static trilha_status read_written(const trilha_copy_options *o, bool *ret_written, trilha_error *err) {
-  const trilha_statement statement = o->log != NULL ? TRILHA_STATEMENT_log_written : TRILHA_STATEMENT_outbox_written;
   int64_t count = 0;
-  trilha_status status = run(o, (trilha_statement_call){statement, NULL, 0, trilha_cells_first_number, &count}, err);
+  trilha_status status =
+      run(o, o->log != NULL ? trilha_sql_log_written_into(&count) : trilha_sql_outbox_written_into(&count), err);
   *ret_written = count > 0;
   return status;
 }
@@ -97,7 +95,7 @@ trilha_status trilha_copy_activity(const trilha_copy_options *options, int64_t *
   trilha_copy_options o;
   trilha_status status = read_options(options, &o, error);
   if (status != TRILHA_OK) return status;
-  const trilha_statement statement = o.log != NULL ? TRILHA_STATEMENT_log_activity : TRILHA_STATEMENT_outbox_activity;
   *ret_mark = 0;
-  return run(&o, (trilha_statement_call){statement, NULL, 0, trilha_cells_first_number, ret_mark}, error);
+  return run(&o, o.log != NULL ? trilha_sql_log_activity_into(ret_mark) : trilha_sql_outbox_activity_into(ret_mark),
+             error);
 }

@@ -15,19 +15,18 @@
 #include "trilha/archive.h"
 
 typedef struct id_kind {
-  trilha_statement statement;
-  size_t value_count;
+  trilha_statement_call (*call)(const trilha_sql_event_ids_params *params, trilha_sql_event_ids_visit visit,
+                                void *user);
   const char *noun, *not_found;
 } id_kind;
 
 static const id_kind KINDS[] = {
-    [TRILHA_ID_EVENT] = {TRILHA_STATEMENT_event_ids, 4, "event id", "EVENT_NOT_FOUND"},
-    [TRILHA_ID_CORRELATION] = {TRILHA_STATEMENT_correlation_ids, 4, "correlation id", "EVENT_NOT_FOUND"},
-    [TRILHA_ID_DEAD_LETTER] = {TRILHA_STATEMENT_dead_letter_ids, 5, "dead letter", "DEAD_LETTER_NOT_FOUND"},
-    [TRILHA_ID_MESSAGE] = {TRILHA_STATEMENT_message_ids, 5, "message id", "MESSAGE_NOT_FOUND"},
-    [TRILHA_ID_MESSAGE_CORRELATION] = {TRILHA_STATEMENT_message_correlation_ids, 5, "correlation id",
-                                       "MESSAGE_NOT_FOUND"},
-    [TRILHA_ID_INBOX_MESSAGE] = {TRILHA_STATEMENT_inbox_ids, 5, "message id", "MESSAGE_NOT_FOUND"}};
+    [TRILHA_ID_EVENT] = {trilha_sql_event_ids, "event id", "EVENT_NOT_FOUND"},
+    [TRILHA_ID_CORRELATION] = {trilha_sql_correlation_ids, "correlation id", "EVENT_NOT_FOUND"},
+    [TRILHA_ID_DEAD_LETTER] = {trilha_sql_dead_letter_ids, "dead letter", "DEAD_LETTER_NOT_FOUND"},
+    [TRILHA_ID_MESSAGE] = {trilha_sql_message_ids, "message id", "MESSAGE_NOT_FOUND"},
+    [TRILHA_ID_MESSAGE_CORRELATION] = {trilha_sql_message_correlation_ids, "correlation id", "MESSAGE_NOT_FOUND"},
+    [TRILHA_ID_INBOX_MESSAGE] = {trilha_sql_inbox_ids, "message id", "MESSAGE_NOT_FOUND"}};
 
 /* A leading zero marks the start of an id: 0199 must not name dead letter 199. */
 static bool is_number(trilha_text text) {
@@ -43,7 +42,7 @@ static trilha_status check_store(const trilha_id_query *query, trilha_error *err
 }
 
 static trilha_status find(const trilha_id_query *query, const trilha_id_pattern *pattern, size_t limit,
-                          trilha_cells_visit visit, void *user, trilha_error *error) {
+                          trilha_sql_event_ids_visit visit, void *user, trilha_error *error) {
   trilha_status status = check_store(query, error);
   if (status != TRILHA_OK) return status;
   TRILHA_BUFFER_SCOPED tenants = {0};
@@ -58,14 +57,15 @@ static trilha_status find(const trilha_id_query *query, const trilha_id_pattern 
     if (tenants.failed != TRILHA_OK) return trilha_error_no_memory(error);
     scope = trilha_buffer_text(&tenants);
   }
-  const trilha_value values[] = {
-      trilha_value_text(trilha_text_of(pattern->low)), trilha_value_text(trilha_text_of(pattern->high)),
-      trilha_value_text(trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail)),
-      trilha_value_number(limit > INT64_MAX ? INT64_MAX : (int64_t)limit), trilha_value_text(scope)};
+  const trilha_sql_event_ids_params params = {.lowest = trilha_text_of(pattern->low),
+                                              .highest = trilha_text_of(pattern->high),
+                                              .tail = trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail),
+                                              .limit = limit > INT64_MAX ? INT64_MAX : (int64_t)limit,
+                                              .scope = scope};
   const id_kind *kind = &KINDS[query->kind];
-  const trilha_statement_call call = {kind->statement, values, kind->value_count, visit, user};
-  return query->kind < TRILHA_ID_MESSAGE ? trilha_statement_on_log(query->log->store, &call, error)
-                                         : trilha_statement_on_outbox(query->outbox->store, &call, error);
+  const trilha_statement_call call = kind->call(&params, visit, user);
+  return query->kind < TRILHA_ID_MESSAGE ? trilha_statement_on_log(query->log->store, call, error)
+                                         : trilha_statement_on_outbox(query->outbox->store, call, error);
 }
 
 /* --- one id ------------------------------------------------------------------------------------------------------- */
@@ -75,16 +75,16 @@ typedef struct candidates {
   trilha_buffer list; /* for the error's text */
 } candidates;
 
-static trilha_status keep_match(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_match(void *user, const trilha_sql_event_ids_row *row, trilha_error *err) {
   candidates *found = user;
   trilha_id_matches *matches = found->matches;
   if (matches->count == TRILHA_ID_MATCHES_MAX) return TRILHA_OK;
   for (size_t i = 0; i < matches->count; i++)
-    if (trilha_text_is(row[0].text, matches->ids[i])) return TRILHA_OK;
-  snprintf(matches->ids[matches->count++], TRILHA_ID_SIZE, "%s", row[0].text.data);
+    if (trilha_text_is(row->id, matches->ids[i])) return TRILHA_OK;
+  snprintf(matches->ids[matches->count++], TRILHA_ID_SIZE, "%s", row->id.data);
   const bool is_last = matches->count == TRILHA_ID_MATCHES_MAX;
-  trilha_buffer_add_format(&found->list, "%s%s", matches->count == 1 ? "" : ", ", is_last ? "…" : row[0].text.data);
-  if (!is_last && !row[1].is_null) trilha_buffer_add_format(&found->list, " (%s)", row[1].text.data);
+  trilha_buffer_add_format(&found->list, "%s%s", matches->count == 1 ? "" : ", ", is_last ? "…" : row->id.data);
+  if (!is_last && row->colonia.data != NULL) trilha_buffer_add_format(&found->list, " (%s)", row->colonia.data);
   return TRILHA_OK;
 }
 
@@ -152,9 +152,9 @@ typedef struct id_visitor {
   void *user;
 } id_visitor;
 
-static trilha_status visit_id(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_id(void *user, const trilha_sql_event_ids_row *row, trilha_error *err) {
   const id_visitor *visitor = user;
-  return visitor->visit(visitor->user, row[0].text);
+  return visitor->visit(visitor->user, row->id);
 }
 
 static trilha_status visit_ids(const trilha_id_query *query, trilha_text prefix, size_t limit, id_visitor visitor,

@@ -49,23 +49,24 @@ typedef struct stall_list {
   void *user;
 } stall_list;
 
-static trilha_status visit_stall(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_stall(void *user, const trilha_sql_stalls_row *row, trilha_error *err) {
   const stall_list *list = user;
-  return list->visit(list->user, row[0].text, row[1].number, row[2].number, row[3].is_null ? 0 : row[3].number);
+  return list->visit(list->user, row->destination, row->lanes, row->seconds, row->locked_by);
 }
 
 trilha_status trilha_inspect_stalls(trilha_outbox *outbox, trilha_stall_visit visit, void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
   stall_list list = {visit, user};
-  const trilha_statement_call call = {TRILHA_STATEMENT_stalls, .visit = visit_stall, .user = &list};
-  return trilha_statement_on_outbox(outbox->store, &call, error);
+  const trilha_statement_call call = trilha_sql_stalls(visit_stall, &list);
+  return trilha_statement_on_outbox(outbox->store, call, error);
 }
 
 trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) {
   const trilha_deadline deadline = trilha_deadline_in_ms(TRIAL_MS);
-  const trilha_statement_call call = {TRILHA_STATEMENT_try_report, .deadline = &deadline};
+  trilha_statement_call call = trilha_sql_try_report();
+  call.deadline = &deadline;
   const trilha_status status = trilha_handle_check(log, error);
-  return status == TRILHA_OK ? trilha_statement_on_log(log->store, &call, error) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(log->store, call, error) : status;
 }
 
 static trilha_status keep_value(void *user, const char *name, int64_t value, trilha_text detail) {
@@ -88,18 +89,18 @@ typedef struct table_list {
   void *user;
 } table_list;
 
-static trilha_status visit_table(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_table(void *user, const trilha_sql_log_growth_row *row, trilha_error *err) {
   const table_list *list = user;
-  return list->visit(list->user, row[0].text.data, row[1].number, row[2].number);
+  return list->visit(list->user, row->name.data, row->rows, row->bytes);
 }
 
 trilha_status trilha_inspect_growth(trilha *log, trilha_outbox *outbox, trilha_table_visit visit, void *user,
                                     trilha_error *error) {
   table_list list = {visit, user};
-  const trilha_statement_call call = {outbox != NULL ? TRILHA_STATEMENT_outbox_growth : TRILHA_STATEMENT_log_growth,
-                                      .visit = visit_table, .user = &list};
+  const trilha_statement_call call =
+      outbox != NULL ? trilha_sql_outbox_growth(visit_table, &list) : trilha_sql_log_growth(visit_table, &list);
   if (visit == NULL) return trilha_outbox_missing(error, "visit");
-  if (outbox != NULL) return trilha_statement_on_outbox(outbox->store, &call, error);
+  if (outbox != NULL) return trilha_statement_on_outbox(outbox->store, call, error);
   const trilha_status status = trilha_handle_check(log, error);
-  return status == TRILHA_OK ? trilha_statement_on_log(log->store, &call, error) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(log->store, call, error) : status;
 }

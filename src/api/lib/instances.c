@@ -14,18 +14,18 @@ static trilha_status check(const trilha *handle, bool given, const char *what, t
 }
 
 /* Collects the requests, each terminated, because a row arrives before the commit that takes it. */
-static trilha_status keep_request(void *user, const trilha_cell *row, trilha_error *err) {
-  trilha_buffer_append(user, row[0].text.data, row[0].text.size + 1);
+static trilha_status keep_request(void *user, const trilha_sql_instance_report_row *row, trilha_error *err) {
+  trilha_buffer_append(user, row->request.data, row->request.size + 1);
   return trilha_buffer_check(user, err);
 }
 
 trilha_status trilha_instance_report(trilha *handle, trilha_text instance, trilha_text report,
                                      trilha_instance_request_visit visit, void *user, trilha_error *error) {
   TRILHA_BUFFER_SCOPED requests = {0};
-  const trilha_value values[] = {trilha_value_text(instance), trilha_value_text(report)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_instance_report, values, 2, keep_request, &requests};
+  const trilha_sql_instance_report_params params = {.instance = instance, .report = report};
+  const trilha_statement_call call = trilha_sql_instance_report(&params, keep_request, &requests);
   trilha_status status = check(handle, instance.data != NULL, "instance", error);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(handle->store, &call, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(handle->store, call, error);
   for (size_t at = 0; status == TRILHA_OK && visit != NULL && at < requests.size; at += strlen(requests.data + at) + 1)
     visit(user, trilha_text_of(requests.data + at));
   return status;
@@ -36,21 +36,21 @@ typedef struct listing {
   void *user;
 } listing;
 
-static trilha_status visit_instance(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_instance(void *user, const trilha_sql_instances_row *row, trilha_error *err) {
   const listing *l = user;
   const trilha_instance instance = {.size = sizeof instance,
-                                    .instance = row[0].text,
-                                    .seen_at = row[1].text,
-                                    .silent = row[2].number >= TRILHA_INSTANCE_SILENT_MS,
-                                    .report = row[3].text};
+                                    .instance = row->instance,
+                                    .seen_at = row->seen_at,
+                                    .silent = row->silent_ms >= TRILHA_INSTANCE_SILENT_MS,
+                                    .report = row->report};
   return l->visit(l->user, &instance);
 }
 
 trilha_status trilha_instances_list(trilha *handle, trilha_instance_visit visit, void *user, trilha_error *error) {
   listing l = {visit, user};
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_instances, .visit = visit_instance, .user = &l};
+  const trilha_statement_call call = trilha_sql_instances(visit_instance, &l);
   const trilha_status status = check(handle, visit != NULL, "visit", error);
-  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, &call, error) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, call, error) : status;
 }
 
 trilha_status trilha_instance_request(trilha *handle, trilha_text instance, trilha_text request, trilha_text user,
@@ -72,11 +72,11 @@ trilha_status trilha_instance_request(trilha *handle, trilha_text instance, tril
   status = trilha_audit_row_build(&entry, &arena, &audit, error);
   if (status != TRILHA_OK) return status;
   int64_t found = 0;
-  trilha_value values[9] = {trilha_value_text(instance), trilha_value_text(request),
-                            trilha_value_number(TRILHA_INSTANCE_SILENT_MS)};
-  trilha_values_of_audit(&audit, values + 3);
-  const trilha_statement_call call = {TRILHA_STATEMENT_instance_request, values, 9, trilha_cells_first_number, &found};
-  status = trilha_statement_on_log(handle->store, &call, error);
+  trilha_sql_instance_request_params params = {
+      .instance = instance, .request = request, .silent_ms = TRILHA_INSTANCE_SILENT_MS};
+  params.audit = audit;
+  const trilha_statement_call call = trilha_sql_instance_request_into(&params, &found);
+  status = trilha_statement_on_log(handle->store, call, error);
   if (status != TRILHA_OK || found != 0) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "INSTANCE_NOT_FOUND",
                           "no running instance has this name; `trilha status` lists the instances");

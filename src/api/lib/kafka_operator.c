@@ -8,7 +8,7 @@
 #include "lib/handle.h"
 #include "store/operator.h"
 
-enum { SET_ASIDE_ROWS_MOST = 10000, FILTER_VALUES = 5 };
+enum { SET_ASIDE_ROWS_MOST = 10000, ANY = -1 };
 
 static trilha_status check(const trilha *handle, bool given, const char *names, trilha_error *err) {
   const trilha_status status = trilha_handle_check(handle, err);
@@ -74,16 +74,13 @@ trilha_status trilha_kafka_move_position(trilha *handle, const trilha_kafka_move
 /* --- set-aside records ------------------------------------------------------------------------------------------ */
 
 static trilha_status read_filter(const trilha_kafka_set_aside_filter *given, trilha_kafka_set_aside_filter *f,
-                                 trilha_value values[FILTER_VALUES], trilha_error *err) {
+                                 trilha_error *err) {
   const trilha_status status = trilha_sized_read(f, sizeof *f, given, "trilha_kafka_set_aside_filter", err);
   if (status != TRILHA_OK) return status;
   if ((f->has_partition && f->partition < 0) || (f->has_offset && f->offset < 0))
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "a partition or an offset must be 0 or more");
-  values[0] = trilha_value_text(f->colonia);
-  values[1] = trilha_value_text(f->code);
-  values[2] = trilha_value_text(f->topic);
-  values[3] = trilha_value_number(f->has_partition ? f->partition : -1);
-  values[4] = trilha_value_number(f->has_offset ? f->offset : -1);
+  if (!f->has_partition) f->partition = ANY;
+  if (!f->has_offset) f->offset = ANY;
   return TRILHA_OK;
 }
 
@@ -92,34 +89,37 @@ typedef struct listing {
   void *user;
 } listing;
 
-static trilha_status visit_record(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_record(void *user, const trilha_sql_kafka_set_aside_list_row *row, trilha_error *err) {
   const listing *l = user;
   const trilha_kafka_set_aside record = {.size = sizeof record,
-                                         .colonia = row[0].text,
-                                         .topic = row[1].text,
-                                         .partition = row[2].number,
-                                         .offset = row[3].number,
-                                         .code = row[4].text,
-                                         .reason = row[5].text,
-                                         .at = row[6].text,
-                                         .gone = row[7].number != 0};
+                                         .colonia = row->colonia,
+                                         .topic = row->topic,
+                                         .partition = row->part,
+                                         .offset = row->record_offset,
+                                         .code = row->code,
+                                         .reason = row->reason,
+                                         .at = row->at,
+                                         .gone = row->gone};
   return l->visit(l->user, &record);
 }
 
 trilha_status trilha_kafka_set_aside_find(trilha *handle, const trilha_kafka_set_aside_filter *filter, int64_t limit,
                                           trilha_kafka_set_aside_visit visit, void *user, trilha_error *error) {
   trilha_kafka_set_aside_filter f;
-  trilha_value values[FILTER_VALUES + 2];
   listing l = {visit, user};
   trilha_status status = check(handle, visit != NULL && limit >= 1 && limit <= SET_ASIDE_ROWS_MOST,
                                "a visitor and a limit of 1 to 10,000", error);
-  if (status == TRILHA_OK) status = read_filter(filter, &f, values, error);
+  if (status == TRILHA_OK) status = read_filter(filter, &f, error);
   if (status != TRILHA_OK) return status;
-  values[FILTER_VALUES] = trilha_value_number(f.with_waiting);
-  values[FILTER_VALUES + 1] = trilha_value_number(limit);
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_set_aside_list, values, FILTER_VALUES + 2, visit_record,
-                                      &l};
-  return trilha_statement_on_log(handle->store, &call, error);
+  const trilha_sql_kafka_set_aside_list_params params = {.colonia = f.colonia,
+                                                         .code = f.code,
+                                                         .topic = f.topic,
+                                                         .part = f.partition,
+                                                         .offset = f.offset,
+                                                         .with_waiting = f.with_waiting,
+                                                         .limit = limit};
+  const trilha_statement_call call = trilha_sql_kafka_set_aside_list(&params, visit_record, &l);
+  return trilha_statement_on_log(handle->store, call, error);
 }
 
 trilha_status trilha_kafka_set_aside_list(trilha *handle, trilha_text colonia, int64_t limit,
@@ -128,10 +128,10 @@ trilha_status trilha_kafka_set_aside_list(trilha *handle, trilha_text colonia, i
   return trilha_kafka_set_aside_find(handle, &filter, limit, visit, user, error);
 }
 
-static trilha_status take_counts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_counts(void *user, const trilha_sql_kafka_settle_set_aside_row *row, trilha_error *err) {
   int64_t *counts = user;
-  counts[0] = row[0].number;
-  counts[1] = row[1].number;
+  counts[0] = row->records;
+  counts[1] = row->gone;
   return TRILHA_OK;
 }
 
@@ -142,9 +142,8 @@ static trilha_text or_any(trilha_text text) {
 static trilha_status settle(trilha *handle, const trilha_kafka_set_aside_filter *filter, bool discard, trilha_text user,
                             trilha_text reason, int64_t counts[2], trilha_error *err) {
   trilha_kafka_set_aside_filter f;
-  trilha_value values[FILTER_VALUES + 7];
   trilha_status status = trilha_handle_check(handle, err);
-  if (status == TRILHA_OK) status = read_filter(filter, &f, values, err);
+  if (status == TRILHA_OK) status = read_filter(filter, &f, err);
   if (status != TRILHA_OK) return status;
   char partition[TRILHA_DIGITS_SIZE], offset[TRILHA_DIGITS_SIZE];
   const trilha_audit_pair pairs[] = {
@@ -166,11 +165,15 @@ static trilha_status settle(trilha *handle, const trilha_kafka_set_aside_filter 
   trilha_error unasked = {0}; /* the consumer then finds out which records are gone */
   if (!discard && handle->kafka_settings != NULL)
     (void)!trilha_kafka_refresh(handle->store, handle->kafka_settings, &unasked);
-  values[FILTER_VALUES] = trilha_value_number(discard);
-  trilha_values_of_audit(&audit, values + FILTER_VALUES + 1);
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_settle_set_aside, values, FILTER_VALUES + 7, take_counts,
-                                      counts};
-  return trilha_statement_on_log(handle->store, &call, err);
+  const trilha_sql_kafka_settle_set_aside_params params = {.colonia = f.colonia,
+                                                           .code = f.code,
+                                                           .topic = f.topic,
+                                                           .part = f.partition,
+                                                           .offset = f.offset,
+                                                           .discard = discard,
+                                                           .audit = audit};
+  const trilha_statement_call call = trilha_sql_kafka_settle_set_aside(&params, take_counts, counts);
+  return trilha_statement_on_log(handle->store, call, err);
 }
 
 trilha_status trilha_kafka_set_aside_retry(trilha *handle, const trilha_kafka_set_aside_filter *filter,

@@ -19,13 +19,15 @@ trilha_status trilha_dead_letters_purge(trilha *handle, const trilha_dead_letter
   if (o.resolved_ms < AGE_MS_MIN || o.resolved_ms > AGE_MS_MAX)
     return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
                             "resolved dead letters must be kept for between one second and 36500 days");
-  const trilha_value values[] = {trilha_value_number(o.resolved_ms), trilha_value_number(BATCH_ROWS),
-                                 trilha_value_text(trilha_text_of(handle->user == NULL ? "unknown" : handle->user))};
+  const trilha_sql_letters_purge_params params = {
+      .age_ms = o.resolved_ms,
+      .limit = BATCH_ROWS,
+      .user = trilha_text_of(handle->user == NULL ? "unknown" : handle->user)};
   int64_t count = 0;
-  const trilha_statement_call call = {o.dry_run ? TRILHA_STATEMENT_letters_purgeable : TRILHA_STATEMENT_letters_purge,
-                                      values, o.dry_run ? 1 : 3, trilha_cells_first_number, &count};
+  const trilha_statement_call call =
+      o.dry_run ? trilha_sql_letters_purgeable_into(&params, &count) : trilha_sql_letters_purge_into(&params, &count);
   do {
-    status = trilha_statement_on_log(handle->store, &call, error);
+    status = trilha_statement_on_log(handle->store, call, error);
     if (status == TRILHA_OK) *ret_count += count;
   } while (status == TRILHA_OK && !o.dry_run && count == BATCH_ROWS &&
            (o.should_stop == NULL || !o.should_stop(o.user)));

@@ -213,12 +213,13 @@ trilha_status trilha_consumer_preview_cursor(trilha *handle, trilha_text colonia
                             "cannot resume after event %lld: choose a number from 0 to %lld, the end of the log",
                             (long long)after, (long long)log_end);
   const bool forward = after > preview.previous_sequence;
-  const trilha_value values[] = {trilha_value_number(forward ? preview.previous_sequence : after),
-                                 trilha_value_number(forward ? after : preview.previous_sequence),
-                                 trilha_value_number(TRILHA_CURSOR_COUNT_MAX), trilha_value_text(tipo)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_events_count, values, sizeof values / sizeof values[0],
-                                      trilha_cells_first_number, forward ? &preview.skipped : &preview.repeated};
-  status = trilha_statement_on_log(handle->store, &call, error);
+  const trilha_sql_events_count_params params = {.after = forward ? preview.previous_sequence : after,
+                                                 .until = forward ? after : preview.previous_sequence,
+                                                 .limit = TRILHA_CURSOR_COUNT_MAX,
+                                                 .tipo = tipo};
+  const trilha_statement_call call =
+      trilha_sql_events_count_into(&params, forward ? &preview.skipped : &preview.repeated);
+  status = trilha_statement_on_log(handle->store, call, error);
   return status == TRILHA_OK ? trilha_sized_write(ret_preview, &preview, sizeof preview, "trilha_cursor_preview", error)
                              : status;
 }

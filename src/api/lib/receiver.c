@@ -8,13 +8,16 @@
 #include "trilha/resend.h"
 #include "trilha/restore.h"
 
-static trilha_status keep_history(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_history(void *user, const trilha_sql_inbox_history_row *row, trilha_error *err) {
   trilha_receiver_history *h = user;
-  if (!row[0].is_null) (void)snprintf(h->went_back_at, sizeof h->went_back_at, "%s", row[0].text.data);
-  h->receives = row[1].number != 0;
-  if (!row[2].is_null) (void)snprintf(h->purged_before, sizeof h->purged_before, "%s", row[2].text.data);
-  if (!row[3].is_null)
-    (void)snprintf(h->aggregates_purged_before, sizeof h->aggregates_purged_before, "%s", row[3].text.data);
+  if (row->went_back_at.data != NULL)
+    (void)snprintf(h->went_back_at, sizeof h->went_back_at, "%s", row->went_back_at.data);
+  h->receives = row->receives;
+  if (row->purged_before.data != NULL)
+    (void)snprintf(h->purged_before, sizeof h->purged_before, "%s", row->purged_before.data);
+  if (row->aggregates_purged_before.data != NULL)
+    (void)snprintf(h->aggregates_purged_before, sizeof h->aggregates_purged_before, "%s",
+                   row->aggregates_purged_before.data);
   return TRILHA_OK;
 }
 
@@ -33,12 +36,12 @@ trilha_status trilha_receiver_history_read(trilha *log, trilha_outbox *inbox, tr
     return trilha_outbox_missing(error, "ret_history, and exactly one of log and inbox,");
   trilha_restore_state state = {.size = sizeof state};
   trilha_receiver_history h = {.size = sizeof h};
-  const trilha_statement_call call = {log != NULL ? TRILHA_STATEMENT_log_history : TRILHA_STATEMENT_inbox_history, NULL,
-                                      0, keep_history, &h};
+  const trilha_statement_call call =
+      log != NULL ? trilha_sql_log_history(keep_history, &h) : trilha_sql_inbox_history(keep_history, &h);
   trilha_status status = read_state(log, inbox, &state, error);
   if (status == TRILHA_OK)
-    status = log != NULL ? trilha_statement_on_log(log->store, &call, error)
-                         : trilha_statement_on_outbox(inbox->store, &call, error);
+    status = log != NULL ? trilha_statement_on_log(log->store, call, error)
+                         : trilha_statement_on_outbox(inbox->store, call, error);
   if (status != TRILHA_OK) return status;
   h.unanswered = state.in_progress || state.identity_changed;
   int64_t answered_us = 0, open_us = 0; /* open_us stays 0 if it had written nothing that tells the time */

@@ -40,13 +40,10 @@ trilha_status trilha_registry_has_type(trilha *handle, trilha_text tipo, bool *r
   if (tipo.data == NULL || ret_registered == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "tipo and ret_registered must not be NULL");
   int64_t found = 0;
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_registry_has_type,
-                                      .values = TRILHA_VALUES(trilha_value_text(tipo)),
-                                      .value_count = 1,
-                                      .visit = trilha_cells_first_number,
-                                      .user = &found};
+  const trilha_sql_registry_has_type_params params = {.tipo = tipo};
+  const trilha_statement_call call = trilha_sql_registry_has_type_into(&params, &found);
   if (trilha_utf8_valid(tipo.data, tipo.size) && trilha_text_find(tipo, '\0') == NULL)
-    status = trilha_statement_run(handle->store, &call, error);
+    status = trilha_statement_run(handle->store, call, error);
   *ret_registered = found != 0;
   return status;
 }

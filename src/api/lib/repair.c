@@ -12,7 +12,7 @@
 #include "store/delivery.h"
 #include "store/operator.h"
 
-enum { AUDIT_VALUES = 6, NUMBER_SIZE = 24, RELEASE_MS = 10000 };
+enum { NUMBER_SIZE = 24, RELEASE_MS = 10000 };
 
 static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
@@ -41,18 +41,14 @@ static trilha_status write_ids(trilha_buffer *json, const int64_t *ids, size_t c
   return trilha_buffer_check(json, error);
 }
 
-/* Runs a statement whose last parameters are an audit row, and keeps its number. */
-static trilha_status run_audited(trilha *handle, trilha_statement statement, trilha_value *values, size_t count,
-                                 trilha_audit_entry entry, int64_t *ret_number, trilha_error *error) {
+/* Builds *audit, which is among the call's parameters, and runs the call. */
+static trilha_status run_audited(trilha *handle, trilha_statement_call call, trilha_audit_entry entry,
+                                 trilha_audit_row *audit, trilha_error *error) {
   TRILHA_ARENA_SCOPED arena = {0};
-  trilha_audit_row audit;
   entry.change_type = TRILHA_TEXT("Updated");
   if (entry.user.data == NULL) entry.user = trilha_text_of(handle->user);
-  trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
-  if (status != TRILHA_OK) return status;
-  trilha_values_of_audit(&audit, values + count - AUDIT_VALUES);
-  const trilha_statement_call call = {statement, values, count, trilha_cells_first_number, ret_number};
-  return trilha_statement_on_log(handle->store, &call, error);
+  const trilha_status status = trilha_audit_row_build(&entry, &arena, audit, error);
+  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, call, error) : status;
 }
 
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
@@ -83,11 +79,11 @@ static trilha_status dismiss_batch(trilha *handle, const trilha_dismiss_options 
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_status status = write_ids(&json, ids, count, error);
-  trilha_value values[3 + AUDIT_VALUES] = {trilha_value_text(o->colonia), trilha_value_text(trilha_buffer_text(&json)),
-                                           trilha_value_text(o->reason)};
+  trilha_sql_letters_dismiss_params params = {
+      .colonia = o->colonia, .ids = trilha_buffer_text(&json), .reason = o->reason};
   int64_t done = 0;
   if (status == TRILHA_OK)
-    status = run_audited(handle, TRILHA_STATEMENT_letters_dismiss, values, 3 + AUDIT_VALUES, entry, &done, error);
+    status = run_audited(handle, trilha_sql_letters_dismiss_into(&params, &done), entry, &params.audit, error);
   if (status == TRILHA_OK) *dismissed += done;
   return status;
 }
@@ -163,9 +159,9 @@ typedef struct dismissal_visitor {
   void *user;
 } dismissal_visitor;
 
-static trilha_status visit_dismissal(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_dismissal(void *user, const trilha_sql_letter_dismissals_row *row, trilha_error *err) {
   const dismissal_visitor *v = user;
-  const trilha_dismissal dismissal = {sizeof dismissal, row[0].number, row[1].text, row[2].text, row[3].text};
+  const trilha_dismissal dismissal = {sizeof dismissal, row->id, row->dismissed_at, row->user, row->reason};
   return v->visit(v->user, &dismissal);
 }
 
@@ -177,9 +173,9 @@ trilha_status trilha_dead_letter_dismissals(trilha *handle, const int64_t *ids, 
   if (status != TRILHA_OK || count == 0) return status;
   status = write_ids(&json, ids, count, error);
   dismissal_visitor visitor = {visit, user};
-  const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
-  const trilha_statement_call call = {TRILHA_STATEMENT_letter_dismissals, &value, 1, visit_dismissal, &visitor};
-  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, &call, error) : status;
+  const trilha_sql_letter_dismissals_params params = {.ids = trilha_buffer_text(&json)};
+  const trilha_statement_call call = trilha_sql_letter_dismissals(&params, visit_dismissal, &visitor);
+  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, call, error) : status;
 }
 
 /* --- consumers ---------------------------------------------------------------------------------------------------- */
@@ -246,15 +242,15 @@ static trilha_status store_retirement(trilha *handle, const trilha_retire_option
                                     .user = o->user,
                                     .pairs = pairs,
                                     .pair_count = sizeof pairs / sizeof pairs[0]};
-  trilha_value values[2 + AUDIT_VALUES] = {trilha_value_text(o->colonia), trilha_value_text(chosen)};
+  trilha_sql_consumers_retire_params params = {.colonia = o->colonia, .chosen = chosen};
   int64_t retired = 0;
   trilha_status status =
-      run_audited(handle, TRILHA_STATEMENT_consumers_retire, values, 2 + AUDIT_VALUES, entry, &retired, error);
+      run_audited(handle, trilha_sql_consumers_retire_into(&params, &retired), entry, &params.audit, error);
   return status == TRILHA_OK && retired < 0 ? refuse_running("another process", error) : status;
 }
 
-static trilha_status keep_id(void *user, const trilha_cell *row, trilha_error *err) {
-  trilha_buffer_append(user, &row[0].number, sizeof row[0].number);
+static trilha_status keep_id(void *user, const trilha_sql_letters_of_retired_row *row, trilha_error *err) {
+  trilha_buffer_append(user, &row->id, sizeof row->id);
   return trilha_buffer_check(user, err);
 }
 
@@ -262,14 +258,14 @@ static trilha_status dismiss_of_retired(trilha *handle, const trilha_retire_opti
                                         int64_t *ret_dismissed, trilha_error *error) {
   TRILHA_BUFFER_SCOPED ids;
   trilha_buffer_init(&ids, 0);
-  const trilha_value values[] = {trilha_value_text(o->colonia), trilha_value_text(chosen),
-                                 trilha_value_number(o->grupo.data == NULL && o->tipo.data == NULL)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_letters_of_retired, values, 3, keep_id, &ids};
+  const trilha_sql_letters_of_retired_params params = {
+      .colonia = o->colonia, .chosen = chosen, .whole_colony = o->grupo.data == NULL && o->tipo.data == NULL};
+  const trilha_statement_call call = trilha_sql_letters_of_retired(&params, keep_id, &ids);
   const trilha_dismiss_options how = {
       .colonia = o->colonia, .user = o->user, .reason = o->reason, .dry_run = o->dry_run};
   trilha_dismiss_counts counts = {0};
   trilha_status status = release_abandoned(handle, o->dry_run, error);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(handle->store, &call, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(handle->store, call, error);
   if (status == TRILHA_OK) status = dismiss(handle, &how, &ids, &counts, error);
   *ret_dismissed = counts.dismissed;
   return status;

@@ -170,18 +170,22 @@ trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request 
   return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, &own, out, error) : status;
 }
 
+static trilha_status note_tenants(void *user, const trilha_sql_person_facts_row *row, trilha_error *err) {
+  *(bool *)user = row->has_tenants;
+  return TRILHA_OK;
+}
+
 trilha_status trilha_subjects_match(trilha *handle, const trilha_subject_request *request,
                                     trilha_subject_match_visit visit, void *user, trilha_error *error) {
   trilha_subject_request own;
-  int64_t has_tenants = 1;
-  const trilha_statement_call facts = {TRILHA_STATEMENT_person_facts, .visit = trilha_cells_first_number,
-                                       .user = &has_tenants};
+  bool has_tenants = true;
+  const trilha_statement_call facts = trilha_sql_person_facts(note_tenants, &has_tenants);
   trilha_status status = read_request(handle, request, true, &own, error);
   if (status == TRILHA_OK)
     status = check(handle, visit != NULL && !own.whole_tenant, "the subjects and the visitor", error);
   if (status == TRILHA_OK) status = trilha_sealer_match(handle->sealer, &own, false, visit, user, error);
-  if (status == TRILHA_OK && own.tenant_id.data == NULL) status = trilha_statement_on_log(handle->store, &facts, error);
-  if (status != TRILHA_OK || has_tenants == 0) return status;
+  if (status == TRILHA_OK && own.tenant_id.data == NULL) status = trilha_statement_on_log(handle->store, facts, error);
+  if (status != TRILHA_OK || !has_tenants) return status;
   return trilha_sealer_match(handle->sealer, &own, true, visit, user, error);
 }
 

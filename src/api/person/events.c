@@ -86,13 +86,7 @@ trilha_status trilha_person_sort_ids(trilha_person *p, trilha_error *err) {
 }
 
 /* Rows are copied first: the visitor may call Trilha, and the rows of a write count only after its commit. */
-enum { ROW_TEXTS = 6 };
-typedef struct row {
-  const char *texts[ROW_TEXTS];
-} row;
-
 typedef struct batch {
-  size_t columns;
   trilha_arena arena;
   trilha_buffer json, rows;
 } batch;
@@ -104,14 +98,20 @@ static void batch_done(batch *b) {
 }
 #define BATCH_SCOPED __attribute__((cleanup(batch_done))) batch
 
-static trilha_status keep_row(void *user, const trilha_cell *cells, trilha_error *err) {
+static trilha_status keep_letter(void *user, const trilha_sql_person_letters_row *row, trilha_error *err) {
   batch *b = user;
-  row r = {0};
-  if (cells[1].is_null) return TRILHA_OK; /* the result of a PRAGMA */
-  for (size_t i = 0; i < b->columns; i++)
-    if (!cells[i].is_null && (r.texts[i] = trilha_arena_copy(&b->arena, cells[i].text)) == NULL)
-      return trilha_error_no_memory(err);
-  trilha_buffer_append(&b->rows, &r, sizeof r);
+  trilha_sql_person_letters_row kept = *row;
+  if (!trilha_sql_person_letters_keep(&kept, &b->arena)) return trilha_error_no_memory(err);
+  trilha_buffer_append(&b->rows, &kept, sizeof kept);
+  return trilha_buffer_check(&b->rows, err);
+}
+
+static trilha_status keep_inbox_row(void *user, const trilha_sql_person_inbox_row *row, trilha_error *err) {
+  batch *b = user;
+  if (row->consumer.data == NULL) return TRILHA_OK; /* the result of a PRAGMA */
+  trilha_sql_person_inbox_row kept = *row;
+  if (!trilha_sql_person_inbox_keep(&kept, &b->arena)) return trilha_error_no_memory(err);
+  trilha_buffer_append(&b->rows, &kept, sizeof kept);
   return trilha_buffer_check(&b->rows, err);
 }
 
@@ -139,13 +139,14 @@ static const trilha_person_id *find_id(const trilha_person *p, const char *id) {
 }
 
 /* Adds a dead letter's texts for an export. Those that were sealed and can no longer be opened are left out. */
-static trilha_status add_dead_letter_texts(trilha_person *p, const row *r, trilha_error *err) {
+static trilha_status add_dead_letter_texts(trilha_person *p, const trilha_sql_person_letters_row *r,
+                                           trilha_error *err) {
   TRILHA_BUFFER_SCOPED opened_message = {0}, opened_stack = {0};
-  trilha_text message = trilha_text_of(r->texts[4]), stack = trilha_text_of(r->texts[5]);
+  trilha_text message = r->mensagem_erro, stack = r->pilha_erro;
   trilha_error own = {0};
   if (trilha_failure_is_sealed(message)) {
-    const trilha_status status = trilha_failure_open(trilha_bus_sealer(p->parts->bus), trilha_text_of(r->texts[1]),
-                                                     stack, &opened_message, &opened_stack, &own);
+    const trilha_status status =
+        trilha_failure_open(trilha_bus_sealer(p->parts->bus), r->event_id, stack, &opened_message, &opened_stack, &own);
     if (status == TRILHA_NOT_FOUND || status == TRILHA_CORRUPT) return TRILHA_OK;
     if (status != TRILHA_OK) return trilha_error_copy(err, &own);
     message = trilha_buffer_text(&opened_message);
@@ -164,11 +165,12 @@ static const char *dead_letter_state(const trilha_person_id *id, const char *mes
   return id->erased && strncmp(message, refusal, sizeof refusal - 1) == 0 ? "erased" : "readable";
 }
 
-static trilha_status add_dead_letter(trilha_person *p, const trilha_person_id *id, const row *r, trilha_error *err) {
-  trilha_buffer_add_format(&p->json, "{\"state\":\"%s\"", dead_letter_state(id, r->texts[4]));
-  trilha_person_add(p, "id", trilha_text_of(r->texts[0]));
-  trilha_person_add(p, "colonia", trilha_text_of(r->texts[2]));
-  trilha_person_add(p, "status", trilha_text_of(r->texts[3]));
+static trilha_status add_dead_letter(trilha_person *p, const trilha_person_id *id,
+                                     const trilha_sql_person_letters_row *r, trilha_error *err) {
+  trilha_buffer_add_format(&p->json, "{\"state\":\"%s\"", dead_letter_state(id, r->mensagem_erro.data));
+  trilha_person_add(p, "id", r->id);
+  trilha_person_add(p, "colonia", r->colonia);
+  trilha_person_add(p, "status", r->status);
   const trilha_status status = p->request->with_values && !id->shared ? add_dead_letter_texts(p, r, err) : TRILHA_OK;
   trilha_buffer_add_char(&p->json, '}');
   return status;
@@ -176,26 +178,26 @@ static trilha_status add_dead_letter(trilha_person *p, const trilha_person_id *i
 
 /* In JSON they are part of their event, so that a report of a log has one line for each event. */
 static trilha_status add_dead_letters(trilha_person *p, const trilha_person_id *id, trilha_error *err) {
-  BATCH_SCOPED b = {.columns = 6};
+  BATCH_SCOPED b = {0};
   char ids[sizeof id->id + sizeof "[[\"\"]]"];
   (void)snprintf(ids, sizeof ids, "[[\"%s\"]]", id->id);
-  const trilha_value values[] = {trilha_person_string(ids)};
+  const trilha_sql_person_letters_params params = {.events = trilha_text_of(ids)};
   trilha_status status =
-      trilha_statement_on_log(p->parts->log, TRILHA_PERSON_CALL(person_letters, values, keep_row, &b), err);
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(row, &b.rows); i++) {
+      trilha_statement_on_log(p->parts->log, trilha_sql_person_letters(&params, keep_letter, &b), err);
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_sql_person_letters_row, &b.rows); i++) {
     trilha_buffer_add_string(&p->json, i == 0 ? ",\"dead_letters\":[" : ",");
-    status = add_dead_letter(p, id, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
+    status = add_dead_letter(p, id, &TRILHA_PERSON_ITEMS(const trilha_sql_person_letters_row, &b.rows)[i], err);
   }
   if (b.rows.size != 0) trilha_buffer_add_char(&p->json, ']');
   return status;
 }
 
-static trilha_status emit_dead_letter(trilha_person *p, const row *r, trilha_error *err) {
+static trilha_status emit_dead_letter(trilha_person *p, const trilha_sql_person_letters_row *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED detail = {0};
-  trilha_buffer_add_format(&detail, "%s: %s", r->texts[2], r->texts[3]);
+  trilha_buffer_add_format(&detail, "%s: %s", r->colonia.data, r->status.data);
   const trilha_subject_record record = {.kind = "dead_letter",
-                                        .state = dead_letter_state(find_id(p, r->texts[1]), r->texts[4]),
-                                        .id = r->texts[0],
+                                        .state = dead_letter_state(find_id(p, r->event_id.data), r->mensagem_erro.data),
+                                        .id = r->id.data,
                                         .detail = detail.data};
   const trilha_status status = trilha_buffer_check(&detail, err);
   return status == TRILHA_OK ? trilha_person_emit(p, record, err) : status;
@@ -204,48 +206,49 @@ static trilha_status emit_dead_letter(trilha_person *p, const row *r, trilha_err
 trilha_status trilha_person_letters(trilha_person *p, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t at = 0; status == TRILHA_OK && at < TRILHA_PERSON_COUNT(trilha_person_id, &p->ids);) {
-    BATCH_SCOPED b = {.columns = 6};
+    BATCH_SCOPED b = {0};
     status = write_ids(p, &at, &b, err);
-    const trilha_value values[] = {trilha_value_text(trilha_buffer_text(&b.json))};
+    const trilha_sql_person_letters_params params = {.events = trilha_buffer_text(&b.json)};
     if (status == TRILHA_OK)
-      status = trilha_statement_on_log(p->parts->log, TRILHA_PERSON_CALL(person_letters, values, keep_row, &b), err);
-    for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(row, &b.rows); i++)
-      status = emit_dead_letter(p, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
+      status = trilha_statement_on_log(p->parts->log, trilha_sql_person_letters(&params, keep_letter, &b), err);
+    for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_sql_person_letters_row, &b.rows); i++)
+      status = emit_dead_letter(p, &TRILHA_PERSON_ITEMS(const trilha_sql_person_letters_row, &b.rows)[i], err);
   }
   return status;
 }
 
 /* A row without a result has only a digest. */
-static trilha_status emit_inbox_row(trilha_person *p, const trilha_person_source *source, const row *r,
-                                    trilha_error *err) {
-  const char *result = r->texts[2];
-  const trilha_person_id *id = find_id(p, r->texts[0]);
+static trilha_status emit_inbox_row(trilha_person *p, const trilha_person_source *source,
+                                    const trilha_sql_person_inbox_row *r, trilha_error *err) {
+  const char *result = r->result.data;
+  const trilha_person_id *id = find_id(p, r->message_id.data);
   if (result == NULL) return TRILHA_OK;
   const bool removed = p->erases && id->erased;
   p->changed += removed;
-  trilha_person_add(p, "message_id", trilha_text_of(r->texts[0]));
-  trilha_person_add(p, "consumer", trilha_text_of(r->texts[1]));
+  trilha_person_add(p, "message_id", r->message_id);
+  trilha_person_add(p, "consumer", r->consumer);
   if (p->request->with_values && !id->shared) trilha_person_add(p, "result", trilha_text_of(result));
   const trilha_subject_record record = {.kind = "inbox",
                                         .state = removed ? "erased" : "readable",
                                         .source = source->name,
-                                        .id = r->texts[0],
-                                        .detail = r->texts[1]};
+                                        .id = r->message_id.data,
+                                        .detail = r->consumer.data};
   return trilha_person_emit(p, record, err);
 }
 
 trilha_status trilha_person_inbox(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t at = 0; status == TRILHA_OK && at < TRILHA_PERSON_COUNT(trilha_person_id, &p->ids);) {
-    BATCH_SCOPED b = {.columns = 3};
+    BATCH_SCOPED b = {0};
     status = write_ids(p, &at, &b, err);
-    const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(p->request->tenant_id),
-                                   trilha_value_text(trilha_buffer_text(&b.json))};
+    const trilha_sql_person_inbox_params params = {.search_id = trilha_text_of(p->search_id),
+                                                   .tenant_id = p->request->tenant_id,
+                                                   .messages = trilha_buffer_text(&b.json)};
     if (status == TRILHA_OK)
-      status = trilha_statement_on_outbox(source->outbox->store, TRILHA_PERSON_CALL(person_inbox, values, keep_row, &b),
-                                          err);
-    for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(row, &b.rows); i++)
-      status = emit_inbox_row(p, source, &TRILHA_PERSON_ITEMS(const row, &b.rows)[i], err);
+      status =
+          trilha_statement_on_outbox(source->outbox->store, trilha_sql_person_inbox(&params, keep_inbox_row, &b), err);
+    for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_sql_person_inbox_row, &b.rows); i++)
+      status = emit_inbox_row(p, source, &TRILHA_PERSON_ITEMS(const trilha_sql_person_inbox_row, &b.rows)[i], err);
   }
   return status;
 }

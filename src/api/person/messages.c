@@ -39,7 +39,7 @@ typedef struct work {
   const message *m;
   trilha_arena arena;
   trilha_buffer contents; /* those about the targets */
-  trilha_buffer texts;    /* three trilha_text for each row of the statement person_message */
+  trilha_buffer texts;    /* of trilha_sql_person_message_row */
   trilha_buffer form;
   trilha_person_id id;
 } work;
@@ -49,11 +49,6 @@ static void work_done(work *w) {
   trilha_buffer_done(&w->contents);
   trilha_buffer_done(&w->texts);
   trilha_buffer_done(&w->form);
-}
-
-static bool copy_cell(trilha_arena *arena, const trilha_cell *cell, trilha_text *out) {
-  *out = (trilha_text){cell->is_null ? NULL : trilha_arena_copy(arena, cell->text), cell->text.size};
-  return cell->is_null || out->data != NULL;
 }
 
 /* --- finding ----------------------------------------------------------------------------------------------- */
@@ -136,12 +131,11 @@ static trilha_status find_contents(work *w, trilha_error *err) {
   return status == TRILHA_OK ? add_content(w, w->m->revision, w->m->payload, err) : status;
 }
 
-static trilha_status keep_texts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_texts(void *user, const trilha_sql_person_message_row *row, trilha_error *err) {
   work *w = user;
-  trilha_text texts[3];
-  for (size_t i = 0; i < 3; i++)
-    if (!copy_cell(&w->arena, &row[i], &texts[i])) return trilha_error_no_memory(err);
-  trilha_buffer_append(&w->texts, texts, sizeof texts);
+  trilha_sql_person_message_row kept = *row;
+  if (!trilha_sql_person_message_keep(&kept, &w->arena)) return trilha_error_no_memory(err);
+  trilha_buffer_append(&w->texts, &kept, sizeof kept);
   return trilha_buffer_check(&w->texts, err);
 }
 
@@ -168,9 +162,9 @@ typedef struct outcome {
   char text[16];
 } outcome;
 
-static trilha_status keep_outcome(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_outcome(void *user, const trilha_sql_person_erase_row *row, trilha_error *err) {
   (void)err;
-  (void)snprintf(((outcome *)user)->text, sizeof(outcome), "%s", row[0].is_null ? "" : row[0].text.data);
+  (void)snprintf(((outcome *)user)->text, sizeof(outcome), "%s", row->outcome.data == NULL ? "" : row->outcome.data);
   return TRILHA_OK;
 }
 
@@ -187,19 +181,25 @@ static trilha_status store_form(work *w, trilha_error *err) {
   trilha_person *p = w->p;
   for (;;) {
     outcome result = {""};
-    const trilha_value values[] = {trilha_value_text(w->m->id),
-                                   trilha_value_number(w->m->revision),
-                                   trilha_person_string(w->form.data),
-                                   w->m->delayed ? trilha_value_number(w->m->created_us)
-                                                 : trilha_person_string("[{\"op\":\"replace\",\"path\":\"\"}]"),
-                                   trilha_value_text(p->request->user),
-                                   trilha_value_text(p->request->reason),
-                                   trilha_value_number(trilha_clock_wall_us())};
-    trilha_status status = trilha_statement_on_outbox(
-        w->source->outbox->store,
-        w->m->delayed ? TRILHA_PERSON_CALL(person_delayed_erase, values, keep_outcome, &result)
-                      : TRILHA_PERSON_CALL(person_erase, values, keep_outcome, &result),
-        err);
+    const trilha_sql_person_erase_params enqueued = {.message_id = w->m->id,
+                                                     .revision = w->m->revision,
+                                                     .payload = trilha_text_of(w->form.data),
+                                                     .diff = TRILHA_TEXT("[{\"op\":\"replace\",\"path\":\"\"}]"),
+                                                     .user = p->request->user,
+                                                     .reason = p->request->reason,
+                                                     .now_us = trilha_clock_wall_us()};
+    const trilha_sql_person_delayed_erase_params delayed = {.message_id = w->m->id,
+                                                            .revision = w->m->revision,
+                                                            .payload = trilha_text_of(w->form.data),
+                                                            .written_us = w->m->created_us,
+                                                            .user = p->request->user,
+                                                            .reason = p->request->reason,
+                                                            .now_us = trilha_clock_wall_us()};
+    trilha_status status =
+        trilha_statement_on_outbox(w->source->outbox->store,
+                                   w->m->delayed ? trilha_sql_person_delayed_erase(&delayed, keep_outcome, &result)
+                                                 : trilha_sql_person_erase(&enqueued, keep_outcome, &result),
+                                   err);
     if (status != TRILHA_OK || strcmp(result.text, "erased") == 0 || strcmp(result.text, "gone") == 0) return status;
     if (strcmp(result.text, "leased") != 0)
       return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED", "the message was corrected meanwhile");
@@ -251,14 +251,15 @@ static void add_values(trilha_person *p, const content *c) {
 }
 
 static void add_destinations(const work *w, trilha_buffer *detail) {
-  const trilha_text *texts = TRILHA_PERSON_ITEMS(const trilha_text, &w->texts);
+  const trilha_sql_person_message_row *texts = TRILHA_PERSON_ITEMS(const trilha_sql_person_message_row, &w->texts);
   trilha_buffer *json = &w->p->json;
   trilha_buffer_add_string(json, ",\"destinations\":{");
-  for (size_t i = 0; i < TRILHA_PERSON_COUNT(trilha_text, &w->texts); i += 3) {
-    if (!trilha_text_is(texts[i], "delivery")) continue;
+  for (size_t i = 0; i < TRILHA_PERSON_COUNT(trilha_sql_person_message_row, &w->texts); i++) {
+    if (!trilha_text_is(texts[i].kind, "delivery")) continue;
     const char *comma = detail->size == 0 ? "" : ",";
-    trilha_buffer_add_format(json, "%s\"%s\":\"%s\"", comma, texts[i + 1].data, texts[i + 2].data);
-    trilha_buffer_add_format(detail, "%s%s: %s", detail->size == 0 ? "" : ", ", texts[i + 1].data, texts[i + 2].data);
+    trilha_buffer_add_format(json, "%s\"%s\":\"%s\"", comma, texts[i].destination.data, texts[i].content.data);
+    trilha_buffer_add_format(detail, "%s%s: %s", detail->size == 0 ? "" : ", ", texts[i].destination.data,
+                             texts[i].content.data);
   }
   trilha_buffer_add_char(json, '}');
 }
@@ -294,23 +295,26 @@ static trilha_status emit_content(work *w, const content *c, trilha_error *err) 
 
 /* The error texts and receivers' answers; and for an erasure, the destinations that it cannot reach. */
 static trilha_status emit_texts(work *w, const char *state, trilha_error *err) {
-  const trilha_text *texts = TRILHA_PERSON_ITEMS(const trilha_text, &w->texts);
+  const trilha_sql_person_message_row *texts = TRILHA_PERSON_ITEMS(const trilha_sql_person_message_row, &w->texts);
   trilha_person *p = w->p;
   trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_text, &w->texts); i += 3) {
-    const char *destination = texts[i + 1].data;
-    trilha_subject_record record = {
-        .kind = texts[i].data, .state = state, .source = w->source->name, .id = w->m->id.data, .detail = destination};
-    if (trilha_text_is(texts[i], "delivery")) {
-      if (!p->counts || !trilha_text_is(texts[i + 2], "Dispatched")) continue;
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_sql_person_message_row, &w->texts); i++) {
+    const char *destination = texts[i].destination.data;
+    trilha_subject_record record = {.kind = texts[i].kind.data,
+                                    .state = state,
+                                    .source = w->source->name,
+                                    .id = w->m->id.data,
+                                    .detail = destination};
+    if (trilha_text_is(texts[i].kind, "delivery")) {
+      if (!p->counts || !trilha_text_is(texts[i].content, "Dispatched")) continue;
       record =
           (trilha_subject_record){.kind = "copy", .state = "not_covered", .source = record.source, .id = destination};
     } else if (state == NULL) {
       continue;
     }
     trilha_person_add(p, "message_id", w->m->id);
-    trilha_person_add(p, "destination", texts[i + 1]);
-    if (p->request->with_values && !w->id.shared) trilha_person_add(p, "text", texts[i + 2]);
+    trilha_person_add(p, "destination", texts[i].destination);
+    if (p->request->with_values && !w->id.shared) trilha_person_add(p, "text", texts[i].content);
     status = trilha_person_emit(p, record, err);
   }
   return status;
@@ -361,10 +365,9 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
   bool erased_now = false;
   trilha_status status = find_contents(&w, err);
   if (status != TRILHA_OK || w.contents.size == 0) return status;
-  const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(m->id)};
+  const trilha_sql_person_message_params params = {.search_id = trilha_text_of(p->search_id), .message_id = m->id};
   if (!m->delayed)
-    status = trilha_statement_on_outbox(source->outbox->store,
-                                        TRILHA_PERSON_CALL(person_message, values, keep_texts, &w), err);
+    status = trilha_statement_on_outbox(source->outbox->store, trilha_sql_person_message(&params, keep_texts, &w), err);
   if (status == TRILHA_OK) status = audit_reveal(&w, err);
   if (status != TRILHA_OK) return status;
   if (p->erases && erase(&w, &erased_now, &own) != TRILHA_OK) {
@@ -375,17 +378,23 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
   return emit(&w, erased_now, err);
 }
 
-static trilha_status keep_message(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_message(void *user, const trilha_sql_person_page_row *row, trilha_error *err) {
   page *g = user;
-  message m = {.aggregate = row[0].number,
-               .sequence = row[1].number,
-               .created_us = row[8].number,
-               .revision = row[9].number,
-               .delayed = g->delayed};
-  trilha_text *const texts[] = {[2] = &m.id, &m.tenant_id,     &m.tipo,           &m.version,
-                                &m.origin,   &m.aggregate_key, [10] = &m.payload, &m.earlier};
-  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
-    if (texts[i] != NULL && !copy_cell(&g->arena, &row[i], texts[i])) return trilha_error_no_memory(err);
+  trilha_sql_person_page_row kept = *row;
+  if (!trilha_sql_person_page_keep(&kept, &g->arena)) return trilha_error_no_memory(err);
+  const message m = {.aggregate = kept.aggregate_id,
+                     .sequence = kept.aggregate_sequence,
+                     .id = kept.message_id,
+                     .tenant_id = kept.tenant_id,
+                     .tipo = kept.message_type,
+                     .version = kept.version,
+                     .origin = kept.origin,
+                     .aggregate_key = kept.aggregate_key,
+                     .created_us = kept.created_us,
+                     .revision = kept.revision,
+                     .payload = kept.payload,
+                     .earlier = kept.earlier,
+                     .delayed = g->delayed};
   trilha_buffer_append(&g->messages, &m, sizeof m);
   return trilha_buffer_check(&g->messages, err);
 }
@@ -397,14 +406,18 @@ static trilha_status visit_pages(trilha_person *p, const trilha_person_source *s
   int64_t aggregate = 0, sequence = 0;
   for (size_t count = 1; status == TRILHA_OK && count != 0;) {
     page g = {.delayed = delayed};
-    const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(p->request->tenant_id),
-                                   trilha_value_number(aggregate), trilha_value_number(sequence),
-                                   trilha_value_number(TRILHA_PERSON_PAGE)};
-    const trilha_value by_id[] = {values[0], values[1], trilha_person_string(*last_id == '\0' ? NULL : last_id),
-                                  values[4]};
+    const trilha_sql_person_page_params params = {.search_id = trilha_text_of(p->search_id),
+                                                  .tenant_id = p->request->tenant_id,
+                                                  .after_aggregate = aggregate,
+                                                  .after_sequence = sequence,
+                                                  .limit = TRILHA_PERSON_PAGE};
+    const trilha_sql_person_delayed_page_params by_id = {.search_id = params.search_id,
+                                                         .tenant_id = params.tenant_id,
+                                                         .after_id = trilha_text_of(*last_id == '\0' ? NULL : last_id),
+                                                         .limit = params.limit};
     status = trilha_statement_on_outbox(source->outbox->store,
-                                        delayed ? TRILHA_PERSON_CALL(person_delayed_page, by_id, keep_message, &g)
-                                                : TRILHA_PERSON_CALL(person_page, values, keep_message, &g),
+                                        delayed ? trilha_sql_person_delayed_page(&by_id, keep_message, &g)
+                                                : trilha_sql_person_page(&params, keep_message, &g),
                                         err);
     count = TRILHA_PERSON_COUNT(message, &g.messages);
     for (size_t i = 0; status == TRILHA_OK && i < count; i++) {

@@ -65,13 +65,12 @@ enum { BEGUN_WITH_WRITERS = -2, BEGUN_BEFORE = -1, HAS_NO_MESSAGES = 0 };
 static trilha_status begin_search(const trilha_person *p, const trilha_person_source *source, int64_t *ret_result,
                                   trilha_error *err) {
   const trilha_subject_request *request = p->request;
-  const trilha_value values[] = {
-      trilha_person_string(p->search_id),
-      trilha_person_string(request->subject.data == NULL ? NULL : p->targets->subject_id),
-      trilha_value_text(request->user),
-      trilha_value_text(request->reason.size == 0 ? TRILHA_TEXT("subject report") : request->reason)};
-  return trilha_statement_on_outbox(
-      source->outbox->store, TRILHA_PERSON_CALL(person_begin, values, trilha_cells_first_number, ret_result), err);
+  const trilha_sql_person_begin_params params = {
+      .search_id = trilha_text_of(p->search_id),
+      .subject_id = trilha_text_of(request->subject.data == NULL ? NULL : p->targets->subject_id),
+      .user = request->user,
+      .reason = request->reason.size == 0 ? TRILHA_TEXT("subject report") : request->reason};
+  return trilha_statement_on_outbox(source->outbox->store, trilha_sql_person_begin_into(&params, ret_result), err);
 }
 
 /* A transaction that is still open may have enqueued a message that the erasure covers. */
@@ -103,9 +102,9 @@ static trilha_status search_outbox(trilha_person *p, const trilha_person_source 
 
 /* --- erasures in outboxes ---------------------------------------------------------------------------------- */
 
-/* Runs person_pending or person_applied for the erased targets, and adds up the results. */
-static trilha_status send_erasures(const trilha_person *p, const trilha_person_source *source,
-                                   trilha_statement statement, int64_t *sum, trilha_error *err) {
+/* Counts into *pending the erasures that the outbox lacks or, without `pending`, records them as applied. */
+static trilha_status send_erasures(const trilha_person *p, const trilha_person_source *source, int64_t *pending,
+                                   trilha_error *err) {
   const trilha_target *all = TRILHA_PERSON_ITEMS(const trilha_target, &p->targets->items);
   const size_t count = TRILHA_PERSON_COUNT(trilha_target, &p->targets->items);
   trilha_status status = TRILHA_OK;
@@ -120,18 +119,18 @@ static trilha_status send_erasures(const trilha_person *p, const trilha_person_s
         trilha_buffer_add_format(&json, "%s[\"%s\",%lld]", json.size == 1 ? "" : ",", id, (long long)all[i].covers_us);
     }
     trilha_buffer_add_char(&json, ']');
-    const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
-    const trilha_statement_call call = {statement, &value, 1, trilha_cells_first_number, &number};
+    const trilha_sql_person_pending_params params = {.erasures = trilha_buffer_text(&json)};
+    const trilha_statement_call call =
+        pending != NULL ? trilha_sql_person_pending_into(&params, &number) : trilha_sql_person_applied(&params);
     status = trilha_buffer_check(&json, err);
-    if (status == TRILHA_OK) status = trilha_statement_on_outbox(source->outbox->store, &call, err);
-    *sum += number;
+    if (status == TRILHA_OK) status = trilha_statement_on_outbox(source->outbox->store, call, err);
+    if (pending != NULL) *pending += number;
   }
   return status;
 }
 
 static trilha_status record_applied(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
-  int64_t unused = 0;
-  return send_erasures(p, source, TRILHA_STATEMENT_person_applied, &unused, err);
+  return send_erasures(p, source, NULL, err);
 }
 
 /* --- what is not covered ----------------------------------------------------------------------------------- */
@@ -140,22 +139,23 @@ typedef struct facts {
   int64_t has_tenants, set_aside, has_relayed;
 } facts;
 
-static trilha_status keep_facts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_facts(void *user, const trilha_sql_person_facts_row *row, trilha_error *err) {
   (void)err;
-  *(facts *)user = (facts){row[0].number, row[1].number, row[2].number};
+  *(facts *)user = (facts){row->has_tenants, row->set_aside, row->has_relayed};
   return TRILHA_OK;
 }
 
 /* An outbox that lacks the aggregate is not where the event came from, unless it has purged idle aggregates. */
 static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
-  const trilha_value values[] = {trilha_person_string(origin->tenant_id), trilha_person_string(origin->aggregate_type),
-                                 trilha_person_string(origin->aggregate_key)};
+  const trilha_sql_aggregate_id_params params = {.tenant_id = trilha_text_of(origin->tenant_id),
+                                                 .aggregate_type = trilha_text_of(origin->aggregate_type),
+                                                 .aggregate_key = trilha_text_of(origin->aggregate_key)};
   int64_t aggregate = 0;
   for (size_t i = 0; aggregate == 0 && i < p->parts->source_count; i++) {
     const trilha_person_source *source = &p->parts->sources[i];
     if (!source->active) continue;
-    const trilha_status status = trilha_statement_on_outbox(
-        source->outbox->store, TRILHA_PERSON_CALL(aggregate_id, values, trilha_cells_first_number, &aggregate), err);
+    const trilha_status status =
+        trilha_statement_on_outbox(source->outbox->store, trilha_sql_aggregate_id_into(&params, &aggregate), err);
     if (status != TRILHA_OK) return status;
   }
   if (aggregate != 0) return TRILHA_OK;
@@ -274,8 +274,8 @@ static trilha_status run(trilha_person *p, trilha_error *err) {
     return trilha_error_set(err, TRILHA_IO, "RANDOM_UNAVAILABLE", "the system's random source failed");
   trilha_uuid_format(id, p->search_id);
   activate(p->parts);
-  const trilha_statement_call probe = {.statement = TRILHA_STATEMENT_person_facts, .visit = keep_facts, .user = &f};
-  trilha_status status = sweeps ? TRILHA_OK : trilha_statement_on_log(p->parts->log, &probe, err);
+  const trilha_statement_call probe = trilha_sql_person_facts(keep_facts, &f);
+  trilha_status status = sweeps ? TRILHA_OK : trilha_statement_on_log(p->parts->log, probe, err);
   /* Without outboxes, destroying the key was all of an erasure, and its time does not depend on the log's size. */
   const bool reads_log = !p->erases || p->parts->source_count != 0 || f.has_relayed != 0;
   if (status == TRILHA_OK && !p->erases) status = search_log(p, err);
@@ -357,7 +357,7 @@ trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha
 
 static trilha_status count_pending(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
   trilha_subject_record record = {.kind = "outbox", .state = "readable", .source = source->name};
-  const trilha_status status = send_erasures(p, source, TRILHA_STATEMENT_person_pending, &record.count, err);
+  const trilha_status status = send_erasures(p, source, &record.count, err);
   p->pending += record.count;
   if (status != TRILHA_OK || record.count == 0) return status;
   trilha_buffer_add_format(&p->json, ",\"count\":%lld", (long long)record.count);
@@ -368,8 +368,8 @@ static trilha_status count_pending(trilha_person *p, const trilha_person_source 
 static trilha_status find_origins(trilha_person *p, trilha_error *err) {
   facts f = {0};
   trilha_error own = {0};
-  const trilha_statement_call probe = {.statement = TRILHA_STATEMENT_person_facts, .visit = keep_facts, .user = &f};
-  trilha_status status = trilha_statement_on_log(p->parts->log, &probe, &own);
+  const trilha_statement_call probe = trilha_sql_person_facts(keep_facts, &f);
+  trilha_status status = trilha_statement_on_log(p->parts->log, probe, &own);
   if (status == TRILHA_OK && f.has_relayed != 0) status = trilha_person_events(p, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);

@@ -86,11 +86,4 @@ trilha_status trilha_person_letters(trilha_person *p, trilha_error *err) TRILHA_
 trilha_status trilha_person_inbox(trilha_person *p, const trilha_person_source *source,
                                   trilha_error *err) TRILHA_MUST_USE;
 
-#define TRILHA_PERSON_CALL(name, values, visit, user) \
-  (&(trilha_statement_call){TRILHA_STATEMENT_##name, values, sizeof(values) / sizeof(values)[0], visit, user})
-
-static inline trilha_value trilha_person_string(const char *string) {
-  return trilha_value_text(trilha_text_of(string));
-}
-
 #endif

@@ -37,7 +37,7 @@ trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_arch
 trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) TRILHA_MUST_USE;
 
 /* Runs a statement of queries/archive.sql. */
-trilha_status trilha_archive_sql(trilha_archive *a, const trilha_statement_call *statement, trilha_deadline deadline,
+trilha_status trilha_archive_sql(trilha_archive *a, trilha_statement_call call, trilha_deadline deadline,
                                  trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -25,10 +25,6 @@ enum {
   TRILHA_ARCHIVE_TRANSFER_MS = 3600000 /* for a file or a query; a stalled transfer ends much earlier */
 };
 
-#define TRILHA_ARCHIVE_STRING(value) trilha_value_text(trilha_text_of(value))
-/* The two members of a trilha_statement_call. */
-#define TRILHA_ARCHIVE_PARAMETERS(array) .values = (array), .value_count = sizeof(array) / sizeof *(array)
-
 typedef struct trilha_archive_credentials {
   char access_key_id[256], secret_access_key[256], session_token[8192];
   int64_t expires_us, renew_at_us; /* by the wall clock; only of those from a credentials file or a program */

@@ -24,24 +24,23 @@ typedef struct findings {
   trilha_buffer texts; /* of the obstacles */
 } findings;
 
-static trilha_status add_finding(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status add_finding(void *user, const trilha_sql_archive_attachments_row *row, trilha_error *err) {
   findings *f = user;
   char kind[KIND_SIZE];
-  const bool column = trilha_text_is(row[0].text, "column");
-  const bool refuses = column || trilha_text_is(row[0].text, "obstacle");
-  snprintf(kind, sizeof kind, "%.*s", (int)row[0].text.size, row[0].text.data);
+  const bool column = trilha_text_is(row->kind, "column");
+  const bool refuses = column || trilha_text_is(row->kind, "obstacle");
+  snprintf(kind, sizeof kind, "%.*s", (int)row->kind.size, row->kind.data);
   f->columns += column;
   if (refuses)
-    trilha_buffer_add_format(&f->texts, " (%lld) %.*s.", (long long)++f->obstacles, (int)row[1].text.size,
-                             row[1].text.data);
-  return trilha_archive_notify(f->job, refuses ? "obstacle" : kind, row[1].text, err);
+    trilha_buffer_add_format(&f->texts, " (%lld) %.*s.", (long long)++f->obstacles, (int)row->finding.size,
+                             row->finding.data);
+  return trilha_archive_notify(f->job, refuses ? "obstacle" : kind, row->finding, err);
 }
 
 static trilha_status find(trilha_archive *a, const char *operation, findings *f, trilha_error *err) {
-  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(operation)};
-  const trilha_statement_call list = {TRILHA_STATEMENT_archive_attachments, TRILHA_ARCHIVE_PARAMETERS(p),
-                                      .visit = add_finding, .user = f};
-  const trilha_status status = trilha_archive_sql(a, &list, trilha_archive_soon(), err);
+  const trilha_sql_archive_attachments_params params = {.operation = trilha_text_of(operation)};
+  const trilha_statement_call list = trilha_sql_archive_attachments(&params, add_finding, f);
+  const trilha_status status = trilha_archive_sql(a, list, trilha_archive_soon(), err);
   return status == TRILHA_OK ? trilha_buffer_check(&f->texts, err) : status;
 }
 
@@ -78,22 +77,21 @@ typedef struct access {
   char month[TRILHA_ARCHIVE_MONTH_SIZE];
 } access;
 
-static trilha_status keep_access(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_access(void *user, const trilha_sql_archive_readable_row *row, trilha_error *err) {
   access *found = user;
   (void)err;
-  *found = (access){row[0].number != 0, row[1].number, row[2].number, ""};
-  if (row[3].text.data != NULL)
-    snprintf(found->month, sizeof found->month, "%.*s", (int)row[3].text.size, row[3].text.data);
+  *found = (access){row->restricted, row->boundary, row->stranded, ""};
+  if (row->month.data != NULL)
+    snprintf(found->month, sizeof found->month, "%.*s", (int)row->month.size, row->month.data);
   return TRILHA_OK;
 }
 
 trilha_status trilha_archive_require_readable(trilha_archive *a, int64_t sound_to, trilha_deadline deadline,
                                               trilha_error *err) {
   access found = {0};
-  const trilha_value p[] = {trilha_value_number(sound_to)};
-  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_readable, TRILHA_ARCHIVE_PARAMETERS(p),
-                                     .visit = keep_access, .user = &found};
-  const trilha_status status = trilha_archive_sql(a, &ask, deadline, err);
+  const trilha_sql_archive_readable_params params = {.sound_to = sound_to};
+  const trilha_statement_call ask = trilha_sql_archive_readable(&params, keep_access, &found);
+  const trilha_status status = trilha_archive_sql(a, ask, deadline, err);
   if (status != TRILHA_OK) return status;
   if (found.restricted)
     return trilha_error_set(err, TRILHA_DENIED, "ARCHIVE_ROW_SECURITY",
@@ -119,15 +117,15 @@ trilha_status trilha_archive_admit(trilha_archive_reader *r) {
 
 /* --- an event that blocks ----------------------------------------------------------------------------------------- */
 
-static trilha_status report_blocker(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status report_blocker(void *user, const trilha_sql_archive_blocker_row *row, trilha_error *err) {
   const findings *f = user;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_buffer_add_format(&text,
                            "archiving stops at event %lld (%.*s), whose criado_em is %.*s: events leave in the order "
                            "of the log, so all later ones wait; `trilha archive run --before` a later time moves it "
                            "with all others stored until then",
-                           (long long)row[0].number, (int)row[1].text.size, row[1].text.data, (int)row[2].text.size,
-                           row[2].text.data);
+                           (long long)row->sequence_number, (int)row->event_id.size, row->event_id.data,
+                           (int)row->criado_em.size, row->criado_em.data);
   const trilha_status status = trilha_buffer_check(&text, err);
   return status == TRILHA_OK ? trilha_archive_notify(f->job, "blocked", trilha_buffer_text(&text), err) : status;
 }
@@ -137,21 +135,21 @@ trilha_status trilha_archive_name_blocker(trilha_archive *a, const trilha_archiv
   findings f = {.job = job};
   char before[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_timestamp_clamp(before_us), before);
-  const trilha_value p[] = {trilha_value_number(after), TRILHA_ARCHIVE_STRING(before),
-                            trilha_value_number(LOOK_AHEAD_EVENTS)};
-  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_blocker, TRILHA_ARCHIVE_PARAMETERS(p),
-                                     .visit = report_blocker, .user = &f};
-  return job->notice == NULL ? TRILHA_OK : trilha_archive_sql(a, &ask, trilha_archive_soon(), err);
+  const trilha_sql_archive_blocker_params params = {
+      .after = after, .before = trilha_text_of(before), .limit = LOOK_AHEAD_EVENTS};
+  const trilha_statement_call ask = trilha_sql_archive_blocker(&params, report_blocker, &f);
+  return job->notice == NULL ? TRILHA_OK : trilha_archive_sql(a, ask, trilha_archive_soon(), err);
 }
 
 /* --- all of it ---------------------------------------------------------------------------------------------------- */
 
-static trilha_status report_behind(void *user, const trilha_cell *row, trilha_error *err) {
-  return trilha_archive_notify(((const findings *)user)->job, "behind", row[0].text, err);
+static trilha_status report_behind(void *user, const trilha_sql_archive_expiry_behind_row *row, trilha_error *err) {
+  return trilha_archive_notify(((const findings *)user)->job, "behind", row->colonia, err);
 }
 
-static trilha_status report_expiry_obstacle(void *user, const trilha_cell *row, trilha_error *err) {
-  return trilha_archive_notify(((const findings *)user)->job, "obstacle", row[0].text, err);
+static trilha_status report_expiry_obstacle(void *user, const trilha_sql_archive_expiry_obstacles_row *row,
+                                            trilha_error *err) {
+  return trilha_archive_notify(((const findings *)user)->job, "obstacle", row->finding, err);
 }
 
 trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archive_job *job, trilha_error *err) {
@@ -161,12 +159,11 @@ trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archiv
   trilha_status status = trilha_archive_read_before(job, &before_us, err);
   if (status == TRILHA_OK) status = find(a, "read", &f, err);
   if (status == TRILHA_OK) status = find(a, "remove", &f, err);
-  const trilha_statement_call expiry = {TRILHA_STATEMENT_archive_expiry_obstacles, .visit = report_expiry_obstacle,
-                                        .user = &f};
-  if (status == TRILHA_OK && job->ids_ms != 0) status = trilha_archive_sql(a, &expiry, trilha_archive_soon(), err);
-  const trilha_statement_call behind = {TRILHA_STATEMENT_archive_expiry_behind, .visit = report_behind, .user = &f};
+  const trilha_statement_call expiry = trilha_sql_archive_expiry_obstacles(report_expiry_obstacle, &f);
+  if (status == TRILHA_OK && job->ids_ms != 0) status = trilha_archive_sql(a, expiry, trilha_archive_soon(), err);
+  const trilha_statement_call behind = trilha_sql_archive_expiry_behind(report_behind, &f);
   if (status == TRILHA_OK && atomic_load(&a->watch.horizon) > 0)
-    status = trilha_archive_sql(a, &behind, trilha_archive_soon(), err);
+    status = trilha_archive_sql(a, behind, trilha_archive_soon(), err);
   trilha_buffer_done(&f.texts);
   if (status != TRILHA_OK) return status;
   status = trilha_archive_require_readable(a, 0, trilha_archive_soon(), &problem);

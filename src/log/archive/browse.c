@@ -2,22 +2,18 @@
 #include <stdlib.h>
 
 #include "archive/archive_internal.h"
-#include "base/assert.h"
 #include "base/uuid.h"
-
-/* The parameters of the three page statements. A new one must be applied to archived rows too. */
-enum { LOWER, UPPER, LIMIT, TYPE, ORIGIN, CORRELATION, TENANT, AGGREGATE_TYPE, AGGREGATE_KEY, START, END, VALUES };
 
 typedef struct keys {
   trilha_event_key *items;
   int64_t count;
 } keys;
 
-static trilha_status keep_cells(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_key(void *user, const trilha_sql_events_page_row *row, trilha_error *err) {
   keys *found = user;
   trilha_event_key *key = &found->items[found->count++];
-  key->sequence_number = row[0].number;
-  if (trilha_uuid_parse(row[1].text, key->event_id)) return TRILHA_OK;
+  key->sequence_number = row->sequence_number;
+  if (trilha_uuid_parse(row->event_id, key->event_id)) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED", "an event's id is no UUID");
 }
 
@@ -30,42 +26,43 @@ static trilha_status keep_row(void *user, const trilha_event_row *row, trilha_er
   return TRILHA_OK;
 }
 
-static trilha_archive_search search_of(const trilha_value *v) {
-  trilha_archive_search search = {.filter = {.tipo = v[TYPE].text,
-                                             .origem = v[ORIGIN].text,
-                                             .has_timestamp_inicio = v[START].kind == TRILHA_VALUE_TIME,
-                                             .has_timestamp_fim = v[END].kind == TRILHA_VALUE_TIME,
-                                             .timestamp_inicio_us = v[START].number,
-                                             .timestamp_fim_us = v[END].number,
+static trilha_archive_search search_of(const trilha_sql_events_page_params *v) {
+  trilha_archive_search search = {.filter = {.tipo = v->tipo,
+                                             .origem = v->origem,
+                                             .has_timestamp_inicio = v->has_from_us,
+                                             .has_timestamp_fim = v->has_to_us,
+                                             .timestamp_inicio_us = v->from_us,
+                                             .timestamp_fim_us = v->to_us,
                                              .has_sequence_inicio = true,
                                              .has_sequence_fim = true,
-                                             .sequence_inicio = v[LOWER].number + 1,
-                                             .sequence_fim = v[UPPER].number},
-                                  .tenant_id = v[TENANT].text,
-                                  .aggregate_type = v[AGGREGATE_TYPE].text,
-                                  .aggregate_key = v[AGGREGATE_KEY].text,
+                                             .sequence_inicio = v->after + 1,
+                                             .sequence_fim = v->until},
+                                  .tenant_id = v->tenant_id,
+                                  .aggregate_type = v->aggregate_type,
+                                  .aggregate_key = v->aggregate_key,
                                   .descends = true};
   search.filter.has_correlacao_id =
-      v[CORRELATION].text.data != NULL && trilha_uuid_parse(v[CORRELATION].text, search.filter.correlacao_id);
+      v->correlacao_id.data != NULL && trilha_uuid_parse(v->correlacao_id, search.filter.correlacao_id);
   return search;
 }
 
 static trilha_status find_keys(trilha_archive_reader *r, const trilha_statement_call *call, keys *found) {
-  trilha_value later[VALUES];
-  memcpy(later, call->values, sizeof later);
-  const bool crosses = later[LOWER].number < r->boundary;
-  if (crosses) later[LOWER].number = r->boundary;
-  const trilha_statement_call in_database = {call->statement, later, VALUES, keep_cells, found};
+  const trilha_sql_events_page_params *wanted = call->params;
+  trilha_sql_events_page_params later = *wanted;
+  const bool crosses = later.after < r->boundary;
+  if (crosses) later.after = r->boundary;
+  trilha_statement_call in_database = trilha_sql_events_page(&later, keep_key, found);
+  in_database.statement = call->statement; /* all three have the same parameters and row */
   found->count = 0;
   trilha_status status = r->archive->database->statements->on_log(r->archive->store, &in_database, &r->error);
   if (status != TRILHA_OK || !crosses) return status;
-  trilha_archive_search search = search_of(call->values);
-  return trilha_archive_find(r, &search, later[LIMIT].number - found->count, TRILHA_NO_DEADLINE);
+  trilha_archive_search search = search_of(wanted);
+  return trilha_archive_find(r, &search, later.limit - found->count, TRILHA_NO_DEADLINE);
 }
 
 static trilha_status page(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
-  TRILHA_ASSERT(call->value_count == VALUES);
-  keys found = {calloc((size_t)call->values[LIMIT].number + 1, sizeof *found.items), 0};
+  const trilha_sql_events_page_params *wanted = call->params;
+  keys found = {calloc((size_t)wanted->limit + 1, sizeof *found.items), 0};
   if (found.items == NULL) return trilha_error_no_memory(err);
   trilha_archive_reader r = {.archive = trilha_archive_of(store),
                              .deadline = trilha_deadline_in_ms(TRILHA_STATEMENT_MS),
@@ -77,43 +74,43 @@ static trilha_status page(trilha_store *store, const trilha_statement_call *call
     status = find_keys(&r, call, &found);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
   for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++) {
-    trilha_cell row[2] = {{.number = found.items[i].sequence_number}};
-    trilha_uuid_format(found.items[i].event_id, row[1].room);
-    row[1].text = trilha_text_of(row[1].room);
-    status = call->visit(call->user, row, err);
+    char id[TRILHA_UUID_TEXT_SIZE];
+    trilha_uuid_format(found.items[i].event_id, id);
+    const trilha_sql_events_page_row row = {.sequence_number = found.items[i].sequence_number,
+                                            .event_id = trilha_text_of(id)};
+    status = trilha_statement_visit(call, &row, err);
   }
   free(found.items);
   return status;
 }
 
-/* The statement events_count, whose parameters are the first four of a page's. The database counts from the horizon on.
+/* The statement events_count. The database counts from the horizon on.
  */
 static trilha_status count_of_type(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
   trilha_archive *a = trilha_archive_of(store);
   trilha_archive_reader r = {.archive = a};
-  trilha_value later[TYPE + 1];
+  trilha_sql_events_count_params later = {0};
   int64_t expired = 0, kept = 0;
-  const trilha_statement_call in_database = {call->statement, later, TYPE + 1, trilha_cells_first_number, &kept};
+  const trilha_statement_call in_database = trilha_sql_events_count_into(&later, &kept);
   trilha_status status = TRILHA_OK;
   do {
     trilha_archive_reader_begin(&r);
-    memcpy(later, call->values, sizeof later);
-    const trilha_event_filter filter = {
-        .tipo = later[TYPE].text,
-        .has_sequence_inicio = true,
-        .has_sequence_fim = true,
-        .sequence_inicio = later[LOWER].number + 1,
-        .sequence_fim = later[UPPER].number < r.horizon ? later[UPPER].number : r.horizon};
+    later = *(const trilha_sql_events_count_params *)call->params;
+    const trilha_event_filter filter = {.tipo = later.tipo,
+                                        .has_sequence_inicio = true,
+                                        .has_sequence_fim = true,
+                                        .sequence_inicio = later.after + 1,
+                                        .sequence_fim = later.until < r.horizon ? later.until : r.horizon};
     expired = 0;
     status = TRILHA_OK;
-    if (later[LOWER].number < r.horizon) {
+    if (later.after < r.horizon) {
       status = trilha_archive_events_query(store, &filter, 0, 0, trilha_archive_soon(), NULL, NULL, &expired, &r.error);
-      later[LOWER].number = r.horizon;
+      later.after = r.horizon;
     }
     if (status == TRILHA_OK) status = a->database->statements->on_log(store, &in_database, &r.error);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
-  const trilha_cell total = {.number = expired + kept < later[LIMIT].number ? expired + kept : later[LIMIT].number};
-  return status == TRILHA_OK ? call->visit(call->user, &total, err) : status;
+  const trilha_sql_events_count_row total = {.count = expired + kept < later.limit ? expired + kept : later.limit};
+  return status == TRILHA_OK ? trilha_statement_visit(call, &total, err) : status;
 }
 
 trilha_status trilha_archive_on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {

@@ -4,9 +4,8 @@
 
 #include "archive/archive_internal.h"
 
-trilha_status trilha_archive_sql(trilha_archive *a, const trilha_statement_call *statement, trilha_deadline deadline,
+trilha_status trilha_archive_sql(trilha_archive *a, trilha_statement_call call, trilha_deadline deadline,
                                  trilha_error *err) {
-  trilha_statement_call call = *statement;
   call.deadline = &deadline;
   return a->database->statements->on_log(a->store, &call, err);
 }
@@ -17,9 +16,9 @@ static bool copy_text(char *out, size_t room, trilha_text text) {
   out[text.size] = '\0';
   return true;
 }
-#define COPY(member, column) copy_text(part->member, sizeof part->member, c[column].text)
+#define COPY(member) copy_text(part->member, sizeof part->member, row->member)
 
-static trilha_status add_record(void *user, const trilha_cell *c, trilha_error *err) {
+static trilha_status add_record(void *user, const trilha_sql_archive_parts_row *row, trilha_error *err) {
   trilha_archive_records *all = user;
   if (all->count == all->capacity) {
     trilha_archive_record *more = realloc(all->parts, (all->capacity * 2 + 1) * sizeof *more);
@@ -28,16 +27,16 @@ static trilha_status add_record(void *user, const trilha_cell *c, trilha_error *
     all->capacity = all->capacity * 2 + 1;
   }
   trilha_archive_record *part = &all->parts[all->count++];
-  *part = (trilha_archive_record){.first = c[0].number,
-                                  .last = c[1].number,
-                                  .events = c[4].number,
-                                  .min_timestamp_us = c[5].number,
-                                  .max_timestamp_us = c[6].number,
-                                  .bytes = c[9].number,
-                                  .footer_bytes = c[11].number,
-                                  .verified_at_us = c[13].number};
-  if (COPY(month, 2) && COPY(state, 3) && COPY(location, 7) && COPY(file, 8) && COPY(sha256, 10) &&
-      COPY(footer_sha256, 12) && part->footer_bytes >= 0 && part->footer_bytes <= part->bytes)
+  *part = (trilha_archive_record){.first = row->first_sequence,
+                                  .last = row->last_sequence,
+                                  .events = row->events,
+                                  .min_timestamp_us = row->min_timestamp_us,
+                                  .max_timestamp_us = row->max_timestamp_us,
+                                  .bytes = row->bytes,
+                                  .footer_bytes = row->footer_bytes,
+                                  .verified_at_us = row->verified_at_us};
+  if (COPY(month) && COPY(state) && COPY(location) && COPY(file) && COPY(sha256) && COPY(footer_sha256) &&
+      part->footer_bytes >= 0 && part->footer_bytes <= part->bytes)
     return TRILHA_OK;
   return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED",
                           "the archive's catalogue has a malformed row for event %lld", (long long)part->first);
@@ -45,17 +44,16 @@ static trilha_status add_record(void *user, const trilha_cell *c, trilha_error *
 
 trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
                                         trilha_archive_records *out, trilha_error *err) {
-  const trilha_value range[] = {trilha_value_number(from), trilha_value_number(limit)};
-  const trilha_statement_call parts = {TRILHA_STATEMENT_archive_parts, TRILHA_ARCHIVE_PARAMETERS(range),
-                                       .visit = add_record, .user = out};
+  const trilha_sql_archive_parts_params range = {.from = from, .limit = limit};
+  const trilha_statement_call parts = trilha_sql_archive_parts(&range, add_record, out);
   out->count = 0;
-  return trilha_archive_sql(a, &parts, deadline, err);
+  return trilha_archive_sql(a, parts, deadline, err);
 }
 
 trilha_status trilha_archive_read_tail(trilha_archive *a, trilha_archive_records *out, trilha_error *err) {
-  const trilha_statement_call tail = {TRILHA_STATEMENT_archive_tail, .visit = add_record, .user = out};
+  const trilha_statement_call tail = trilha_sql_archive_tail(add_record, out);
   out->count = 0;
-  return trilha_archive_sql(a, &tail, trilha_archive_soon(), err);
+  return trilha_archive_sql(a, tail, trilha_archive_soon(), err);
 }
 
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
@@ -131,25 +129,25 @@ trilha_status trilha_archive_wait_turn(trilha_archive *a, trilha_archive_pace *p
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_sizes(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_sizes(void *user, const trilha_sql_archive_log_sizes_row *row, trilha_error *err) {
   trilha_log_status *out = user;
   (void)err;
-  out->database_bytes = columns[0].number;
-  out->archive_index_bytes = columns[1].number;
-  out->free_bytes = columns[2].number;
+  out->database_bytes = row->log_bytes;
+  out->archive_index_bytes = row->index_bytes;
+  out->free_bytes = row->free_bytes;
   return TRILHA_OK;
 }
 
-static trilha_status keep_totals(void *user, const trilha_cell *c, trilha_error *err) {
+static trilha_status keep_totals(void *user, const trilha_sql_archive_totals_row *row, trilha_error *err) {
   trilha_log_status *out = user;
-  out->unfinished_parts = c[0].number;
-  out->archived_to = c[1].number;
-  out->archive_parts = c[2].number;
-  out->archive_events = c[3].number;
-  out->archive_bytes = c[4].number;
-  if (!c[5].is_null) trilha_timestamp_format(trilha_timestamp_clamp(c[5].number), out->archived_at);
-  out->ids_expired_to = c[6].number;
-  if (!c[7].is_null) trilha_timestamp_format(trilha_timestamp_clamp(c[7].number), out->ids_expired_at);
+  out->unfinished_parts = row->unfinished_parts;
+  out->archived_to = row->boundary;
+  out->archive_parts = row->parts;
+  out->archive_events = row->events;
+  out->archive_bytes = row->bytes;
+  if (row->has_verified_at_us) trilha_timestamp_format(trilha_timestamp_clamp(row->verified_at_us), out->archived_at);
+  out->ids_expired_to = row->horizon;
+  if (row->has_horizon_us) trilha_timestamp_format(trilha_timestamp_clamp(row->horizon_us), out->ids_expired_at);
   return TRILHA_OK;
 }
 
@@ -162,14 +160,14 @@ static trilha_status keep_oldest(void *user, const trilha_event_row *row, trilha
 }
 
 trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) {
-  const trilha_statement_call sizes = {TRILHA_STATEMENT_archive_log_sizes, .visit = keep_sizes, .user = out};
+  const trilha_statement_call sizes = trilha_sql_archive_log_sizes(keep_sizes, out);
   const trilha_deadline deadline = trilha_archive_soon();
-  const trilha_statement_call totals = {TRILHA_STATEMENT_archive_totals, .visit = keep_totals, .user = out};
-  trilha_status status = trilha_archive_sql(a, &totals, deadline, err);
+  const trilha_statement_call totals = trilha_sql_archive_totals(keep_totals, out);
+  trilha_status status = trilha_archive_sql(a, totals, deadline, err);
   unsigned char id[16];
   int64_t scanned_to = 0;
   bool any = false;
-  if (status == TRILHA_OK) status = trilha_archive_sql(a, &sizes, deadline, err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, sizes, deadline, err);
   if (status == TRILHA_OK)
     status =
         a->database->events_after(a->store, out->archived_to, NULL, 0, 1, deadline, keep_oldest, out, &scanned_to, err);

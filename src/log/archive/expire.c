@@ -21,26 +21,23 @@ typedef struct expiry {
   trilha_archive_pace pace;
 } expiry;
 
-static trilha_status run_for_number(trilha_archive *a, trilha_statement_call call, int64_t *ret_number,
-                                    trilha_error *err) {
-  call.visit = trilha_cells_first_number;
-  call.user = ret_number;
-  *ret_number = 0;
-  return trilha_archive_sql(a, &call, trilha_archive_soon(), err);
+static trilha_status run(trilha_archive *a, trilha_statement_call call, trilha_error *err) {
+  return trilha_archive_sql(a, call, trilha_archive_soon(), err);
 }
 
-static trilha_status add_text(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status add_text(void *user, const trilha_sql_archive_expiry_obstacles_row *row, trilha_error *err) {
   trilha_buffer *texts = user;
-  trilha_buffer_add_format(texts, "%s%s", texts->size == 0 ? "" : "; ", row[0].is_null ? "" : row[0].text.data);
+  trilha_buffer_add_format(texts, "%s%s", texts->size == 0 ? "" : "; ",
+                           row->finding.data == NULL ? "" : row->finding.data);
   return trilha_buffer_check(texts, err);
 }
 
 static trilha_status prepare(expiry *e, trilha_error *err) {
   TRILHA_BUFFER_SCOPED obstacles = {0};
-  const trilha_statement_call list = {TRILHA_STATEMENT_archive_expiry_obstacles, .visit = add_text, .user = &obstacles};
+  const trilha_statement_call list = trilha_sql_archive_expiry_obstacles(add_text, &obstacles);
   if (e->prepared) return TRILHA_OK;
   e->prepared = true;
-  const trilha_status status = trilha_archive_sql(e->archive, &list, trilha_archive_soon(), err);
+  const trilha_status status = trilha_archive_sql(e->archive, list, trilha_archive_soon(), err);
   if (status != TRILHA_OK) return status;
   if (obstacles.size > 0)
     return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OBSTACLE",
@@ -57,10 +54,10 @@ typedef struct due {
   char awaited_by[COLONY_SIZE];
 } due;
 
-static trilha_status keep_due(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_due(void *user, const trilha_sql_archive_expiry_due_row *row, trilha_error *err) {
   due *d = user;
-  d->last = row[0].number;
-  snprintf(d->awaited_by, sizeof d->awaited_by, "%s", row[1].is_null ? "" : row[1].text.data);
+  d->last = row->last_sequence;
+  snprintf(d->awaited_by, sizeof d->awaited_by, "%s", row->awaited_by.data == NULL ? "" : row->awaited_by.data);
   return TRILHA_OK;
 }
 
@@ -68,11 +65,10 @@ static trilha_status find_due(expiry *e, int64_t after, due *out, trilha_error *
   TRILHA_BUFFER_SCOPED text = {0};
   char before[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_timestamp_clamp(e->before_us), before);
-  const trilha_value p[] = {trilha_value_number(after), TRILHA_ARCHIVE_STRING(before)};
-  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_expiry_due, TRILHA_ARCHIVE_PARAMETERS(p),
-                                     .visit = keep_due, .user = out};
+  const trilha_sql_archive_expiry_due_params params = {.after = after, .before = trilha_text_of(before)};
+  const trilha_statement_call ask = trilha_sql_archive_expiry_due(&params, keep_due, out);
   *out = (due){0};
-  trilha_status status = trilha_archive_sql(e->archive, &ask, trilha_archive_soon(), err);
+  trilha_status status = trilha_archive_sql(e->archive, ask, trilha_archive_soon(), err);
   if (status != TRILHA_OK || *out->awaited_by == '\0') return status;
   trilha_buffer_add_format(&text,
                            "the ids of the file that ends at event %lld do not expire until the colony %s has handled "
@@ -87,20 +83,21 @@ static trilha_status find_due(expiry *e, int64_t after, due *out, trilha_error *
 static trilha_status mark(expiry *e, const trilha_archive_record *part, int64_t *ret_marked, trilha_error *err) {
   TRILHA_BUFFER_SCOPED types = {0};
   int64_t rows = 0, newest_us = 0;
-  const trilha_value range[] = {trilha_value_number(part->first), trilha_value_number(part->last)};
-  const trilha_statement_call count = {TRILHA_STATEMENT_archive_expiry_types, TRILHA_ARCHIVE_PARAMETERS(range),
-                                       .visit = add_text, .user = &types};
+  const trilha_sql_archive_expiry_types_params range = {.first = part->first, .last = part->last};
+  const trilha_statement_call count = trilha_sql_archive_expiry_types_into(&range, &types);
   *ret_marked = 0;
   trilha_status status = trilha_archive_store_fingerprints(e->archive, part, &rows, &newest_us, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(e->archive, &count, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(e->archive, count, trilha_archive_soon(), err);
   if (status == TRILHA_OK && TRILHA_FAULT("archive.expire.fingerprinted"))
     status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   if (status != TRILHA_OK || types.size == 0 || newest_us >= e->before_us) return status;
-  const trilha_value p[] = {trilha_value_number(part->last), TRILHA_ARCHIVE_STRING(part->sha256),
-                            trilha_value_number(rows), trilha_value_text(trilha_buffer_text(&types)),
-                            TRILHA_ARCHIVE_STRING(e->user)};
-  const trilha_statement_call update = {TRILHA_STATEMENT_archive_expiry_mark, TRILHA_ARCHIVE_PARAMETERS(p)};
-  return run_for_number(e->archive, update, ret_marked, err);
+  const trilha_sql_archive_expiry_mark_params params = {.last = part->last,
+                                                        .sha256 = trilha_text_of(part->sha256),
+                                                        .fingerprint_rows = rows,
+                                                        .types = trilha_buffer_text(&types),
+                                                        .user = trilha_text_of(e->user)};
+  const trilha_statement_call update = trilha_sql_archive_expiry_mark_into(&params, ret_marked);
+  return run(e->archive, update, err);
 }
 
 /* Moves *after to the end of the part that has expired, or to 0 if none has. */
@@ -127,16 +124,16 @@ static trilha_status expire_next(expiry *e, int64_t *after, trilha_error *err) {
 
 static trilha_status sweep(expiry *e, trilha_error *err) {
   const int64_t few = e->archive->port->remove_rows_beside_publishers * KEYS_PER_EVENT_ROW;
-  trilha_value limit[] = {trilha_value_number(0)};
-  const trilha_statement_call step = {TRILHA_STATEMENT_archive_expiry_sweep, TRILHA_ARCHIVE_PARAMETERS(limit)};
+  trilha_sql_archive_expiry_sweep_params params = {0};
   int64_t more = 0;
-  trilha_status status =
-      run_for_number(e->archive, (trilha_statement_call){TRILHA_STATEMENT_archive_expiry_unswept}, &more, err);
+  const trilha_statement_call step = trilha_sql_archive_expiry_sweep_into(&params, &more);
+  trilha_status status = run(e->archive, trilha_sql_archive_expiry_unswept_into(&more), err);
   if (status == TRILHA_OK && more != 0) status = prepare(e, err);
   while (status == TRILHA_OK && more != 0) {
     status = trilha_archive_wait_turn(e->archive, &e->pace, e->job, err);
-    limit->number = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
-    if (status == TRILHA_OK) status = run_for_number(e->archive, step, &more, err);
+    more = 0;
+    params.limit = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
+    if (status == TRILHA_OK) status = run(e->archive, step, err);
     if (status == TRILHA_OK && TRILHA_FAULT("archive.expire.swept_some"))
       status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   }
@@ -146,13 +143,15 @@ static trilha_status sweep(expiry *e, trilha_error *err) {
 /* Deletes the log's record of how far an outbox has got with aggregates that have long been idle. */
 static trilha_status expire_progress(expiry *e, trilha_error *err) {
   const int64_t few = e->archive->port->remove_rows_beside_publishers * KEYS_PER_EVENT_ROW;
-  trilha_value p[] = {trilha_value_number(e->job->sequences_ms), trilha_value_number(0)};
-  const trilha_statement_call step = {TRILHA_STATEMENT_archive_expiry_progress, TRILHA_ARCHIVE_PARAMETERS(p)};
+  int64_t deleted = 0;
+  trilha_sql_archive_expiry_progress_params params = {.age_ms = e->job->sequences_ms, .limit = 0};
+  const trilha_statement_call step = trilha_sql_archive_expiry_progress_into(&params, &deleted);
   trilha_status status = TRILHA_OK;
-  for (int64_t deleted = 0; status == TRILHA_OK && deleted == p[1].number;) {
+  while (status == TRILHA_OK && deleted == params.limit) {
     status = trilha_archive_wait_turn(e->archive, &e->pace, e->job, err);
-    p[1].number = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
-    if (status == TRILHA_OK) status = run_for_number(e->archive, step, &deleted, err);
+    deleted = 0;
+    params.limit = few > 0 && e->pace.started_ns < e->pace.quiet_from_ns ? few : SWEEP_KEYS;
+    if (status == TRILHA_OK) status = run(e->archive, step, err);
   }
   return status;
 }
@@ -182,10 +181,11 @@ static trilha_status return_keys(trilha_archive *a, const trilha_event_row *rows
     trilha_archive_add_row(&json, &key);
   }
   trilha_buffer_add_char(&json, ']');
-  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(&json)), trilha_value_number(sweep_again)};
-  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_expiry_return_keys, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_expiry_return_keys_params params = {.rows = trilha_buffer_text(&json),
+                                                               .sweep_again = sweep_again};
+  const trilha_statement_call insert = trilha_sql_archive_expiry_return_keys_into(&params, &reused);
   trilha_status status = trilha_buffer_check(&json, err);
-  if (status == TRILHA_OK) status = run_for_number(a, insert, &reused, err);
+  if (status == TRILHA_OK) status = run(a, insert, err);
   if (status != TRILHA_OK) return status;
   while (*ret_count < count && rows[*ret_count].sequence_number != reused) ++*ret_count;
   if (*ret_count == count) return TRILHA_OK;
@@ -250,11 +250,11 @@ trilha_status trilha_archive_end_expiry(trilha_archive *a, const trilha_archive_
                                         const trilha_archive_job *job, trilha_error *err) {
   expiry e = {.archive = a, .job = job};
   int64_t ended = 0;
-  const trilha_value p[] = {trilha_value_number(part->last)};
-  const trilha_statement_call end = {TRILHA_STATEMENT_archive_expiry_end, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_expiry_end_params params = {.last = part->last};
+  const trilha_statement_call end = trilha_sql_archive_expiry_end_into(&params, &ended);
   if (part->last > atomic_load(&a->watch.horizon)) return TRILHA_OK;
   trilha_status status = trilha_archive_read_whole(a, part, return_group, &e, err);
-  if (status == TRILHA_OK) status = run_for_number(a, end, &ended, err);
+  if (status == TRILHA_OK) status = run(a, end, err);
   if (status != TRILHA_OK || ended != 0) return status;
   return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_RESTORING",
                           "an archiver deleted the keys of %s while they were being put back; set archive.ids_days to "

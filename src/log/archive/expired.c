@@ -11,23 +11,21 @@ void trilha_archive_add_position(trilha_buffer *positions, trilha_text type, int
   trilha_buffer_add_i64(positions, after);
 }
 
-static trilha_status close_json(trilha_buffer *json, char end, trilha_value *ret_value, trilha_error *err) {
+static trilha_status close_json(trilha_buffer *json, char end, trilha_text *ret_text, trilha_error *err) {
   if (json == NULL) return TRILHA_OK;
   trilha_buffer_add_char(json, end);
-  *ret_value = trilha_value_text(trilha_buffer_text(json));
+  *ret_text = trilha_buffer_text(json);
   return trilha_buffer_check(json, err);
 }
 
 trilha_status trilha_archive_expired_files(trilha_archive_reader *r, trilha_archive_expired_query query,
-                                           trilha_cells_visit visit, void *user) {
-  trilha_value p[7] = {trilha_value_number(query.first), trilha_value_number(query.last),
-                       trilha_value_number(query.limit), trilha_value_number(query.from_us),
-                       trilha_value_number(query.to_us)};
-  const trilha_statement_call files = {TRILHA_STATEMENT_archive_expired_files, TRILHA_ARCHIVE_PARAMETERS(p),
-                                       .visit = visit, .user = user};
-  trilha_status status = close_json(query.positions, '}', &p[5], &r->error);
-  if (status == TRILHA_OK) status = close_json(query.probes, ']', &p[6], &r->error);
-  return status == TRILHA_OK ? trilha_archive_sql(r->archive, &files, r->deadline, &r->error) : status;
+                                           trilha_sql_archive_expired_files_visit visit, void *user) {
+  trilha_sql_archive_expired_files_params params = {
+      .first = query.first, .last = query.last, .limit = query.limit, .from_us = query.from_us, .to_us = query.to_us};
+  const trilha_statement_call files = trilha_sql_archive_expired_files(&params, visit, user);
+  trilha_status status = close_json(query.positions, '}', &params.positions, &r->error);
+  if (status == TRILHA_OK) status = close_json(query.probes, ']', &params.probes, &r->error);
+  return status == TRILHA_OK ? trilha_archive_sql(r->archive, files, r->deadline, &r->error) : status;
 }
 
 trilha_status trilha_archive_refresh(trilha_archive *a, trilha_deadline deadline, trilha_error *err) {
@@ -44,8 +42,8 @@ typedef struct walk {
   void *user;
 } walk;
 
-static trilha_status add_file(void *user, const trilha_cell *c, trilha_error *err) {
-  const int64_t start = c[7].number >= c[0].number ? c[7].number + 1 : c[0].number;
+static trilha_status add_file(void *user, const trilha_sql_archive_expired_files_row *row, trilha_error *err) {
+  const int64_t start = row->after >= row->first_sequence ? row->after + 1 : row->first_sequence;
   trilha_buffer_append(user, &start, sizeof start);
   return trilha_buffer_check(user, err);
 }

@@ -29,7 +29,7 @@ typedef struct trilha_archive_expired_query {
     0, INT64_MAX, INT64_MAX, INT64_MIN, INT64_MAX, NULL, NULL \
   }
 trilha_status trilha_archive_expired_files(trilha_archive_reader *r, trilha_archive_expired_query query,
-                                           trilha_cells_visit visit, void *user) TRILHA_MUST_USE;
+                                           trilha_sql_archive_expired_files_visit visit, void *user) TRILHA_MUST_USE;
 /* Adds a member to the JSON object {"type": after, ...}, which the caller closes. */
 void trilha_archive_add_position(trilha_buffer *positions, trilha_text type, int64_t after);
 

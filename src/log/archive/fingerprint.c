@@ -87,11 +87,11 @@ static size_t add_row(trilha_buffer *batch, const uint64_t *hashes, size_t at, s
 static trilha_status store_batch(trilha_archive *a, const trilha_archive_record *part, trilha_buffer *batch,
                                  trilha_error *err) {
   trilha_buffer_add_char(batch, ']');
-  const trilha_value p[] = {trilha_value_number(part->last), TRILHA_ARCHIVE_STRING(part->sha256),
-                            trilha_value_text(trilha_buffer_text(batch))};
-  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_expiry_fingerprints, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_expiry_fingerprints_params params = {
+      .last = part->last, .sha256 = trilha_text_of(part->sha256), .rows = trilha_buffer_text(batch)};
+  const trilha_statement_call insert = trilha_sql_archive_expiry_fingerprints(&params);
   trilha_status status = trilha_buffer_check(batch, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, insert, trilha_archive_soon(), err);
   trilha_buffer_clear(batch);
   return status;
 }

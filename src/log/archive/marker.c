@@ -13,43 +13,42 @@ static const char marker_name[] = "_trilha-archive";
 
 #define COPY(out, value) snprintf(out, sizeof(out), "%.*s", (int)(value).size, (value).size == 0 ? "" : (value).data)
 
-static trilha_status keep_file(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_file(void *user, const trilha_sql_archive_database_file_row *row, trilha_error *err) {
   trilha_archive_place *p = user;
   char path[4096];
   struct stat about;
   (void)err;
-  COPY(path, columns[0].text);
-  p->device = columns[1].number;
+  COPY(path, row->path);
+  p->device = row->device;
   if (stat(path, &about) != 0) return TRILHA_OK;
   p->inode = (int64_t)about.st_ino;
   p->device = (int64_t)about.st_dev;
   return TRILHA_OK;
 }
 
-static trilha_status keep_place(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_place(void *user, const trilha_sql_archive_place_row *row, trilha_error *err) {
   trilha_archive_place *p = user;
   (void)err;
-  COPY(p->log, columns[0].text);
-  p->log_first = columns[1].number;
-  COPY(p->recorded, columns[2].text);
-  COPY(p->token, columns[4].text);
+  COPY(p->log, row->first_event_id);
+  p->log_first = row->first_sequence;
+  COPY(p->recorded, row->location);
+  COPY(p->token, row->token);
   p->claimed = *p->recorded != '\0';
   static const char *const kinships[] = {"same", "successor", "copy", "detached"};
   for (size_t i = 0; i < sizeof kinships / sizeof *kinships; i++)
-    if (trilha_text_is(columns[3].text, kinships[i])) p->kinship = (trilha_archive_kinship)i;
+    if (trilha_text_is(row->kinship, kinships[i])) p->kinship = (trilha_archive_kinship)i;
   return TRILHA_OK;
 }
 
 trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
   char configured[TRILHA_ARCHIVE_LOCATION_MAX];
   trilha_archive_records tail = {0};
-  const trilha_statement_call file = {TRILHA_STATEMENT_archive_database_file, .visit = keep_file, .user = p};
-  trilha_status status = trilha_archive_sql(a, &file, trilha_archive_soon(), err);
-  const trilha_value inode[] = {trilha_value_number(p->inode)};
-  const trilha_statement_call place = {TRILHA_STATEMENT_archive_place, TRILHA_ARCHIVE_PARAMETERS(inode),
-                                       .visit = keep_place, .user = p};
+  const trilha_statement_call file = trilha_sql_archive_database_file(keep_file, p);
+  trilha_status status = trilha_archive_sql(a, file, trilha_archive_soon(), err);
+  const trilha_sql_archive_place_params inode = {.inode = p->inode};
+  const trilha_statement_call place = trilha_sql_archive_place(&inode, keep_place, p);
   if (status == TRILHA_OK) status = trilha_archive_read_tail(a, &tail, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(a, &place, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, place, trilha_archive_soon(), err);
   for (size_t i = 0; status == TRILHA_OK && i < tail.count; i++)
     if (!trilha_archive_is(&tail.parts[i], "planned")) p->newest = tail.parts[i];
   free(tail.parts);
@@ -61,12 +60,12 @@ trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-static trilha_status keep_claim(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_claim(void *user, const trilha_sql_archive_find_claim_row *row, trilha_error *err) {
   trilha_archive_place *p = user;
   (void)err;
   p->marker = TRILHA_ARCHIVE_MARKER_KNOWN;
-  COPY(p->claim_location, columns[0].text);
-  p->claim_last = columns[1].number;
+  COPY(p->claim_location, row->location);
+  p->claim_last = row->last_sequence;
   return TRILHA_OK;
 }
 
@@ -77,14 +76,13 @@ static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha
   p->marker = TRILHA_ARCHIVE_MARKER_DAMAGED;
   if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
   const trilha_text log = trilha_json_member_string(document->values, "log");
-  const trilha_value token[] = {trilha_value_text(trilha_json_member_string(document->values, "token"))};
-  const trilha_statement_call find = {TRILHA_STATEMENT_archive_find_claim, TRILHA_ARCHIVE_PARAMETERS(token),
-                                      .visit = keep_claim, .user = p};
-  if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
+  const trilha_sql_archive_find_claim_params token = {.token = trilha_json_member_string(document->values, "token")};
+  const trilha_statement_call find = trilha_sql_archive_find_claim(&token, keep_claim, p);
+  if (log.data != NULL && trilha_uuid_parse(token.token, id)) {
     /* A marker that was written while the log was empty names no log. */
     const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
     p->marker = foreign ? TRILHA_ARCHIVE_MARKER_FOREIGN : TRILHA_ARCHIVE_MARKER_AHEAD;
-    if (!foreign) status = trilha_archive_sql(a, &find, trilha_archive_soon(), err);
+    if (!foreign) status = trilha_archive_sql(a, find, trilha_archive_soon(), err);
   }
   trilha_json_document_free(document);
   return status;
@@ -168,23 +166,25 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
   if (!trilha_uuid_v4(id))
     return trilha_error_set(err, TRILHA_IO, "ARCHIVE_UNAVAILABLE", "no random bytes for a token");
   trilha_uuid_format(id, token);
-  const trilha_value row[] = {TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->location),
-                              trilha_value_number(claim->last > p->newest.last ? claim->last : p->newest.last),
-                              trilha_value_number(p->inode)};
-  const trilha_value change[] = {
-      TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->recorded),
-      TRILHA_ARCHIVE_STRING(claim->moved == NULL ? "[]" : claim->moved),
-      trilha_value_text(claim->action == NULL ? (trilha_text){0} : trilha_text_of(claim->action)),
-      TRILHA_ARCHIVE_STRING(claim->user)};
-  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_claim, TRILHA_ARCHIVE_PARAMETERS(row)};
-  const trilha_statement_call confirm = {TRILHA_STATEMENT_archive_confirm_claim, TRILHA_ARCHIVE_PARAMETERS(change),
-                                         .visit = trilha_cells_first_number, .user = &confirmed};
-  trilha_status status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
+  const trilha_sql_archive_claim_params row = {
+      .token = trilha_text_of(token),
+      .location = trilha_text_of(p->location),
+      .last_sequence = claim->last > p->newest.last ? claim->last : p->newest.last,
+      .inode = p->inode};
+  const trilha_sql_archive_confirm_claim_params change = {
+      .token = trilha_text_of(token),
+      .previous_location = trilha_text_of(p->recorded),
+      .moved = trilha_text_of(claim->moved == NULL ? "[]" : claim->moved),
+      .action = claim->action == NULL ? (trilha_text){0} : trilha_text_of(claim->action),
+      .user = trilha_text_of(claim->user)};
+  const trilha_statement_call insert = trilha_sql_archive_claim(&row);
+  const trilha_statement_call confirm = trilha_sql_archive_confirm_claim_into(&change, &confirmed);
+  trilha_status status = trilha_archive_sql(a, insert, trilha_archive_soon(), err);
   if (status != TRILHA_OK) trilha_error_while(err, "claiming the archive, which needs the log's owner");
   if (status == TRILHA_OK) status = write_marker(a, p, token, claim->provisional, err);
   if (status == TRILHA_OK && TRILHA_FAULT("archive.claim.written"))
     status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
-  if (status == TRILHA_OK) status = trilha_archive_sql(a, &confirm, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, confirm, trilha_archive_soon(), err);
   if (status != TRILHA_OK || confirmed != 0) return status;
   return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
                           "%s was not recorded, because another archiver has used another location meanwhile; stop it, "

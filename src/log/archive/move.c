@@ -104,12 +104,12 @@ static trilha_status build_part(run *r, int64_t after, build *b, trilha_error *e
 /* --- preparing the database --------------------------------------------------------------------------------------- */
 
 static trilha_status prepare(run *r, trilha_error *err) {
-  const trilha_statement_call triggers = {TRILHA_STATEMENT_archive_prepare};
+  const trilha_statement_call triggers = trilha_sql_archive_prepare();
   trilha_status status = TRILHA_OK;
   for (int attempt = 1; status == TRILHA_OK && !r->prepared; attempt++) {
     trilha_error own = {0};
     r->prepared = r->archive->port->exclude_older(r->archive->store, trilha_archive_soon(), &own) == TRILHA_OK &&
-                  trilha_archive_sql(r->archive, &triggers, trilha_archive_soon(), &own) == TRILHA_OK;
+                  trilha_archive_sql(r->archive, triggers, trilha_archive_soon(), &own) == TRILHA_OK;
     if (r->prepared) break;
     if (strcmp(own.code, "STORE_BUSY") != 0 || attempt == PREPARE_ATTEMPTS) {
       if (own.status != TRILHA_CONFLICT)
@@ -153,28 +153,28 @@ static trilha_status compare_group(void *user, const trilha_event_row *rows, siz
 }
 
 static trilha_status confirm(run *r, const trilha_archive_record *part, trilha_error *err) {
-  const trilha_value p[] = {trilha_value_number(part->first),
-                            trilha_value_number(part->last),
-                            trilha_value_number(part->events),
-                            trilha_value_number(part->min_timestamp_us),
-                            trilha_value_number(part->max_timestamp_us),
-                            TRILHA_ARCHIVE_STRING(part->location),
-                            TRILHA_ARCHIVE_STRING(part->file),
-                            trilha_value_number(part->bytes),
-                            TRILHA_ARCHIVE_STRING(part->sha256),
-                            trilha_value_number(part->footer_bytes),
-                            TRILHA_ARCHIVE_STRING(part->footer_sha256),
-                            trilha_value_number(trilha_clock_wall_us()),
-                            TRILHA_ARCHIVE_STRING(r->user)};
-  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_confirm, TRILHA_ARCHIVE_PARAMETERS(p)};
-  return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
+  const trilha_sql_archive_confirm_params params = {.first = part->first,
+                                                    .last = part->last,
+                                                    .events = part->events,
+                                                    .min_timestamp_us = part->min_timestamp_us,
+                                                    .max_timestamp_us = part->max_timestamp_us,
+                                                    .location = trilha_text_of(part->location),
+                                                    .file = trilha_text_of(part->file),
+                                                    .bytes = part->bytes,
+                                                    .sha256 = trilha_text_of(part->sha256),
+                                                    .footer_bytes = part->footer_bytes,
+                                                    .footer_sha256 = trilha_text_of(part->footer_sha256),
+                                                    .verified_at_us = trilha_clock_wall_us(),
+                                                    .user = trilha_text_of(r->user)};
+  const trilha_statement_call statement = trilha_sql_archive_confirm(&params);
+  return trilha_archive_sql(r->archive, statement, trilha_archive_soon(), err);
 }
 
 static trilha_status summarise(run *r, const build *b, trilha_error *err) {
-  const trilha_value p[] = {trilha_value_number(b->part.first), trilha_value_number(b->part.last),
-                            trilha_value_text(trilha_parquet_writer_summary(b->writer))};
-  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_summarise, TRILHA_ARCHIVE_PARAMETERS(p)};
-  return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
+  const trilha_sql_archive_summarise_params params = {
+      .first = b->part.first, .last = b->part.last, .summary = trilha_parquet_writer_summary(b->writer)};
+  const trilha_statement_call statement = trilha_sql_archive_summarise(&params);
+  return trilha_archive_sql(r->archive, statement, trilha_archive_soon(), err);
 }
 
 static trilha_status enter(run *r, int64_t last, trilha_error *err) {
@@ -203,25 +203,24 @@ static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *e
 
 /* --- removing ----------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_state(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_state(void *user, const trilha_sql_archive_remove_row *row, trilha_error *err) {
   trilha_archive_record *part = user;
   (void)err;
-  snprintf(part->state, sizeof part->state, "%.*s", (int)columns[0].text.size,
-           columns[0].text.data == NULL ? "" : columns[0].text.data);
+  snprintf(part->state, sizeof part->state, "%.*s", (int)row->state.size,
+           row->state.data == NULL ? "" : row->state.data);
   return TRILHA_OK;
 }
 
 static trilha_status remove_rows(run *r, trilha_archive_record *part, trilha_error *err) {
   const int64_t few = r->archive->port->remove_rows_beside_publishers;
-  trilha_value p[] = {trilha_value_number(part->first), trilha_value_number(0)};
-  const trilha_statement_call remove = {TRILHA_STATEMENT_archive_remove, TRILHA_ARCHIVE_PARAMETERS(p),
-                                        .visit = keep_state, .user = part};
+  trilha_sql_archive_remove_params params = {.first = part->first, .limit = 0};
+  const trilha_statement_call remove = trilha_sql_archive_remove(&params, keep_state, part);
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && trilha_archive_is(part, "verified")) {
     *part->state = '\0';
     status = trilha_archive_wait_turn(r->archive, &r->pace, r->job, err);
-    p[1].number = few > 0 && r->pace.started_ns < r->pace.quiet_from_ns ? few : REMOVE_ROWS;
-    if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, &remove, trilha_archive_soon(), err);
+    params.limit = few > 0 && r->pace.started_ns < r->pace.quiet_from_ns ? few : REMOVE_ROWS;
+    if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, remove, trilha_archive_soon(), err);
     if (status == TRILHA_OK) status = fault(TRILHA_FAULT("archive.move.removed_some"), err);
   }
   return status == TRILHA_OK && trilha_archive_is(part, "archived") ? trilha_archive_report(r->job, part, NULL, err)
@@ -258,15 +257,15 @@ static trilha_status add_part(run *r, progress *p, build *b, trilha_error *err) 
   const int64_t after = p->after;
   trilha_status status = build_part(r, after, b, err);
   if (status != TRILHA_OK || b->part.events == 0) return status;
-  const trilha_value range[] = {trilha_value_number(after), trilha_value_number(b->part.first),
-                                trilha_value_number(b->part.last), TRILHA_ARCHIVE_STRING(b->part.month)};
-  const trilha_statement_call plan = {TRILHA_STATEMENT_archive_plan, TRILHA_ARCHIVE_PARAMETERS(range)};
+  const trilha_sql_archive_plan_params range = {
+      .after = after, .first = b->part.first, .last = b->part.last, .month = trilha_text_of(b->part.month)};
+  const trilha_statement_call plan = trilha_sql_archive_plan(&range);
   if (b->planned && (b->part.first != p->open.first || b->part.last != p->open.last))
     return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_GONE",
                             "the log lacks events of the planned part %lld to %lld", (long long)p->open.first,
                             (long long)p->open.last);
   status = prepare(r, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, &plan, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, plan, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = read_progress(r, p, err);
   const bool ours = p->after == after && p->open.last == b->part.last && trilha_archive_is(&p->open, "planned");
   return status == TRILHA_OK && ours ? store_part(r, after, b, err) : status;

@@ -42,45 +42,48 @@ typedef struct page {
   int64_t first, last, limit, offset;
 } page;
 
-static trilha_status ask(const query *q, trilha_statement_call statement, page wanted) {
-  char id[TRILHA_UUID_TEXT_SIZE];
+static trilha_sql_archive_count_of_type_params params_of(const query *q, page wanted, char id[TRILHA_UUID_TEXT_SIZE]) {
   trilha_uuid_format(q->search->filter.correlacao_id, id);
-  const trilha_value p[] = {trilha_value_text(q->search->filter.tipo),
-                            TRILHA_ARCHIVE_STRING(id),
-                            trilha_value_number(wanted.first),
-                            trilha_value_number(wanted.last),
-                            trilha_value_number(wanted.limit),
-                            trilha_value_number(wanted.offset),
-                            trilha_value_number(q->search->descends ? -1 : 1)};
-  statement.values = p;
-  statement.value_count = sizeof p / sizeof *p;
-  return trilha_archive_sql(q->reader->archive, &statement, q->reader->deadline, &q->reader->error);
+  return (trilha_sql_archive_count_of_type_params){.tipo = q->search->filter.tipo,
+                                                   .correlacao_id = trilha_text_of(id),
+                                                   .first = wanted.first,
+                                                   .last = wanted.last,
+                                                   .limit = wanted.limit,
+                                                   .offset = wanted.offset,
+                                                   .direction = q->search->descends ? -1 : 1};
 }
 
-static trilha_statement page_statement(const query *q) {
-  if (q->search->filter.has_correlacao_id) return TRILHA_STATEMENT_archive_page_of_correlation;
-  return q->search->descends ? TRILHA_STATEMENT_archive_newest_of_type : TRILHA_STATEMENT_archive_oldest_of_type;
+static trilha_status ask(const query *q, trilha_statement_call call) {
+  return trilha_archive_sql(q->reader->archive, call, q->reader->deadline, &q->reader->error);
 }
 
-static trilha_status add_number(void *user, const trilha_cell *columns, trilha_error *err) {
-  trilha_buffer_append(user, &columns[0].number, sizeof columns[0].number);
+static trilha_status add_number(void *user, const trilha_sql_archive_oldest_of_type_row *row, trilha_error *err) {
+  trilha_buffer_append(user, &row->sequence_number, sizeof row->sequence_number);
   return trilha_buffer_check(user, err);
 }
 
+static trilha_status list_keys(const query *q, page wanted, trilha_buffer *numbers) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  const trilha_sql_archive_count_of_type_params params = params_of(q, wanted, id);
+  if (q->search->filter.has_correlacao_id)
+    return ask(q, trilha_sql_archive_page_of_correlation(&params, add_number, numbers));
+  return ask(q, q->search->descends ? trilha_sql_archive_newest_of_type(&params, add_number, numbers)
+                                    : trilha_sql_archive_oldest_of_type(&params, add_number, numbers));
+}
+
 static trilha_status count_keys(const query *q, int64_t first, int64_t last, int64_t *ret_count) {
-  const trilha_statement_call count = {q->search->filter.has_correlacao_id
-                                           ? TRILHA_STATEMENT_archive_count_of_correlation
-                                           : TRILHA_STATEMENT_archive_count_of_type,
-                                       .visit = trilha_cells_first_number, .user = ret_count};
-  return ask(q, count, (page){first > q->first ? first : q->first, last < q->last ? last : q->last, 0, 0});
+  char id[TRILHA_UUID_TEXT_SIZE];
+  const trilha_sql_archive_count_of_type_params params =
+      params_of(q, (page){first > q->first ? first : q->first, last < q->last ? last : q->last, 0, 0}, id);
+  return ask(q, q->search->filter.has_correlacao_id ? trilha_sql_archive_count_of_correlation_into(&params, ret_count)
+                                                    : trilha_sql_archive_count_of_type_into(&params, ret_count));
 }
 
 static trilha_status look_up(query *q) {
   TRILHA_BUFFER_SCOPED numbers = {0};
   int64_t matches = 0;
   const page wanted = {q->first, q->last, q->left, q->skip};
-  const trilha_statement_call list = {page_statement(q), .visit = add_number, .user = &numbers};
-  trilha_status status = q->left > 0 ? ask(q, list, wanted) : TRILHA_OK;
+  trilha_status status = q->left > 0 ? list_keys(q, wanted, &numbers) : TRILHA_OK;
   if (numbers.size > 0) q->skip = 0;
   if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = count_keys(q, q->first, q->last, &matches);
   pass(q, matches);
@@ -196,19 +199,30 @@ typedef struct candidates {
   trilha_buffer ranges;
 } candidates;
 
-static trilha_status add_candidate(void *user, const trilha_cell *c, trilha_error *err) {
+static trilha_status add_candidate(void *user, const trilha_sql_archive_expired_files_row *row, trilha_error *err) {
   candidates *files = user;
-  const trilha_parquet_group file = {.first_sequence = c[0].number,
-                                     .last_sequence = c[1].number,
-                                     .rows = c[2].number,
-                                     .min_timestamp_us = c[3].number,
-                                     .max_timestamp_us = c[4].number,
-                                     .summary = trilha_parquet_summary_checked(c[5].text, c[0].number, c[1].number)};
+  const trilha_parquet_group file = {
+      .first_sequence = row->first_sequence,
+      .last_sequence = row->last_sequence,
+      .rows = row->rows,
+      .min_timestamp_us = row->min_timestamp_us,
+      .max_timestamp_us = row->max_timestamp_us,
+      .summary = trilha_parquet_summary_checked(row->summary, row->first_sequence, row->last_sequence)};
   range known = assess(files->query, &file);
   if (files->counts_types && known.matches < 0 && known.undecided == TRILHA_PARQUET_BIT(TRILHA_PARQUET_TYPE))
-    known.matches = c[6].number;
+    known.matches = row->matches;
   if (known.matches != 0) trilha_buffer_append(&files->ranges, &known, sizeof known);
   return trilha_buffer_check(&files->ranges, err);
+}
+
+static trilha_status add_summary(void *user, const trilha_sql_archive_summaries_row *row, trilha_error *err) {
+  const trilha_sql_archive_expired_files_row file = {.first_sequence = row->first_sequence,
+                                                     .last_sequence = row->last_sequence,
+                                                     .rows = row->events,
+                                                     .min_timestamp_us = row->min_timestamp_us,
+                                                     .max_timestamp_us = row->max_timestamp_us,
+                                                     .summary = row->summary};
+  return add_candidate(user, &file, err);
 }
 
 static trilha_status list_expired(const query *q, candidates *files) {
@@ -232,11 +246,10 @@ static trilha_status query_range(query *q, int64_t first, int64_t last) {
   const bool expired = last <= r->horizon, may_pause = q->until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
   if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause && !expired) return look_up(q);
   candidates files = {.query = q};
-  const trilha_value p[] = {trilha_value_number(first), trilha_value_number(last)};
-  const trilha_statement_call summaries = {TRILHA_STATEMENT_archive_summaries, TRILHA_ARCHIVE_PARAMETERS(p),
-                                           .visit = add_candidate, .user = &files};
+  const trilha_sql_archive_summaries_params params = {.first = first, .last = last};
+  const trilha_statement_call summaries = trilha_sql_archive_summaries(&params, add_summary, &files);
   trilha_status status =
-      expired ? list_expired(q, &files) : trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
+      expired ? list_expired(q, &files) : trilha_archive_sql(r->archive, summaries, r->deadline, &r->error);
   const range *ranges = (const void *)files.ranges.data;
   const size_t count = files.ranges.size / sizeof *ranges;
   for (size_t n = 0; status == TRILHA_OK && n < count && !is_done(q); n++)

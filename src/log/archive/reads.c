@@ -33,10 +33,10 @@ typedef struct hits {
   int64_t count;
 } hits;
 
-static trilha_status add_hit(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status add_hit(void *user, const trilha_sql_archive_next_of_types_row *row, trilha_error *err) {
   hits *all = user;
   (void)err;
-  all->items[all->count++] = (hit){columns[0].number, columns[2].number, columns[1].number != 0};
+  all->items[all->count++] = (hit){row->sequence_number, row->failures, row->settled};
   return TRILHA_OK;
 }
 
@@ -45,12 +45,13 @@ static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *position
                                int64_t limit, hits *out) {
   trilha_buffer_add_char(positions, '}');
   trilha_status status = trilha_buffer_check(positions, &r->error);
-  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(positions)), trilha_value_number(upto),
-                            trilha_value_number(limit < HITS_MAX ? limit : HITS_MAX), trilha_value_text(colonia)};
-  const trilha_statement_call next = {TRILHA_STATEMENT_archive_next_of_types, TRILHA_ARCHIVE_PARAMETERS(p),
-                                      .visit = add_hit, .user = out};
+  const trilha_sql_archive_next_of_types_params params = {.positions = trilha_buffer_text(positions),
+                                                          .last = upto,
+                                                          .limit = limit < HITS_MAX ? limit : HITS_MAX,
+                                                          .colonia = colonia};
+  const trilha_statement_call next = trilha_sql_archive_next_of_types(&params, add_hit, out);
   out->count = 0;
-  return status == TRILHA_OK ? trilha_archive_sql(r->archive, &next, r->deadline, &r->error) : status;
+  return status == TRILHA_OK ? trilha_archive_sql(r->archive, next, r->deadline, &r->error) : status;
 }
 
 /* --- replays ------------------------------------------------------------------------------------------------------ */
@@ -237,10 +238,9 @@ trilha_status trilha_archive_locate(trilha_archive *a, const unsigned char event
                                     int64_t *ret_sequence, trilha_error *err) {
   char id[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(event_id, id);
-  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(id)};
-  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_locate, TRILHA_ARCHIVE_PARAMETERS(p),
-                                           .visit = trilha_cells_first_number, .user = ret_sequence};
-  return trilha_archive_sql(a, &statement, deadline, err);
+  const trilha_sql_archive_locate_params params = {.event_id = trilha_text_of(id)};
+  const trilha_statement_call statement = trilha_sql_archive_locate_into(&params, ret_sequence);
+  return trilha_archive_sql(a, statement, deadline, err);
 }
 
 static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned char event_id[16]) {

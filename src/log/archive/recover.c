@@ -68,13 +68,12 @@ static int by_first(const void *left, const void *right) {
   return a->first == b->first ? strcmp(a->file, b->file) : a->first < b->first ? -1 : 1;
 }
 
-static trilha_status run_with_json(survey *s, trilha_statement_call statement, trilha_error *err) {
+/* Finishes the array, and passes it in *json, which is among the call's parameters. */
+static trilha_status run_with_json(survey *s, trilha_statement_call statement, trilha_text *json, trilha_error *err) {
   trilha_buffer_add_char(&s->json, ']');
-  const trilha_value json = trilha_value_text(trilha_buffer_text(&s->json));
-  statement.values = &json;
-  statement.value_count = 1;
+  *json = trilha_buffer_text(&s->json);
   trilha_status status = trilha_buffer_check(&s->json, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(s->archive, &statement, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(s->archive, statement, trilha_archive_soon(), err);
   trilha_buffer_clear(&s->json);
   return status;
 }
@@ -107,10 +106,8 @@ static trilha_status count_unknown_ids(void *user, const trilha_event_row *rows,
     trilha_uuid_format(rows[i].event_id, id);
     trilha_buffer_add_format(&s->json, "%c\"%s\"", i == 0 ? '[' : ',', id);
   }
-  trilha_status status = run_with_json(s,
-                                       (trilha_statement_call){TRILHA_STATEMENT_archive_count_lacking,
-                                                               .visit = trilha_cells_first_number, .user = &lacking},
-                                       err);
+  trilha_sql_archive_count_lacking_params params = {0};
+  trilha_status status = run_with_json(s, trilha_sql_archive_count_lacking_into(&params, &lacking), &params.ids, err);
   s->current->lacking += lacking;
   return status == TRILHA_OK ? trilha_archive_go_on(s->job, err) : status;
 }
@@ -248,23 +245,24 @@ trilha_status trilha_archive_verify_moved_strays(trilha_archive *a, const trilha
 
 /* --- taking events back ------------------------------------------------------------------------------------------- */
 
-static trilha_status add_counts(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status add_counts(void *user, const trilha_sql_archive_recover_rows_row *row, trilha_error *err) {
   survey *s = user;
   (void)err;
-  s->added += columns[0].number;
-  s->renumbered += columns[1].number;
+  s->added += row->added;
+  s->renumbered += row->renumbered;
   return TRILHA_OK;
 }
 
 static trilha_status write_rows(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
   survey *s = user;
-  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_recover_rows, .visit = add_counts, .user = s};
+  trilha_sql_archive_recover_rows_params params = {0};
+  const trilha_statement_call insert = trilha_sql_archive_recover_rows(&params, add_counts, s);
   trilha_status status = TRILHA_OK;
   for (size_t done = 0; status == TRILHA_OK && done < count;) {
     trilha_archive_add_row(&s->json, &rows[done++]);
     if (done < count && done % BATCH_ROWS != 0 && s->json.size < BATCH_BYTES) continue;
     status = trilha_archive_wait_turn(s->archive, &s->pace, s->job, err);
-    if (status == TRILHA_OK) status = run_with_json(s, insert, err);
+    if (status == TRILHA_OK) status = run_with_json(s, insert, &params.rows, err);
     s->pace.log_end = 0; /* the log has grown by this batch, which is no sign of a publisher */
     if (status == TRILHA_OK && TRILHA_FAULT("archive.recover.inserted_some"))
       status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
@@ -277,11 +275,13 @@ static trilha_status write_group(void *user, const trilha_event_row *rows, size_
 }
 
 static trilha_status take_back(survey *s, stray *f, const char *user, trilha_error *err) {
-  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(f->part.location), TRILHA_ARCHIVE_STRING(f->part.file),
-                            trilha_value_number(f->lacking), TRILHA_ARCHIVE_STRING(user)};
-  const trilha_statement_call audit = {TRILHA_STATEMENT_archive_recover_begin, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_recover_begin_params params = {.location = trilha_text_of(f->part.location),
+                                                          .file = trilha_text_of(f->part.file),
+                                                          .lacking = f->lacking,
+                                                          .user = trilha_text_of(user)};
+  const trilha_statement_call audit = trilha_sql_archive_recover_begin(&params);
   s->added = s->renumbered = 0;
-  trilha_status status = trilha_archive_sql(s->archive, &audit, trilha_archive_soon(), err);
+  trilha_status status = trilha_archive_sql(s->archive, audit, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = trilha_archive_read_found(s->archive, &f->part, write_group, s, err);
   /* A trigger or rule may have discarded rows without an error. */
   s->current = f;

@@ -58,11 +58,11 @@ void trilha_archive_add_row(trilha_buffer *out, const trilha_event_row *row) {
 static trilha_status write_batch(restore *r, const trilha_archive_record *part, trilha_error *err) {
   trilha_archive *a = r->reader.archive;
   trilha_buffer_add_char(&r->rows, ']');
-  const trilha_value p[] = {trilha_value_number(part->first), trilha_value_text(trilha_buffer_text(&r->rows))};
-  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_restore_rows, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_restore_rows_params params = {.first = part->first, .rows = trilha_buffer_text(&r->rows)};
+  const trilha_statement_call insert = trilha_sql_archive_restore_rows(&params);
   trilha_status status = trilha_buffer_check(&r->rows, err);
   if (status == TRILHA_OK) status = trilha_archive_wait_turn(a, &r->pace, r->job, err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, insert, trilha_archive_soon(), err);
   if (status == TRILHA_OK && TRILHA_FAULT("archive.restore.inserted_some"))
     status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   trilha_buffer_clear(&r->rows);
@@ -87,9 +87,9 @@ static trilha_status write_rows(restore *r, const trilha_archive_record *part) {
   return status;
 }
 
-static trilha_status note_begun(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status note_begun(void *user, const trilha_sql_archive_restore_begin_row *row, trilha_error *err) {
   (void)err;
-  *(bool *)user = columns[0].text.data != NULL;
+  *(bool *)user = row->state.data != NULL;
   return TRILHA_OK;
 }
 
@@ -98,16 +98,15 @@ static trilha_status restore_part(restore *r, trilha_archive_record *part, trilh
   trilha_archive *a = r->reader.archive;
   bool begun = false;
   int64_t any = 0;
-  const trilha_value p[] = {trilha_value_number(part->first), TRILHA_ARCHIVE_STRING(r->user)};
-  const trilha_statement_call begin = {TRILHA_STATEMENT_archive_restore_begin, .values = p, .value_count = 1,
-                                       .visit = note_begun, .user = &begun};
-  const trilha_statement_call end = {TRILHA_STATEMENT_archive_restore_end, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_sql_archive_restore_end_params params = {.first = part->first, .user = trilha_text_of(r->user)};
+  const trilha_sql_archive_any_removed_params of_part = {.first = part->first};
+  const trilha_statement_call begin = trilha_sql_archive_restore_begin(&of_part, note_begun, &begun);
+  const trilha_statement_call end = trilha_sql_archive_restore_end(&params);
   trilha_archive_reader_begin(&r->reader);
-  trilha_status status = trilha_archive_sql(a, &begin, trilha_archive_soon(), &r->reader.error);
+  trilha_status status = trilha_archive_sql(a, begin, trilha_archive_soon(), &r->reader.error);
   /* A part whose rows are all in the database needs no file. */
-  const trilha_statement_call removed = {TRILHA_STATEMENT_archive_any_removed, .values = p, .value_count = 1,
-                                         .visit = trilha_cells_first_number, .user = &any};
-  if (status == TRILHA_OK && begun) status = trilha_archive_sql(a, &removed, trilha_archive_soon(), &r->reader.error);
+  const trilha_statement_call removed = trilha_sql_archive_any_removed_into(&of_part, &any);
+  if (status == TRILHA_OK && begun) status = trilha_archive_sql(a, removed, trilha_archive_soon(), &r->reader.error);
   if (status == TRILHA_OK && any != 0) status = write_rows(r, part);
   if (status != TRILHA_OK && any != 0 && strcmp(r->reader.error.code, "STORE_BUSY") == 0)
     trilha_error_while(
@@ -117,7 +116,7 @@ static trilha_status restore_part(restore *r, trilha_archive_record *part, trilh
   if (trilha_archive_reader_must_repeat(&r->reader, status, err)) return TRILHA_OK;
   if (status != TRILHA_OK || !begun) return status;
   trilha_archive_records left = {0};
-  status = trilha_archive_sql(a, &end, trilha_archive_soon(), err);
+  status = trilha_archive_sql(a, end, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = trilha_archive_read_parts(a, part->last, 1, trilha_archive_soon(), &left, err);
   const bool stuck = left.count > 0 && left.parts->last == part->last && trilha_archive_is(left.parts, "restoring");
   free(left.parts);

@@ -3,16 +3,16 @@
 #include "store/operator.h"
 
 /* A NULL is kept as 0, which no dead letter has. */
-static trilha_status keep_id(void *user, const trilha_cell *row, trilha_error *err) {
-  trilha_buffer_append(user, &row[0].number, sizeof row[0].number);
+static trilha_status keep_id(void *user, const trilha_sql_letters_to_retry_row *row, trilha_error *err) {
+  trilha_buffer_append(user, &row->id, sizeof row->id);
   return trilha_buffer_check(user, err);
 }
 
 trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,
                                    trilha_buffer *ids, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(colonia), trilha_value_text(error), trilha_value_number(limit)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_letters_to_retry, values, 3, keep_id, ids};
-  return trilha_statement_on_log(store, &call, err);
+  const trilha_sql_letters_to_retry_params params = {.colonia = colonia, .error = error, .limit = limit};
+  const trilha_statement_call call = trilha_sql_letters_to_retry(&params, keep_id, ids);
+  return trilha_statement_on_log(store, call, err);
 }
 
 typedef struct stored_request {
@@ -20,15 +20,14 @@ typedef struct stored_request {
   bool listening;
 } stored_request;
 
-static trilha_status keep_request(void *user, const trilha_cell *row, trilha_error *err) {
-  *(stored_request *)user = (stored_request){row[0].number, row[1].number != 0};
+static trilha_status keep_request(void *user, const trilha_sql_letters_request_row *row, trilha_error *err) {
+  *(stored_request *)user = (stored_request){row->request, row->listening};
   return TRILHA_OK;
 }
 
 trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
                                     const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
                                     trilha_error *err) {
-  enum { AUDIT = 2, VALUES = 8 };
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   for (size_t i = 0; i < count; i++) {
@@ -36,12 +35,12 @@ trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text col
     trilha_buffer_add_i64(&json, ids[i]);
   }
   trilha_buffer_add_char(&json, ']');
-  trilha_value values[VALUES] = {trilha_value_text(colonia), trilha_value_text(trilha_buffer_text(&json))};
-  trilha_values_of_audit(audit, values + AUDIT);
+  trilha_sql_letters_request_params params = {.colonia = colonia, .ids = trilha_buffer_text(&json)};
+  params.audit = *audit;
   stored_request request = {0};
-  const trilha_statement_call call = {TRILHA_STATEMENT_letters_request, values, VALUES, keep_request, &request};
+  const trilha_statement_call call = trilha_sql_letters_request(&params, keep_request, &request);
   trilha_status status = trilha_buffer_check(&json, err);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(r->store, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(r->store, call, err);
   return status == TRILHA_OK ? trilha_reprocess_await(r, request.number, request.listening, wait_ms, ret_done, err)
                              : status;
 }
@@ -51,10 +50,9 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
                                          trilha_error *err) {
   TRILHA_BUFFER_SCOPED ids;
   trilha_buffer_init(&ids, 0);
-  const trilha_value values[] = {trilha_value_text(lease->colonia), trilha_value_text(lease->grupo),
-                                 trilha_value_number(lease->token)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_letters_requested, values, 3, keep_id, &ids};
-  trilha_status status = trilha_statement_on_log(r->store, &call, err);
+  const trilha_sql_letters_requested_params params = {.lease = *lease};
+  const trilha_statement_call call = trilha_sql_letters_requested(&params, keep_id, &ids);
+  trilha_status status = trilha_statement_on_log(r->store, call, err);
   if (status != TRILHA_OK || ids.size == 0) return status; /* none: a newer holder has taken the requests */
   trilha_reprocess_how chosen = *how;
   chosen.ids = (const int64_t *)(const void *)ids.data;

@@ -128,22 +128,18 @@ trilha_status trilha_consumer_report_window(trilha_consumer *c, const trilha_win
     trilha_consumer_end_retry(c);
   else
     trilha_consumer_show_retry(c, retried->event, retried->failures, retried->first_failed_ns);
-  const trilha_value values[] = {
-      trilha_value_text(c->lease.colonia),
-      trilha_value_text(c->lease.grupo),
-      trilha_value_number(c->lease.token),
-      trilha_value_number((int64_t)c->concurrency.calls),
-      trilha_value_number(report->is_last ? 0 : (int64_t)c->concurrency.window),
-      trilha_value_number((int64_t)report->in_flight),
-      trilha_value_number((int64_t)report->used),
-      trilha_value_number(report->oldest == NULL ? 0 : report->oldest->event->sequence_number),
-      trilha_value_number(report->oldest == NULL ? 0
-                                                 : (trilha_clock_monotonic_ns() - report->oldest_read_ns) / 1000000),
-      trilha_value_number(ret_contended != NULL)};
+  const trilha_sql_window_report_params params = {
+      .lease = c->lease,
+      .concurrency = (int64_t)c->concurrency.calls,
+      .window = report->is_last ? 0 : (int64_t)c->concurrency.window,
+      .in_flight = (int64_t)report->in_flight,
+      .used = (int64_t)report->used,
+      .oldest = report->oldest == NULL ? 0 : report->oldest->event->sequence_number,
+      .oldest_ms = report->oldest == NULL ? 0 : (trilha_clock_monotonic_ns() - report->oldest_read_ns) / 1000000,
+      .check_waiters = ret_contended != NULL};
   int64_t contended = -1;
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_report, values, sizeof values / sizeof values[0],
-                                      trilha_cells_first_number, &contended};
-  const trilha_status status = trilha_statement_on_log(c->store, &call, err);
+  const trilha_statement_call call = trilha_sql_window_report_into(&params, &contended);
+  const trilha_status status = trilha_statement_on_log(c->store, call, err);
   if (ret_contended != NULL) *ret_contended = contended > 0;
   return status == TRILHA_OK && contended < 0 ? trilha_consumer_lease_lost(err) : status;
 }
@@ -155,23 +151,20 @@ typedef struct consumer_list {
 } consumer_list;
 
 /* A row has either a holder or a type. */
-enum { COLONIA, HOLDER, TIPO, FINISHED, CONCURRENCY, WINDOW, IN_FLIGHT, USED, OLDEST, SECONDS };
-
-static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status describe(void *user, const trilha_sql_window_states_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
     const trilha_consumer_state *item = &list->items[i];
     trilha_consumer_details *details = &list->details[i];
-    if (details->is_subscription || !trilha_text_is(row[COLONIA].text, item->colonia)) continue;
-    if (!row[TIPO].is_null && trilha_text_is(row[TIPO].text, item->tipo))
-      details->finished_ahead = row[FINISHED].number;
-    if (row[HOLDER].is_null || item->holder == NULL || !trilha_text_is(row[HOLDER].text, item->holder)) continue;
-    details->concurrency = row[CONCURRENCY].number;
-    details->window = row[WINDOW].number;
-    details->in_flight = row[IN_FLIGHT].number;
-    details->window_used = row[USED].number;
-    details->oldest_unfinished = row[OLDEST].number;
-    details->oldest_unfinished_seconds = row[OLDEST].number == 0 ? 0 : row[SECONDS].number;
+    if (details->is_subscription || !trilha_text_is(row->colonia, item->colonia)) continue;
+    if (row->tipo.data != NULL && trilha_text_is(row->tipo, item->tipo)) details->finished_ahead = row->finished;
+    if (row->holder.data == NULL || item->holder == NULL || !trilha_text_is(row->holder, item->holder)) continue;
+    details->concurrency = row->concurrency;
+    details->window = row->window;
+    details->in_flight = row->in_flight;
+    details->window_used = row->used;
+    details->oldest_unfinished = row->oldest;
+    details->oldest_unfinished_seconds = row->oldest == 0 ? 0 : row->oldest_s;
   }
   return TRILHA_OK;
 }
@@ -179,7 +172,7 @@ static trilha_status describe(void *user, const trilha_cell *row, trilha_error *
 trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
                                      trilha_consumer_details *details, size_t count, trilha_error *err) {
   consumer_list list = {items, details, count};
-  const trilha_value value = trilha_value_text(colonia);
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_states, &value, 1, describe, &list};
-  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+  const trilha_sql_window_states_params params = {.colonia = colonia};
+  const trilha_statement_call call = trilha_sql_window_states(&params, describe, &list);
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);
 }

@@ -95,8 +95,8 @@ static trilha_status store_seeds(trilha_consumer *c, const trilha_lease *lease, 
 /* In a detached copy of a database, production's configuration must not deliver production's events. */
 static trilha_status skip_inherited(trilha_consumer *c, trilha_cursor *cursors, size_t count, trilha_error *err) {
   int64_t inherited = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_log_inherited, NULL, 0, trilha_cells_first_number, &inherited};
-  trilha_status status = c->options.from == TRILHA_FROM_NOW ? TRILHA_OK : trilha_statement_on_log(c->store, &call, err);
+  const trilha_statement_call call = trilha_sql_log_inherited_into(&inherited);
+  trilha_status status = c->options.from == TRILHA_FROM_NOW ? TRILHA_OK : trilha_statement_on_log(c->store, call, err);
   if (status != TRILHA_OK || cursors->last_sequence >= inherited) return status;
   for (size_t i = 0; i < count; i++) cursors[i].last_sequence = inherited;
   trilha_fields fields = {0};

@@ -4,13 +4,11 @@
 
 trilha_status trilha_pause_set(trilha_store *store, trilha_text colonia, bool paused, trilha_text reason,
                                const trilha_audit_row *audit, bool *ret_changed, trilha_error *err) {
-  enum { AUDIT = 3, VALUES = 9 };
-  trilha_value values[VALUES] = {trilha_value_text(colonia), trilha_value_number(paused), trilha_value_text(reason)};
-  trilha_values_of_audit(audit, values + AUDIT);
+  trilha_sql_consumer_set_paused_params params = {.colonia = colonia, .paused = paused, .reason = reason};
+  params.audit = *audit;
   int64_t changed = -1;
-  const trilha_statement_call call = {TRILHA_STATEMENT_consumer_set_paused, values, VALUES, trilha_cells_first_number,
-                                      &changed};
-  trilha_status status = trilha_statement_on_log(store, &call, err);
+  const trilha_statement_call call = trilha_sql_consumer_set_paused_into(&params, &changed);
+  trilha_status status = trilha_statement_on_log(store, call, err);
   if (status != TRILHA_OK) return status;
   if (changed < 0)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
@@ -19,14 +17,14 @@ trilha_status trilha_pause_set(trilha_store *store, trilha_text colonia, bool pa
   return TRILHA_OK;
 }
 
-static trilha_status visit_pauses(trilha_store *store, trilha_text colonia, trilha_cells_visit visit, void *user,
-                                  trilha_error *err) {
-  const trilha_value value = trilha_value_text(colonia);
-  const trilha_statement_call call = {TRILHA_STATEMENT_consumer_pauses, &value, 1, visit, user};
-  return trilha_statement_on_log(store, &call, err);
+static trilha_status visit_pauses(trilha_store *store, trilha_text colonia, trilha_sql_consumer_pauses_visit visit,
+                                  void *user, trilha_error *err) {
+  const trilha_sql_consumer_pauses_params params = {.colonia = colonia};
+  const trilha_statement_call call = trilha_sql_consumer_pauses(&params, visit, user);
+  return trilha_statement_on_log(store, call, err);
 }
 
-static trilha_status note_paused(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status note_paused(void *user, const trilha_sql_consumer_pauses_row *row, trilha_error *err) {
   *(bool *)user = true;
   return TRILHA_OK;
 }
@@ -44,14 +42,14 @@ typedef struct consumer_list {
 } consumer_list;
 
 /* A cursor that needs repair, or that a restore holds, keeps that state, which is the more urgent one. */
-static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status describe(void *user, const trilha_sql_consumer_pauses_row *row, trilha_error *err) {
   const consumer_list *list = user;
-  const char *at = trilha_arena_copy(list->arena, row[1].text), *by = trilha_arena_copy(list->arena, row[2].text);
-  const char *reason = trilha_arena_copy(list->arena, row[3].text);
+  const char *at = trilha_arena_copy(list->arena, row->paused_at), *by = trilha_arena_copy(list->arena, row->user);
+  const char *reason = trilha_arena_copy(list->arena, row->reason);
   if (at == NULL || by == NULL || reason == NULL) return trilha_error_no_memory(err);
   for (size_t i = 0; i < list->count; i++) {
     trilha_consumer_details *details = &list->details[i];
-    if (details->is_subscription || !trilha_text_is(row[0].text, list->items[i].colonia)) continue;
+    if (details->is_subscription || !trilha_text_is(row->colonia, list->items[i].colonia)) continue;
     details->paused_at = at;
     details->paused_by = by;
     details->pause_reason = reason;

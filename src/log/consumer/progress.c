@@ -18,30 +18,24 @@ static void open_item(trilha_buffer *list, trilha_text tipo, int64_t sequence_nu
   trilha_buffer_add_format(list, ",%lld", (long long)sequence_number);
 }
 
-static trilha_status close_list(trilha_buffer *list, trilha_value *ret_value, trilha_error *err) {
+static trilha_status close_list(trilha_buffer *list, trilha_text *ret_text, trilha_error *err) {
   trilha_buffer_add_string(list, list->size == 0 ? "[]" : "]]");
-  *ret_value = trilha_value_text(trilha_buffer_text(list));
+  *ret_text = trilha_buffer_text(list);
   return trilha_buffer_check(list, err);
 }
 
-static trilha_status list_cursors(const trilha_window *w, trilha_buffer *list, trilha_value *ret_value,
+static trilha_status list_cursors(const trilha_window *w, trilha_buffer *list, trilha_text *ret_text,
                                   trilha_error *err) {
   const trilha_consumer *c = w->consumer;
   for (size_t i = 0; i < c->options.type_count; i++) open_item(list, c->types[i], w->progress.cursors[i]);
-  return close_list(list, ret_value, err);
+  return close_list(list, ret_text, err);
 }
 
-enum { LEASE_VALUES = 3, NO_ROW = -1 };
+enum { NO_ROW = -1 };
 
-/* Fills the first values with the lease. *answer stays NO_ROW if the statement refuses its token. */
-static trilha_status run(const trilha_window *w, trilha_statement_call call, trilha_value *values,
-                         const int64_t *answer, trilha_error *err) {
-  const trilha_consumer *c = w->consumer;
-  values[0] = trilha_value_text(c->lease.colonia);
-  values[1] = trilha_value_text(c->lease.grupo);
-  values[2] = trilha_value_number(c->lease.token);
-  call.values = values;
-  const trilha_status status = trilha_statement_on_log(c->store, &call, err);
+/* *answer stays NO_ROW if the statement refuses the lease's token. */
+static trilha_status run(const trilha_window *w, trilha_statement_call call, const int64_t *answer, trilha_error *err) {
+  const trilha_status status = trilha_statement_on_log(w->consumer->store, call, err);
   return status == TRILHA_OK && *answer == NO_ROW ? trilha_consumer_lease_lost(err) : status;
 }
 
@@ -53,12 +47,11 @@ typedef struct loading {
 } loading;
 
 /* The row without a type has the previous holder's window. */
-static trilha_status take_recorded(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { TIPO, SEQUENCE, FINISHED, CRASHES };
+static trilha_status take_recorded(void *user, const trilha_sql_window_begin_row *row, trilha_error *err) {
   loading *l = user;
   trilha_progress *p = &l->window->progress;
-  if (row[TIPO].is_null) {
-    l->crashed_window = row[SEQUENCE].number;
+  if (row->tipo.data == NULL) {
+    l->crashed_window = row->sequence_number;
     return TRILHA_OK;
   }
   if (p->recorded_count == p->recorded_capacity) {
@@ -68,27 +61,27 @@ static trilha_status take_recorded(void *user, const trilha_cell *row, trilha_er
     p->recorded = recorded;
     p->recorded_capacity = capacity;
   }
-  p->newest_row = row[SEQUENCE].number;
-  p->recorded[p->recorded_count++] = (trilha_recorded){p->newest_row, row[CRASHES].number, row[FINISHED].number != 0};
-  if (row[FINISHED].number != 0)
-    p->last_finished[trilha_consumer_type(l->window->consumer, row[TIPO].text.data)] = p->newest_row;
+  p->newest_row = row->sequence_number;
+  p->recorded[p->recorded_count++] = (trilha_recorded){p->newest_row, row->crashes, row->finished};
+  if (row->finished) p->last_finished[trilha_consumer_type(l->window->consumer, row->tipo.data)] = p->newest_row;
   return TRILHA_OK;
 }
 
 trilha_status trilha_progress_load(trilha_window *w, trilha_error *err) {
   const trilha_consumer *c = w->consumer;
   TRILHA_BUFFER_SCOPED cursors = {0};
-  trilha_value values[LEASE_VALUES + 2] = {trilha_value_text(c->lease.colonia), trilha_value_text(c->lease.grupo)};
+  const trilha_sql_window_left_params group = {.colonia = c->lease.colonia, .grupo = c->lease.grupo};
   int64_t needed = c->concurrency.calls > 1;
-  const trilha_statement_call left = {TRILHA_STATEMENT_window_left, values, 2, trilha_cells_first_number, &needed};
-  trilha_status status = needed != 0 ? TRILHA_OK : trilha_statement_on_log(c->store, &left, err);
+  const trilha_statement_call left = trilha_sql_window_left_into(&group, &needed);
+  trilha_status status = needed != 0 ? TRILHA_OK : trilha_statement_on_log(c->store, left, err);
   if (status != TRILHA_OK || needed == 0) return status;
   for (size_t i = 0; i < c->options.type_count; i++) w->progress.cursors[i] = c->positions[i].last_sequence;
   loading l = {w, NO_ROW};
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_begin, NULL, LEASE_VALUES + 2, take_recorded, &l};
-  values[LEASE_VALUES + 1] = trilha_value_number(c->concurrency.calls > 1 ? (int64_t)c->concurrency.window : 0);
-  status = list_cursors(w, &cursors, &values[LEASE_VALUES], err);
-  if (status == TRILHA_OK) status = run(w, call, values, &l.crashed_window, err);
+  trilha_sql_window_begin_params params = {.lease = c->lease,
+                                           .window = c->concurrency.calls > 1 ? (int64_t)c->concurrency.window : 0};
+  const trilha_statement_call call = trilha_sql_window_begin(&params, take_recorded, &l);
+  status = list_cursors(w, &cursors, &params.cursors, err);
+  if (status == TRILHA_OK) status = run(w, call, &l.crashed_window, err);
   if (status == TRILHA_OK) w->progress.crashed_window = (size_t)l.crashed_window;
   return status;
 }
@@ -137,16 +130,15 @@ static trilha_status store_rows(trilha_window *w, bool always, trilha_error *err
   TRILHA_BUFFER_SCOPED cursors = {0};
   TRILHA_BUFFER_SCOPED rows = {0};
   TRILHA_BUFFER_SCOPED committed = {0};
-  trilha_value values[LEASE_VALUES + 4] = {[LEASE_VALUES] = trilha_value_number(w->consumer->lease.writes)};
+  trilha_sql_window_store_params params = {.lease = w->consumer->lease, .writes = w->consumer->lease.writes};
   int64_t stored = NO_ROW;
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_store, NULL, LEASE_VALUES + 4, trilha_cells_first_number,
-                                      &stored};
+  const trilha_statement_call call = trilha_sql_window_store_into(&params, &stored);
   list_changes(p, &rows, &committed);
   const bool needed = always || rows.size != 0 || committed.size != 0 || needs_cleanup(p);
-  trilha_status status = close_list(&rows, &values[LEASE_VALUES + 2], err);
-  if (status == TRILHA_OK) status = close_list(&committed, &values[LEASE_VALUES + 3], err);
-  if (status == TRILHA_OK && needed) status = list_cursors(w, &cursors, &values[LEASE_VALUES + 1], err);
-  if (status == TRILHA_OK && needed) status = run(w, call, values, &stored, err);
+  trilha_status status = close_list(&rows, &params.rows, err);
+  if (status == TRILHA_OK) status = close_list(&committed, &params.committed, err);
+  if (status == TRILHA_OK && needed) status = list_cursors(w, &cursors, &params.cursors, err);
+  if (status == TRILHA_OK && needed) status = run(w, call, &stored, err);
   if (status != TRILHA_OK) return status;
   w->consumer->lease.writes += needed;
   if (needed) p->cleaned = p->passed;
@@ -201,37 +193,37 @@ static trilha_entry *running_entry(const trilha_window *w, size_t index) {
   return trilha_entry_of(&trilha_pool_job_at(w->pool, index)->task);
 }
 
-static trilha_status take_commit(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_commit(void *user, const trilha_sql_window_finished_row *row, trilha_error *err) {
   const trilha_window *w = user;
   for (size_t i = 0; i < trilha_pool_running(w->pool); i++)
-    if (running_entry(w, i)->finish.sequence_number == row->number) running_entry(w, i)->committed = true;
+    if (running_entry(w, i)->finish.sequence_number == row->sequence_number) running_entry(w, i)->committed = true;
   return TRILHA_OK;
 }
 
 trilha_status trilha_progress_read_commits(trilha_window *w, trilha_error *err) {
   TRILHA_BUFFER_SCOPED events = {0};
-  trilha_value values[2] = {trilha_value_text(w->consumer->lease.colonia)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_finished, values, 2, take_commit, w};
+  trilha_sql_window_finished_params params = {.colonia = w->consumer->lease.colonia};
+  const trilha_statement_call call = trilha_sql_window_finished(&params, take_commit, w);
   for (size_t i = 0; i < trilha_pool_running(w->pool); i++) {
     const trilha_entry *e = running_entry(w, i);
     if (!e->committed && atomic_load(&e->confirms)) open_item(&events, e->finish.tipo, e->finish.sequence_number);
   }
-  const trilha_status status = close_list(&events, &values[1], err);
-  return status == TRILHA_OK ? trilha_statement_on_log(w->consumer->store, &call, err) : status;
+  const trilha_status status = close_list(&events, &params.events, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(w->consumer->store, call, err) : status;
 }
 
 trilha_status trilha_progress_fence(trilha_window *w, trilha_entry *entry, trilha_error *err) {
   enum { FINISHED = 1, OPEN = 2 };
   char id[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(entry->finish.event_id, id);
-  trilha_value values[] = {[LEASE_VALUES] = trilha_value_text(entry->finish.tipo),
-                           trilha_value_number(entry->finish.sequence_number),
-                           trilha_value_text(trilha_text_of(id)),
-                           trilha_value_number(entry->finish.fences + 1)};
+  const trilha_sql_window_fence_params params = {.lease = w->consumer->lease,
+                                                 .tipo = entry->finish.tipo,
+                                                 .sequence_number = entry->finish.sequence_number,
+                                                 .event_id = trilha_text_of(id),
+                                                 .fences = entry->finish.fences + 1};
   int64_t answer = NO_ROW;
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_fence, NULL, LEASE_VALUES + 4, trilha_cells_first_number,
-                                      &answer};
-  const trilha_status status = run(w, call, values, &answer, err);
+  const trilha_statement_call call = trilha_sql_window_fence_into(&params, &answer);
+  const trilha_status status = run(w, call, &answer, err);
   if (status != TRILHA_OK) return status;
   if (answer == OPEN) {
     trilha_error_set(err, TRILHA_TIMEOUT, "TRANSACTION_OPEN", "the transaction that confirms event %lld is still open",

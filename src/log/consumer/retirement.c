@@ -14,14 +14,14 @@ typedef struct consumer_list {
   size_t count;
 } consumer_list;
 
-static trilha_status mark(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status mark(void *user, const trilha_sql_retirements_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
     trilha_consumer_state *item = &list->items[i];
-    if (!trilha_text_is(row[0].text, item->colonia) || item->tipo == NULL) continue;
+    if (!trilha_text_is(row->colonia, item->colonia) || item->tipo == NULL) continue;
     if (item->holder != NULL && strcmp(item->state, "held") != 0) continue;
     const trilha_retirement_key key = trilha_retirement_key_of(item->grupo, item->tipo);
-    if (trilha_text_equal(key.grupo, row[1].text) && trilha_text_equal(key.tipo, row[2].text)) item->state = "retired";
+    if (trilha_text_equal(key.grupo, row->grupo) && trilha_text_equal(key.tipo, row->tipo)) item->state = "retired";
   }
   return TRILHA_OK;
 }
@@ -29,7 +29,7 @@ static trilha_status mark(void *user, const trilha_cell *row, trilha_error *err)
 trilha_status trilha_retirement_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
                                          size_t count, trilha_error *err) {
   consumer_list list = {items, count};
-  const trilha_value value = trilha_value_text(colonia);
-  const trilha_statement_call call = {TRILHA_STATEMENT_retirements, &value, 1, mark, &list};
-  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+  const trilha_sql_retirements_params params = {.colonia = colonia};
+  const trilha_statement_call call = trilha_sql_retirements(&params, mark, &list);
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);
 }

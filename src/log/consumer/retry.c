@@ -14,17 +14,13 @@
 
 trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
                                    trilha_running event, int64_t failures, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(lease->colonia),
-                                 trilha_value_text(lease->grupo),
-                                 trilha_value_number(lease->token),
-                                 trilha_value_text(trilha_text_of(tipo)),
-                                 trilha_value_number(event.sequence_number),
-                                 trilha_value_number(failures),
-                                 trilha_value_number(event.ms)};
-  int64_t updated = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_lease_set_retry, values, sizeof values / sizeof values[0],
-                                      trilha_cells_first_number, &updated};
-  return trilha_statement_on_log(store, &call, err);
+  const trilha_sql_lease_set_retry_params params = {.lease = *lease,
+                                                    .tipo = trilha_text_of(tipo),
+                                                    .sequence_number = event.sequence_number,
+                                                    .failures = failures,
+                                                    .failing_ms = event.ms};
+  const trilha_statement_call call = trilha_sql_lease_set_retry(&params);
+  return trilha_statement_on_log(store, call, err);
 }
 
 typedef struct consumer_list {
@@ -33,14 +29,12 @@ typedef struct consumer_list {
   size_t count;
 } consumer_list;
 
-enum { COLONIA, GRUPO, HOLDER, TIPO, SEQUENCE, FAILURES, SECONDS };
-
 /* All partitions of a Kafka member wait with the one that failed. */
-static bool is_about(const trilha_cell *row, const trilha_consumer_state *item, bool is_subscription) {
-  if (item->holder == NULL || !trilha_text_is(row[COLONIA].text, item->colonia)) return false;
-  if (is_subscription) return trilha_text_is(row[GRUPO].text, item->grupo);
-  return trilha_text_is(row[HOLDER].text, item->holder) &&
-         (trilha_text_is(row[TIPO].text, item->tipo) || trilha_position_name_of(item->tipo).feed == TRILHA_FEED_KAFKA);
+static bool is_about(const trilha_sql_lease_retries_row *row, const trilha_consumer_state *item, bool is_subscription) {
+  if (item->holder == NULL || !trilha_text_is(row->colonia, item->colonia)) return false;
+  if (is_subscription) return trilha_text_is(row->grupo, item->grupo);
+  return trilha_text_is(row->holder, item->holder) &&
+         (trilha_text_is(row->tipo, item->tipo) || trilha_position_name_of(item->tipo).feed == TRILHA_FEED_KAFKA);
 }
 
 /* Any other state, such as that of a stopped partition, is more urgent. */
@@ -48,15 +42,15 @@ static bool is_consuming(const char *state) {
   return strcmp(state, "live") == 0 || strcmp(state, "catching-up") == 0 || strcmp(state, "behind") == 0;
 }
 
-static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status describe(void *user, const trilha_sql_lease_retries_row *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
     trilha_consumer_details *details = &list->details[i];
     if (!details->is_subscription && !is_consuming(list->items[i].state)) continue;
     if (!is_about(row, &list->items[i], details->is_subscription)) continue;
-    details->retry_sequence = row[SEQUENCE].number;
-    details->retry_failures = row[FAILURES].number;
-    details->retry_seconds = row[SECONDS].number;
+    details->retry_sequence = row->sequence_number;
+    details->retry_failures = row->failures;
+    details->retry_seconds = row->seconds;
     if (details->is_subscription)
       details->running_sequence = details->running_seconds = 0; /* they include the waits */
     else
@@ -68,9 +62,9 @@ static trilha_status describe(void *user, const trilha_cell *row, trilha_error *
 trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
                                     trilha_consumer_details *details, size_t count, trilha_error *err) {
   consumer_list list = {items, details, count};
-  const trilha_value value = trilha_value_text(colonia);
-  const trilha_statement_call call = {TRILHA_STATEMENT_lease_retries, &value, 1, describe, &list};
-  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+  const trilha_sql_lease_retries_params params = {.colonia = colonia};
+  const trilha_statement_call call = trilha_sql_lease_retries(&params, describe, &list);
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);
 }
 
 /* --- the consumer's state --------------------------------------------------------------------------------------- */

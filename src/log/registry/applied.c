@@ -22,13 +22,13 @@ static void digest_of(const trilha_type_version *versions, size_t count, char ou
   out[TRILHA_APPLIED_DIGEST_SIZE - 1] = ' ';
 }
 
-static trilha_value digest_value(const trilha_applied *applied) {
-  return trilha_value_text((trilha_text){applied->digest, sizeof applied->digest});
+static trilha_text digest_text(const trilha_applied *applied) {
+  return (trilha_text){applied->digest, sizeof applied->digest};
 }
 
-static trilha_status take_row(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_row(void *user, const trilha_sql_registry_applied_row *row, trilha_error *err) {
   trilha_applied *applied = user;
-  applied->unchanged = row[0].number != 0;
+  applied->unchanged = row->recorded;
   return TRILHA_OK;
 }
 
@@ -37,24 +37,21 @@ trilha_status trilha_applied_read(trilha_store *store, const trilha_type_version
   *ret_applied = (trilha_applied){0};
   if (store->op->statements == NULL) return TRILHA_OK;
   digest_of(versions, count, ret_applied->digest);
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_registry_applied,
-                                      .values = TRILHA_VALUES(digest_value(ret_applied)),
-                                      .value_count = 1,
-                                      .visit = take_row,
-                                      .user = ret_applied,
-                                      .deadline = &deadline};
-  return trilha_statement_run(store, &call, err);
+  const trilha_sql_registry_applied_params params = {.digest = digest_text(ret_applied)};
+  trilha_statement_call call = trilha_sql_registry_applied(&params, take_row, ret_applied);
+  call.deadline = &deadline;
+  return trilha_statement_run(store, call, err);
 }
 
 void trilha_applied_record(trilha_store *store, const trilha_applied *applied, int64_t revision) {
   if (store->op->statements == NULL) return;
   const trilha_deadline deadline = trilha_deadline_in_ms(RECORD_WAIT_MS);
-  const trilha_statement_call call = {
-      .statement = TRILHA_STATEMENT_registry_note_applied,
-      .values = TRILHA_VALUES(digest_value(applied), trilha_value_number(revision),
-                              trilha_value_number((int64_t)TRILHA_APPLIED_SETS_MAX * TRILHA_APPLIED_DIGEST_SIZE)),
-      .value_count = 3,
-      .deadline = &deadline};
+  const trilha_sql_registry_note_applied_params params = {
+      .digest = digest_text(applied),
+      .revision = revision,
+      .keep_chars = (int64_t)TRILHA_APPLIED_SETS_MAX * TRILHA_APPLIED_DIGEST_SIZE};
+  trilha_statement_call call = trilha_sql_registry_note_applied(&params);
+  call.deadline = &deadline;
   trilha_error ignored = {0};
-  (void)trilha_statement_run(store, &call, &ignored);
+  (void)trilha_statement_run(store, call, &ignored);
 }

@@ -37,8 +37,8 @@ static trilha_status check_event(void *user, const trilha_event *event, trilha_e
   return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-static trilha_status add_numbers(void *user, const trilha_cell *row, trilha_error *err) {
-  const int64_t numbers[] = {row[0].number, row[1].number};
+static trilha_status add_numbers(void *user, const trilha_sql_person_clear_letters_row *row, trilha_error *err) {
+  const int64_t numbers[] = {row->id, row->sequence_number};
   trilha_buffer_append(user, numbers, sizeof numbers);
   return trilha_buffer_check(user, err);
 }
@@ -46,9 +46,9 @@ static trilha_status add_numbers(void *user, const trilha_cell *row, trilha_erro
 /* Moves *after, a dead letter's id, on by one page; it stays when there is none. */
 static trilha_status remove_page(trilha_sealer *sealer, check *c, int64_t *after, trilha_error *err) {
   TRILHA_BUFFER_SCOPED numbers = {0};
-  const trilha_value page[] = {trilha_value_number(*after), trilha_value_number(LETTERS_PAGE)};
-  const trilha_statement_call list = {TRILHA_STATEMENT_person_clear_letters, page, 2, add_numbers, &numbers};
-  trilha_status status = trilha_statement_on_log(sealer->parts.log, &list, err);
+  const trilha_sql_person_clear_letters_params page = {.after_id = *after, .limit = LETTERS_PAGE};
+  const trilha_statement_call list = trilha_sql_person_clear_letters(&page, add_numbers, &numbers);
+  trilha_status status = trilha_statement_on_log(sealer->parts.log, list, err);
   trilha_buffer_clear(&c->erased);
   for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(int64_t, &numbers); i += 2) {
     const int64_t *dead_letter = &TRILHA_ITEMS(const int64_t, &numbers)[i];
@@ -57,14 +57,12 @@ static trilha_status remove_page(trilha_sealer *sealer, check *c, int64_t *after
     status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &one, check_event, c, &c->page, NULL, err);
   }
   if (status != TRILHA_OK || c->erased.size == 0) return status;
-  int64_t unused = 0;
   trilha_buffer_add_char(&c->erased, ']');
-  const trilha_value values[] = {trilha_value_text(trilha_buffer_text(&c->erased)),
-                                 trilha_value_text(TRILHA_TEXT(TRILHA_ERROR_TEXT_REMOVED))};
-  const trilha_statement_call removal = {TRILHA_STATEMENT_person_remove_texts, values, 2, trilha_cells_first_number,
-                                         &unused};
+  const trilha_sql_person_remove_texts_params params = {.event_ids = trilha_buffer_text(&c->erased),
+                                                        .replacement = TRILHA_TEXT(TRILHA_ERROR_TEXT_REMOVED)};
+  const trilha_statement_call removal = trilha_sql_person_remove_texts(&params);
   status = trilha_buffer_check(&c->erased, err);
-  return status == TRILHA_OK ? trilha_statement_on_log(sealer->parts.log, &removal, err) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(sealer->parts.log, removal, err) : status;
 }
 
 trilha_status trilha_sealer_remove_clear_texts(trilha_sealer *sealer, trilha_error *err) {

@@ -196,8 +196,7 @@ static trilha_status survey(erasing *e, trilha_erasure *result, trilha_error *er
 
 static trilha_status read_clock(trilha_store *store, int64_t *ret_ms, trilha_error *err) {
   TRILHA_BUFFER_SCOPED now = {0};
-  const trilha_status status =
-      trilha_seal_query_text(store, (trilha_statement_call){TRILHA_STATEMENT_erasure_clock}, &now, err);
+  const trilha_status status = trilha_statement_run(store, trilha_sql_erasure_clock_into(&now), err);
   *ret_ms = trilha_seal_time_ms(trilha_buffer_text(&now));
   return status;
 }

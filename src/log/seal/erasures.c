@@ -34,16 +34,14 @@ static size_t batch_end(const trilha_erasures *list, size_t first) {
   return size - first < TRILHA_ERASURE_BATCH ? size : first + TRILHA_ERASURE_BATCH;
 }
 
-/* Finishes a JSON array, and runs a call that takes it first. Does nothing for an empty buffer. */
-static trilha_status run_batch(trilha_store *store, trilha_statement_call call, trilha_buffer *array,
+/* Finishes a JSON array, and runs the call with it in its parameter *json. Does nothing for an empty buffer. */
+static trilha_status run_batch(trilha_store *store, trilha_statement_call call, trilha_buffer *array, trilha_text *json,
                                trilha_error *err) {
   if (array->size == 0) return trilha_buffer_check(array, err);
   trilha_buffer_add_char(array, ']');
-  trilha_value values[4] = {trilha_value_text(trilha_buffer_text(array))};
-  for (size_t i = 1; i < call.value_count; i++) values[i] = call.values[i];
-  call.values = values;
+  *json = trilha_buffer_text(array);
   const trilha_status status = trilha_buffer_check(array, err);
-  return status == TRILHA_OK ? trilha_statement_run(store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 static char separator(const trilha_buffer *array) {
@@ -145,13 +143,13 @@ static trilha_erasure_item *labelled(const trilha_erasures *list, trilha_text la
   return trilha_erasures_at(list, index);
 }
 
-static trilha_status note_tombstone(void *user, const trilha_cell *columns, trilha_error *err) {
-  labelled(user, columns[0].text)->tombstone_missing = false;
+static trilha_status note_tombstone(void *user, const trilha_sql_tombstones_present_row *row, trilha_error *err) {
+  labelled(user, row->label)->tombstone_missing = false;
   return TRILHA_OK;
 }
 
-static trilha_status note_kept_key(void *user, const trilha_cell *columns, trilha_error *err) {
-  labelled(user, columns[0].text)->key_kept = true;
+static trilha_status note_kept_key(void *user, const trilha_sql_resealed_keys_row *row, trilha_error *err) {
+  labelled(user, row->label)->key_kept = true;
   return TRILHA_OK;
 }
 
@@ -184,15 +182,15 @@ static trilha_status examine_batch(trilha_erasures *list, size_t first, trilha_b
     trilha_buffer_add_format(&keys, "%c[\"%zu\",\"%s\",\"%s\"]", separator(&keys), i, name.subject, name.id);
   }
   trilha_items_sort(&names, sizeof(trilha_key_name));
-  const trilha_statement_call tombstones = {TRILHA_STATEMENT_tombstones_present, .value_count = 1,
-                                            .visit = note_tombstone, .user = list};
-  const trilha_statement_call kept = {TRILHA_STATEMENT_resealed_keys, .value_count = 1, .visit = note_kept_key,
-                                      .user = list};
+  trilha_sql_tombstones_present_params of_log = {0};
+  trilha_sql_resealed_keys_params of_keys = {0};
+  const trilha_statement_call tombstones = trilha_sql_tombstones_present(&of_log, note_tombstone, list);
+  const trilha_statement_call kept = trilha_sql_resealed_keys(&of_keys, note_kept_key, list);
   trilha_status status = trilha_buffer_check(&names, err);
   if (status == TRILHA_OK)
     status = trilha_key_rows_of_all(list->keys, TRILHA_ITEMS(trilha_key_name, &names), end - first, &rows, err);
-  if (status == TRILHA_OK) status = run_batch(list->sealer->parts.log, tombstones, &ids, err);
-  if (status == TRILHA_OK) status = run_batch(list->keys, kept, &keys, err);
+  if (status == TRILHA_OK) status = run_batch(list->sealer->parts.log, tombstones, &ids, &of_log.events, err);
+  if (status == TRILHA_OK) status = run_batch(list->keys, kept, &keys, &of_keys.keys, err);
   for (size_t i = first; status == TRILHA_OK && i < end; i++)
     examine_key(list, trilha_erasures_at(list, i), &rows, other_keys);
   return status;
@@ -218,14 +216,14 @@ void trilha_erasures_keep_pending(trilha_erasures *list) {
 
 trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_error *err) {
   TRILHA_BUFFER_SCOPED appendable = {0};
-  const trilha_status status = trilha_seal_query_text(
-      list->sealer->parts.log, (trilha_statement_call){TRILHA_STATEMENT_log_appendable}, &appendable, err);
+  const trilha_status status =
+      trilha_statement_run(list->sealer->parts.log, trilha_sql_log_appendable_into(&appendable), err);
   if (status != TRILHA_OK) return status;
   if (appendable.size == 0)
     return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED", "this role may not append events");
-  const trilha_statement_call nothing = {TRILHA_STATEMENT_keys_rewrap,
-                                         .values = TRILHA_VALUES({.text = TRILHA_TEXT("[]")}), .value_count = 1};
-  return trilha_statement_run(list->keys, &nothing, err);
+  const trilha_sql_keys_rewrap_params params = {.batch = TRILHA_TEXT("[]")};
+  const trilha_statement_call nothing = trilha_sql_keys_rewrap(&params);
+  return trilha_statement_run(list->keys, nothing, err);
 }
 
 trilha_status trilha_erasures_destroy(const trilha_erasures *list, size_t first, bool keep, trilha_error *err) {
@@ -244,11 +242,10 @@ trilha_status trilha_erasures_destroy(const trilha_erasures *list, size_t first,
     }
     status = trilha_seal_random(random, sizeof random, err);
     trilha_hex(random, sizeof random, epoch);
-    const trilha_statement_call call = {
-        TRILHA_STATEMENT_keys_erase,
-        .values = TRILHA_VALUES({0}, {.text = trilha_text_of(epoch)}, {.text = trilha_text_of(keep ? "keep" : NULL)}),
-        .value_count = 3};
-    if (status == TRILHA_OK) status = run_batch(list->keys, call, &array, err);
+    trilha_sql_keys_erase_params params = {.epoch = trilha_text_of(epoch),
+                                           .keep = trilha_text_of(keep ? "keep" : NULL)};
+    const trilha_statement_call call = trilha_sql_keys_erase(&params);
+    if (status == TRILHA_OK) status = run_batch(list->keys, call, &array, &params.keys, err);
   }
   return status;
 }
@@ -281,11 +278,9 @@ trilha_status trilha_erasures_audit(const trilha_erasures *list, size_t first, c
       trilha_json_write_string(&array, row.metadata);
       trilha_buffer_add_char(&array, ']');
     }
-    const trilha_statement_call call = {
-        TRILHA_STATEMENT_erasures_audit,
-        .values = TRILHA_VALUES({0}, {.text = row.change_type}, {.text = row.action}, {.text = row.user}),
-        .value_count = 4};
-    if (status == TRILHA_OK) status = run_batch(list->sealer->parts.log, call, &array, err);
+    trilha_sql_erasures_audit_params params = {.change_type = row.change_type, .action = row.action, .user = row.user};
+    const trilha_statement_call call = trilha_sql_erasures_audit(&params);
+    if (status == TRILHA_OK) status = run_batch(list->sealer->parts.log, call, &array, &params.subjects, err);
   }
   return status;
 }

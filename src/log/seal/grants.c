@@ -50,13 +50,13 @@ bool trilha_sealer_requires_full(trilha_sealer *sealer, trilha_text colonia, tri
 
 /* --- grants ------------------------------------------------------------------------------------------------ */
 
-static trilha_status list(trilha_sealer *sealer, trilha_cells_visit visit, void *user, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_grants_list, .visit = visit, .user = user};
-  return trilha_statement_run(sealer->parts.log, &call, err);
+static trilha_status list(trilha_sealer *sealer, trilha_sql_grants_list_visit visit, void *user, trilha_error *err) {
+  const trilha_statement_call call = trilha_sql_grants_list(visit, user);
+  return trilha_statement_run(sealer->parts.log, call, err);
 }
 
-static trilha_status keep_pair(void *user, const trilha_cell *columns, trilha_error *err) {
-  add_pair(user, columns[0].text, columns[1].text);
+static trilha_status keep_pair(void *user, const trilha_sql_grants_list_row *row, trilha_error *err) {
+  add_pair(user, row->colonia, row->tipo);
   return trilha_buffer_check(user, err);
 }
 
@@ -112,13 +112,14 @@ trilha_status trilha_sealer_grant(trilha_sealer *sealer, const trilha_sealed_gra
       .user = grant->user,
       .pairs = pairs,
       .pair_count = sizeof pairs / sizeof pairs[0]};
-  const trilha_statement_call call = {revoke ? TRILHA_STATEMENT_grant_delete : TRILHA_STATEMENT_grant_put,
-                                      .values = TRILHA_VALUES({.text = grant->colonia}, {.text = grant->tipo},
-                                                              {.text = grant->user}, {.text = grant->reason}),
-                                      .value_count = revoke ? 2 : 4, .audit = &row};
+  const trilha_sql_grant_delete_params revoked = {.colonia = grant->colonia, .tipo = grant->tipo};
+  const trilha_sql_grant_put_params granted = {
+      .colonia = grant->colonia, .tipo = grant->tipo, .user = grant->user, .reason = grant->reason};
+  trilha_statement_call call = revoke ? trilha_sql_grant_delete(&revoked) : trilha_sql_grant_put(&granted);
+  call.audit = &row;
   trilha_status status = trilha_audit_row_build(&entry, &arena, &row, err);
   if (status == TRILHA_OK && revoke) status = check_granted(sealer, grant, err);
-  if (status == TRILHA_OK) status = trilha_statement_run(sealer->parts.log, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(sealer->parts.log, call, err);
   if (status == TRILHA_DENIED) trilha_error_while(err, "changing a grant, which needs the duty operator");
   pthread_mutex_lock(&sealer->mutex);
   sealer->grants_checked_ns = 0; /* this handle sees its own change at once */
@@ -131,14 +132,16 @@ typedef struct listing {
   trilha_buffer grants;
 } listing;
 
-static trilha_status keep_grant(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_grant(void *user, const trilha_sql_grants_list_row *row, trilha_error *err) {
   listing *l = user;
-  trilha_sealed_grant grant = {.size = sizeof grant};
-  trilha_text *const members[] = {&grant.colonia, &grant.tipo, &grant.user, &grant.reason, &grant.granted_at};
-  for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
-    *members[i] = (trilha_text){trilha_arena_copy(&l->arena, columns[i].text), columns[i].text.size};
-    if (members[i]->data == NULL) return trilha_error_no_memory(err);
-  }
+  trilha_sql_grants_list_row kept = *row;
+  if (!trilha_sql_grants_list_keep(&kept, &l->arena)) return trilha_error_no_memory(err);
+  const trilha_sealed_grant grant = {.size = sizeof grant,
+                                     .colonia = kept.colonia,
+                                     .tipo = kept.tipo,
+                                     .user = kept.granted_by,
+                                     .reason = kept.reason,
+                                     .granted_at = kept.granted_at};
   trilha_buffer_append(&l->grants, &grant, sizeof grant);
   return trilha_buffer_check(&l->grants, err);
 }

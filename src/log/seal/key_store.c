@@ -42,33 +42,25 @@ static bool copy_column(trilha_text column, char *out, size_t room) {
   return true;
 }
 
-static trilha_status keep_row(void *user, const trilha_cell *columns, trilha_error *err) {
+trilha_status trilha_key_rows_add(void *user, const trilha_sql_keys_of_subject_row *columns, trilha_error *err) {
   trilha_key_row row = {0};
-  if (!trilha_key_name_parse(columns[0].text, columns[1].text, &row.name) ||
-      !copy_column(columns[2].text, row.kid, sizeof row.kid) ||
-      !copy_column(columns[3].text, row.wrapped, sizeof row.wrapped) ||
-      !copy_column(columns[4].text, row.created_at, sizeof row.created_at) ||
-      !copy_column(columns[5].text, row.erased_at, sizeof row.erased_at))
+  if (!trilha_key_name_parse(columns->subject_id, columns->key_id, &row.name) ||
+      !copy_column(columns->kid, row.kid, sizeof row.kid) ||
+      !copy_column(columns->wrapped, row.wrapped, sizeof row.wrapped) ||
+      !copy_column(columns->created_at, row.created_at, sizeof row.created_at) ||
+      !copy_column(columns->erased_at, row.erased_at, sizeof row.erased_at))
     return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_DAMAGED", "a row of the subject keys is malformed");
   trilha_buffer_append(user, &row, sizeof row);
   return trilha_buffer_check(user, err);
 }
 
-trilha_status trilha_key_rows_query(trilha_store *store, trilha_statement_call call, trilha_buffer *rows,
-                                    trilha_error *err) {
-  trilha_buffer_clear(rows);
-  call.visit = keep_row;
-  call.user = rows;
-  return trilha_statement_run(store, &call, err);
-}
-
 trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
                                  trilha_error *err) {
   const trilha_key_name_text text = trilha_key_name_format(subject);
-  const trilha_statement_call call = {TRILHA_STATEMENT_keys_of_subject,
-                                      .values = TRILHA_VALUES({.text = trilha_text_of(text.subject)}),
-                                      .value_count = 1};
-  return trilha_key_rows_query(store, call, rows, err);
+  const trilha_sql_keys_of_subject_params params = {.subject_id = trilha_text_of(text.subject)};
+  const trilha_statement_call call = trilha_sql_keys_of_subject(&params, trilha_key_rows_add, rows);
+  trilha_buffer_clear(rows);
+  return trilha_statement_run(store, call, err);
 }
 
 trilha_status trilha_key_rows_of_all(trilha_store *store, const trilha_key_name *subjects, size_t count,
@@ -79,7 +71,7 @@ trilha_status trilha_key_rows_of_all(trilha_store *store, const trilha_key_name 
   for (size_t i = 0; i < count; i++)
     if (i == 0 || memcmp(subjects[i - 1].subject, subjects[i].subject, sizeof subjects->subject) != 0)
       trilha_buffer_add_format(&batch, "%c[\"%s\"]", i == 0 ? '[' : ',', trilha_key_name_format(&subjects[i]).subject);
-  const trilha_status status = trilha_key_batch_run(store, TRILHA_STATEMENT_keys_of_subjects, &batch, rows, err);
+  const trilha_status status = trilha_key_batch_run(store, trilha_sql_keys_of_subjects, &batch, rows, err);
   trilha_items_sort(rows, sizeof(trilha_key_row));
   return status;
 }
@@ -113,19 +105,6 @@ int64_t trilha_seal_time_ms(trilha_text timestamp) {
   return timestamp.size != 0 && trilha_timestamp_parse(timestamp, &us) ? us / 1000 : 0;
 }
 
-static trilha_status keep_text(void *user, const trilha_cell *columns, trilha_error *err) {
-  trilha_buffer_add_text(user, columns[0].text);
-  return trilha_buffer_check(user, err);
-}
-
-trilha_status trilha_seal_query_text(trilha_store *store, trilha_statement_call call, trilha_buffer *out,
-                                     trilha_error *err) {
-  trilha_buffer_clear(out);
-  call.visit = keep_text;
-  call.user = out;
-  return trilha_statement_run(store, &call, err);
-}
-
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name) {
   const trilha_key_row *all = TRILHA_ITEMS(const trilha_key_row, rows);
   for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, rows); i++)
@@ -156,13 +135,14 @@ trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrappi
   return status;
 }
 
-trilha_status trilha_key_batch_run(trilha_store *store, trilha_statement query, trilha_buffer *batch,
+trilha_status trilha_key_batch_run(trilha_store *store, trilha_key_batch_call call_of, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) {
   trilha_buffer_add_char(batch, ']');
-  const trilha_statement_call call = {query, .values = TRILHA_VALUES({.text = trilha_buffer_text(batch)}),
-                                      .value_count = 1};
+  const trilha_sql_keys_of_subjects_params params = {.batch = trilha_buffer_text(batch)};
+  const trilha_statement_call call = call_of(&params, trilha_key_rows_add, rows);
+  trilha_buffer_clear(rows);
   trilha_status status = trilha_buffer_check(batch, err);
-  return status == TRILHA_OK ? trilha_key_rows_query(store, call, rows, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err) {

@@ -27,12 +27,11 @@ typedef struct check {
   trilha_buffer tail;
 } check;
 
-static trilha_status keep_state(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_state(void *user, const trilha_sql_keys_state_row *row, trilha_error *err) {
   check *c = user;
-  if (columns[0].text.size != 0 && columns[0].text.size < sizeof c->epoch)
-    memcpy(c->epoch, columns[0].text.data, columns[0].text.size);
-  c->witness_lost = c->witness.created_at[0] != '\0' && columns[1].text.data == NULL;
-  c->applied = trilha_ledger_mark_parse(columns[2].text);
+  if (row->epoch.size != 0 && row->epoch.size < sizeof c->epoch) memcpy(c->epoch, row->epoch.data, row->epoch.size);
+  c->witness_lost = c->witness.created_at[0] != '\0' && row->key_id.data == NULL;
+  c->applied = trilha_ledger_mark_parse(row->ledger_keys);
   return TRILHA_OK;
 }
 
@@ -71,13 +70,12 @@ static trilha_status check_ledger(trilha_sealer *sealer, check *c, trilha_error 
 
 static trilha_status run_check(trilha_sealer *sealer, check *c, trilha_error *err) {
   const trilha_key_name_text name = trilha_key_name_format(&c->witness.name);
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_keys_state,
-      .values = TRILHA_VALUES({.text = trilha_text_of(name.subject)}, {.text = trilha_text_of(name.id)}),
-      .value_count = 2, .visit = keep_state, .user = c};
+  const trilha_sql_keys_state_params params = {.subject_id = trilha_text_of(name.subject),
+                                               .key_id = trilha_text_of(name.id)};
+  const trilha_statement_call call = trilha_sql_keys_state(&params, keep_state, c);
   trilha_store *store = NULL;
   trilha_status status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_statement_run(store, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(store, call, err);
   return status == TRILHA_OK && sealer->ledger != NULL ? check_ledger(sealer, c, err) : status;
 }
 
@@ -312,7 +310,7 @@ static trilha_status fetch_or_create(trilha_sealer *sealer, trilha_aead *aead, t
       status = trilha_key_batch_add_new(&batch, &wrapping, aead, &keys[i]->name, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.key.before_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_STATEMENT_keys_insert, &batch, &rows, err);
+  if (status == TRILHA_OK) status = trilha_key_batch_run(store, trilha_sql_keys_insert, &batch, &rows, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.key.after_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   trilha_items_sort(&rows, sizeof(trilha_key_row));

@@ -116,9 +116,9 @@ trilha_ledger_mark trilha_ledger_mark_parse(trilha_text text) {
 trilha_status trilha_ledger_mark_get(trilha_store *store, const char *name, trilha_ledger_mark *ret_mark,
                                      trilha_error *err) {
   TRILHA_BUFFER_SCOPED text = {0};
-  const trilha_statement_call call = {TRILHA_STATEMENT_state_get,
-                                      .values = TRILHA_VALUES({.text = trilha_text_of(name)}), .value_count = 1};
-  const trilha_status status = trilha_seal_query_text(store, call, &text, err);
+  const trilha_sql_state_get_params params = {.name = trilha_text_of(name)};
+  const trilha_statement_call call = trilha_sql_state_get_into(&params, &text);
+  const trilha_status status = trilha_statement_run(store, call, err);
   *ret_mark = trilha_ledger_mark_parse(trilha_buffer_text(&text));
   return status;
 }
@@ -127,10 +127,9 @@ trilha_status trilha_ledger_mark_put(trilha_store *store, const char *name, tril
                                      trilha_error *err) {
   char text[48];
   (void)snprintf(text, sizeof text, "%" PRId64 ":%" PRIx64, mark.position, mark.digest);
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_state_put,
-      .values = TRILHA_VALUES({.text = trilha_text_of(name)}, {.text = trilha_text_of(text)}), .value_count = 2};
-  return trilha_statement_run(store, &call, err);
+  const trilha_sql_state_put_params params = {.name = trilha_text_of(name), .value = trilha_text_of(text)};
+  const trilha_statement_call call = trilha_sql_state_put(&params);
+  return trilha_statement_run(store, call, err);
 }
 
 /* --- a ledger in a database -------------------------------------------------------------------------------- */
@@ -151,8 +150,7 @@ static trilha_status open_database(trilha_sealer *sealer, trilha_store **ret_sto
   TRILHA_BUFFER_SCOPED bound = {0}, rows = {0};
   trilha_status status = trilha_sealer_open_store(sealer, sealer->ledger, &sealer->ledger_store, ret_store, err);
   if (status == TRILHA_OK && atomic_load(&sealer->ledger_is_separate)) return TRILHA_OK;
-  if (status == TRILHA_OK)
-    status = trilha_seal_query_text(*ret_store, (trilha_statement_call){TRILHA_STATEMENT_key_store_bound}, &bound, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(*ret_store, trilha_sql_key_store_bound_into(&bound), err);
   if (status == TRILHA_OK) status = trilha_key_rows_of(*ret_store, &nobody, &rows, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "opening the database of the erasure ledger");
@@ -173,13 +171,13 @@ typedef struct page {
   int64_t next, count;
 } page;
 
-static trilha_status visit_row(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status visit_row(void *user, const trilha_sql_ledger_lines_row *row, trilha_error *err) {
   page *p = user;
   int64_t number = 0;
-  for (size_t i = 0; i < columns[0].text.size; i++) number = number * 10 + (columns[0].text.data[i] - '0');
+  for (size_t i = 0; i < row->line_number.size; i++) number = number * 10 + (row->line_number.data[i] - '0');
   p->next = number + 1;
   p->count++;
-  return p->visit(p->user, number, columns[1].text, true, err);
+  return p->visit(p->user, number, row->line, true, err);
 }
 
 static trilha_status read_database(trilha_sealer *sealer, page p, trilha_error *err) {
@@ -188,12 +186,11 @@ static trilha_status read_database(trilha_sealer *sealer, page p, trilha_error *
   for (p.count = LINES_A_PAGE; status == TRILHA_OK && p.count == LINES_A_PAGE;) {
     char first[24];
     (void)snprintf(first, sizeof first, "%" PRId64, p.next);
-    const trilha_statement_call call = {
-        TRILHA_STATEMENT_ledger_lines,
-        .values = TRILHA_VALUES({.text = trilha_text_of(first)}, {.text = TRILHA_TEXT(QUOTED(LINES_A_PAGE))}),
-        .value_count = 2, .visit = visit_row, .user = &p};
+    const trilha_sql_ledger_lines_params params = {.first = trilha_text_of(first),
+                                                   .limit = TRILHA_TEXT(QUOTED(LINES_A_PAGE))};
+    const trilha_statement_call call = trilha_sql_ledger_lines(&params, visit_row, &p);
     p.count = 0;
-    status = trilha_statement_run(store, &call, err);
+    status = trilha_statement_run(store, call, err);
   }
   return status;
 }
@@ -208,11 +205,11 @@ static trilha_status append_database(trilha_sealer *sealer, trilha_text lines, t
     lines = (trilha_text){end + 1, lines.size - size - 1};
   }
   trilha_buffer_add_char(&array, ']');
-  const trilha_statement_call call = {TRILHA_STATEMENT_ledger_append,
-                                      .values = TRILHA_VALUES({.text = trilha_buffer_text(&array)}), .value_count = 1};
+  const trilha_sql_ledger_append_params params = {.lines = trilha_buffer_text(&array)};
+  const trilha_statement_call call = trilha_sql_ledger_append(&params);
   trilha_status status = trilha_buffer_check(&array, err);
   if (status == TRILHA_OK) status = open_database(sealer, &store, err);
-  return status == TRILHA_OK ? trilha_statement_run(store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 /* --- reading and appending --------------------------------------------------------------------------------- */

@@ -158,7 +158,7 @@ trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, bool restored, 
   trilha_buffer_add_format(&batch, "[[\"%s\",\"%s\",\"%s\",\"%s\"]", name.subject, name.id, r.erasing.kid,
                            r.erasing.wrapped);
   status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_STATEMENT_keys_insert, &batch, &rows, err);
+  if (status == TRILHA_OK) status = trilha_key_batch_run(store, trilha_sql_keys_insert, &batch, &rows, err);
   return status == TRILHA_OK ? trilha_sealer_index_row(sealer, true, &r.header, err) : status;
 }
 
@@ -192,12 +192,12 @@ static trilha_status find_lacking(const trilha_erasures *ledger, trilha_erasures
   trilha_key_name_text after = {0};
   trilha_status status = TRILHA_OK;
   do {
-    const trilha_statement_call call = {
-        TRILHA_STATEMENT_keys_erased,
-        .values = TRILHA_VALUES({.text = trilha_text_of(after.subject)}, {.text = trilha_text_of(after.id)},
-                                {.text = TRILHA_TEXT(ERASED_PAGE)}),
-        .value_count = 3};
-    status = trilha_key_rows_query(ledger->keys, call, &rows, err);
+    const trilha_sql_keys_erased_params params = {.after_subject = trilha_text_of(after.subject),
+                                                  .after_key = trilha_text_of(after.id),
+                                                  .limit = TRILHA_TEXT(ERASED_PAGE)};
+    const trilha_statement_call call = trilha_sql_keys_erased(&params, trilha_key_rows_add, &rows);
+    trilha_buffer_clear(&rows);
+    status = trilha_statement_run(ledger->keys, call, err);
     for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++) {
       const trilha_key_row *row = &TRILHA_ITEMS(const trilha_key_row, &rows)[i];
       const trilha_ledger_entry entry = {.name = row->name,

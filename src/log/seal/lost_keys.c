@@ -81,14 +81,16 @@ static trilha_status search_range(trilha_sealer *sealer, int64_t first, int64_t 
   return status;
 }
 
-/* *ret_number is 0 without a row. */
-static trilha_status read_number(trilha_store *log, trilha_statement query, const char *parameter, int64_t *ret_number,
-                                 trilha_error *err) {
+/* 0 without a row. */
+static int64_t number_of(const trilha_buffer *text) {
+  return text->size == 0 ? 0 : strtoll(text->data, NULL, 10);
+}
+
+static trilha_status first_loss(trilha_store *log, int64_t *ret_sequence, trilha_error *err) {
   TRILHA_BUFFER_SCOPED text = {0};
-  const trilha_statement_call call = {query, .values = TRILHA_VALUES({.text = trilha_text_of(parameter)}),
-                                      .value_count = 1};
-  const trilha_status status = trilha_seal_query_text(log, call, &text, err);
-  *ret_number = text.size == 0 ? 0 : strtoll(text.data, NULL, 10);
+  const trilha_sql_state_get_params params = {.name = TRILHA_TEXT(FIRST_LOSS)};
+  const trilha_status status = trilha_statement_run(log, trilha_sql_state_get_into(&params, &text), err);
+  *ret_sequence = number_of(&text);
   return status;
 }
 
@@ -96,14 +98,18 @@ static trilha_status read_number(trilha_store *log, trilha_statement query, cons
 static trilha_status first_sealed(trilha_store *log, int64_t events, int64_t *ret_sequence, trilha_error *err) {
   char count[24];
   (void)snprintf(count, sizeof count, "%lld", (long long)events);
-  return read_number(log, TRILHA_STATEMENT_log_newest_sealed, count, ret_sequence, err);
+  TRILHA_BUFFER_SCOPED text = {0};
+  const trilha_sql_log_newest_sealed_params params = {.events = trilha_text_of(count)};
+  const trilha_status status = trilha_statement_run(log, trilha_sql_log_newest_sealed_into(&params, &text), err);
+  *ret_sequence = number_of(&text);
+  return status;
 }
 
 trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) {
   search earlier = {0}, newest = {0};
   int64_t recent = 0, loss = 0;
   trilha_status status = first_sealed(sealer->parts.log, EVENTS_A_RANGE, &recent, err);
-  if (status == TRILHA_OK) status = read_number(sealer->parts.log, TRILHA_STATEMENT_state_get, FIRST_LOSS, &loss, err);
+  if (status == TRILHA_OK) status = first_loss(sealer->parts.log, &loss, err);
   const int64_t until = recent != 0 && recent < loss + EVENTS_A_RANGE ? recent : loss + EVENTS_A_RANGE;
   if (status == TRILHA_OK && loss != 0 && loss < until) status = search_range(sealer, loss, until - 1, &earlier, err);
   if (status == TRILHA_OK && recent != 0) status = search_range(sealer, recent, 0, &newest, err);
@@ -124,8 +130,7 @@ trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) 
   status = first_sealed(log, INT64_MAX, &first, err);
   if (status == TRILHA_OK && first != 0) status = search_range(sealer, first, 0, &all, err);
   (void)snprintf(loss, sizeof loss, "%lld", (long long)all.first_sequence);
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_state_put,
-      .values = TRILHA_VALUES({.text = TRILHA_TEXT(FIRST_LOSS)}, {.text = trilha_text_of(loss)}), .value_count = 2};
-  return status == TRILHA_OK ? trilha_statement_run(log, &call, err) : status;
+  const trilha_sql_state_put_params params = {.name = TRILHA_TEXT(FIRST_LOSS), .value = trilha_text_of(loss)};
+  const trilha_statement_call call = trilha_sql_state_put(&params);
+  return status == TRILHA_OK ? trilha_statement_run(log, call, err) : status;
 }

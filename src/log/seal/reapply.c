@@ -77,9 +77,7 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
   if (status == TRILHA_OK) status = trilha_erasures_examine(&list, NULL, err);
   trilha_erasures_keep_pending(&list);
   state->ledger_pending = (int64_t)trilha_erasures_size(&list);
-  if (status == TRILHA_OK)
-    status =
-        trilha_seal_query_text(list.keys, (trilha_statement_call){TRILHA_STATEMENT_resealed_keys_count}, &kept, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(list.keys, trilha_sql_resealed_keys_count_into(&kept), err);
   if (kept.size != 0) state->erased_keys_kept = strtoll(kept.data, NULL, 10);
   return status;
 }
@@ -98,18 +96,18 @@ static trilha_status require_present(const trilha_erasures *list, trilha_error *
                           name);
 }
 
-static trilha_status count_erased(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status count_erased(void *user, const trilha_sql_keys_count_row *row, trilha_error *err) {
   int64_t *erased = user;
-  for (size_t i = 0; columns[0].text.data == NULL && i < columns[1].text.size; i++)
-    *erased = *erased * 10 + (columns[1].text.data[i] - '0');
+  for (size_t i = 0; row->kid.data == NULL && i < row->count.size; i++)
+    *erased = *erased * 10 + (row->count.data[i] - '0');
   return TRILHA_OK;
 }
 
 /* Once the ledger is applied, the key store has all its keys. More than those show that it is an old copy. */
 static trilha_status require_complete(trilha_erasures *list, trilha_error *err) {
   int64_t erased = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_keys_count, .visit = count_erased, .user = &erased};
-  trilha_status status = trilha_statement_run(list->keys, &call, err);
+  const trilha_statement_call call = trilha_sql_keys_count(count_erased, &erased);
+  trilha_status status = trilha_statement_run(list->keys, call, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(list, (trilha_ledger_mark){0}, err);
   if (status != TRILHA_OK || erased <= (int64_t)trilha_erasures_size(list)) return status;
   return trilha_error_set(
@@ -195,11 +193,11 @@ static trilha_status checked_restore(trilha_store *log, bool put, bool *ret_chec
   TRILHA_BUFFER_SCOPED recorded = {0};
   trilha_restore_state state = {0};
   trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, err);
-  const trilha_statement_call call = {
-      put ? TRILHA_STATEMENT_state_put : TRILHA_STATEMENT_state_get,
-      .values = TRILHA_VALUES({.text = TRILHA_TEXT(CHECKED_RESTORE)}, {.text = trilha_text_of(state.started_at)}),
-      .value_count = put ? 2 : 1};
-  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &recorded, err);
+  const trilha_sql_state_get_params wanted = {.name = TRILHA_TEXT(CHECKED_RESTORE)};
+  const trilha_sql_state_put_params checked = {.name = wanted.name, .value = trilha_text_of(state.started_at)};
+  const trilha_statement_call call =
+      put ? trilha_sql_state_put(&checked) : trilha_sql_state_get_into(&wanted, &recorded);
+  if (status == TRILHA_OK) status = trilha_statement_run(log, call, err);
   *ret_checked = recorded.size != 0 && strcmp(recorded.data, state.started_at) == 0;
   return status;
 }

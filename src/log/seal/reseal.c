@@ -58,26 +58,25 @@ static void found_done(found *f) {
 }
 #define FOUND_SCOPED __attribute__((cleanup(found_done))) found
 
-static trilha_status keep_found(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status keep_found(void *user, const trilha_sql_resealed_get_row *row, trilha_error *err) {
   found *f = user;
   f->any = true;
-  f->is_key = columns[0].text.size == 0;
-  (void)snprintf(f->under_key, sizeof f->under_key, "%.*s", (int)columns[1].text.size, columns[1].text.data);
-  trilha_buffer_add_text(&f->ciphertext, columns[2].text);
+  f->is_key = row->event_id.size == 0;
+  (void)snprintf(f->under_key, sizeof f->under_key, "%.*s", (int)row->under_key.size, row->under_key.data);
+  trilha_buffer_add_text(&f->ciphertext, row->ciphertext);
   return trilha_buffer_check(&f->ciphertext, err);
 }
 
 static trilha_status find(trilha_sealer *sealer, const trilha_event *event, const trilha_section *section, found *f,
                           trilha_error *err) {
   const trilha_key_name_text name = trilha_key_name_format(&section->key);
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_resealed_get,
-      .values = TRILHA_VALUES({.text = trilha_text_of(name.subject)}, {.text = trilha_text_of(name.id)},
-                              {.text = trilha_text_of(event->event_id)}),
-      .value_count = 3, .visit = keep_found, .user = f};
+  const trilha_sql_resealed_get_params params = {.subject_id = trilha_text_of(name.subject),
+                                                 .key_id = trilha_text_of(name.id),
+                                                 .event_id = trilha_text_of(event->event_id)};
+  const trilha_statement_call call = trilha_sql_resealed_get(&params, keep_found, f);
   trilha_store *store = NULL;
   const trilha_status status = trilha_sealer_key_store(sealer, &store, err);
-  return status == TRILHA_OK ? trilha_statement_run(store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 /* A section that does not decrypt was sealed after the erasure was known, under a secret that nobody kept. */
@@ -170,13 +169,13 @@ static trilha_status store_copy(resealing *r, const trilha_event *event, const t
   if (status != TRILHA_OK) return status;
   memcpy(text.data, PREFIX, PREFIX_SIZE);
   text.size = PREFIX_SIZE + trilha_base64url((const unsigned char *)bytes.data, size, text.data + PREFIX_SIZE);
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_resealed_put,
-      .values = TRILHA_VALUES({.text = trilha_text_of(name.subject)}, {.text = trilha_text_of(name.id)},
-                              {.text = trilha_text_of(event->event_id)}, {.text = trilha_text_of(under.id)},
-                              {.text = trilha_buffer_text(&text)}),
-      .value_count = 5};
-  return trilha_statement_run(r->list->keys, &call, err);
+  const trilha_sql_resealed_put_params params = {.subject_id = trilha_text_of(name.subject),
+                                                 .key_id = trilha_text_of(name.id),
+                                                 .event_id = trilha_text_of(event->event_id),
+                                                 .under_key = trilha_text_of(under.id),
+                                                 .ciphertext = trilha_buffer_text(&text)};
+  const trilha_statement_call call = trilha_sql_resealed_put(&params);
+  return trilha_statement_run(r->list->keys, call, err);
 }
 
 static trilha_status reseal_section(resealing *r, const trilha_envelope_cursor *cursor, const trilha_event *event,
@@ -213,9 +212,9 @@ trilha_status trilha_events_since(trilha_sealer *sealer, int64_t since_ms, trilh
   TRILHA_BUFFER_SCOPED sequence = {0};
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(since_ms * 1000, since);
-  const trilha_statement_call call = {TRILHA_STATEMENT_log_sequence_at,
-                                      .values = TRILHA_VALUES({.text = trilha_text_of(since)}), .value_count = 1};
-  const trilha_status status = trilha_seal_query_text(sealer->parts.log, call, &sequence, err);
+  const trilha_sql_log_sequence_at_params params = {.time = trilha_text_of(since)};
+  const trilha_statement_call call = trilha_sql_log_sequence_at_into(&params, &sequence);
+  const trilha_status status = trilha_statement_run(sealer->parts.log, call, err);
   if (status != TRILHA_OK) return status;
   const trilha_stream_options options = {.after = sequence.size == 0 ? 0 : strtoll(sequence.data, NULL, 10)};
   return trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, handler, user, page, NULL, err);
@@ -241,15 +240,14 @@ trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) {
   trilha_store *store = NULL;
   if (sealer->key_database == NULL || sealer->ledger != NULL) return TRILHA_OK;
   trilha_status status = name_log(sealer->parts.log, log, err);
-  const trilha_statement_call get = {TRILHA_STATEMENT_state_get, .values = TRILHA_VALUES({.text = trilha_text_of(log)}),
-                                     .value_count = 1};
-  const trilha_statement_call add = {
-      TRILHA_STATEMENT_state_add,
-      .values = TRILHA_VALUES({.text = trilha_text_of(log)}, {.text = TRILHA_TEXT("publishes without the ledger")}),
-      .value_count = 2};
+  const trilha_sql_state_get_params get_params = {.name = trilha_text_of(log)};
+  const trilha_statement_call get = trilha_sql_state_get_into(&get_params, &entry);
+  const trilha_sql_state_add_params add_params = {.name = trilha_text_of(log),
+                                                  .value = TRILHA_TEXT("publishes without the ledger")};
+  const trilha_statement_call add = trilha_sql_state_add(&add_params);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_seal_query_text(store, get, &entry, err);
-  return status == TRILHA_OK && entry.size == 0 ? trilha_statement_run(store, &add, err) : status;
+  if (status == TRILHA_OK) status = trilha_statement_run(store, get, err);
+  return status == TRILHA_OK && entry.size == 0 ? trilha_statement_run(store, add, err) : status;
 }
 
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) {
@@ -270,8 +268,7 @@ trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *
   trilha_status status = trilha_buffer_check(&keys, err);
   if (status == TRILHA_OK) status = reseal_since(list, since_ms, err);
   if (status == TRILHA_OK) status = name_log(list->sealer->parts.log, log, err);
-  const trilha_statement_call drop = {
-      TRILHA_STATEMENT_resealed_keys_drop,
-      .values = TRILHA_VALUES({.text = trilha_buffer_text(&keys)}, {.text = trilha_text_of(log)}), .value_count = 2};
-  return status == TRILHA_OK ? trilha_statement_run(list->keys, &drop, err) : status;
+  const trilha_sql_resealed_keys_drop_params params = {.keys = trilha_buffer_text(&keys), .log = trilha_text_of(log)};
+  const trilha_statement_call drop = trilha_sql_resealed_keys_drop(&params);
+  return status == TRILHA_OK ? trilha_statement_run(list->keys, drop, err) : status;
 }

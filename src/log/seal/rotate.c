@@ -20,16 +20,16 @@ static void count_by_root(const census *c, trilha_text kid, int64_t count) {
     c->state->old_root += count;
 }
 
-static trilha_status count_row(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status count_row(void *user, const trilha_sql_keys_count_row *row, trilha_error *err) {
   const census *c = user;
   int64_t count = 0;
-  for (size_t i = 0; i < columns[1].text.size; i++) count = count * 10 + (columns[1].text.data[i] - '0');
-  *(columns[0].text.data == NULL ? &c->state->erased : &c->state->live) += count;
-  if (columns[0].text.data != NULL) count_by_root(c, columns[0].text, count);
+  for (size_t i = 0; i < row->count.size; i++) count = count * 10 + (row->count.data[i] - '0');
+  *(row->kid.data == NULL ? &c->state->erased : &c->state->live) += count;
+  if (row->kid.data != NULL) count_by_root(c, row->kid, count);
   return TRILHA_OK;
 }
 
-static trilha_status note_logged(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status note_logged(void *user, const trilha_sql_keys_logged_row *row, trilha_error *err) {
   ((trilha_subject_keys_state *)user)->keys_logged = true;
   return TRILHA_OK;
 }
@@ -47,8 +47,8 @@ static trilha_status try_root(census *c, const trilha_key_row *index, trilha_err
 static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index, trilha_subject_keys_state *state,
                                 trilha_error *err) {
   census c = {.keyring = sealer->parts.keyring, .state = state};
-  const trilha_statement_call call = {TRILHA_STATEMENT_keys_count, .visit = count_row, .user = &c};
-  const trilha_statement_call logged = {TRILHA_STATEMENT_keys_logged, .visit = note_logged, .user = state};
+  const trilha_statement_call call = trilha_sql_keys_count(count_row, &c);
+  const trilha_statement_call logged = trilha_sql_keys_logged(note_logged, state);
   trilha_store *store = NULL;
   trilha_status status = trilha_sealer_index_row(sealer, false, ret_index, err);
   if (status != TRILHA_OK || ret_index->wrapped[0] == '\0') return status;
@@ -57,8 +57,8 @@ static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index
   status = try_root(&c, ret_index, err);
   count_by_root(&c, trilha_text_of(ret_index->kid), 1);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_statement_run(store, &logged, err);
-  return status == TRILHA_OK ? trilha_statement_run(store, &call, err) : status;
+  if (status == TRILHA_OK) status = trilha_statement_run(store, logged, err);
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_state *ret_state, trilha_error *err) {
@@ -114,14 +114,18 @@ static trilha_status rotate_row(rotation *r, const trilha_key_row *row, trilha_b
 
 /* One transaction. */
 static trilha_status rotate_rows(rotation *r, const trilha_key_row *rows, size_t count, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED batch = {0}, none = {0};
+  TRILHA_BUFFER_SCOPED batch = {0};
   trilha_rotation counts = *r->result;
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = rotate_row(r, &rows[i], &batch, &counts, err);
   if (status != TRILHA_OK || batch.size == 0) return status;
   if (TRILHA_FAULT("seal.rotate.before_store"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  if (!r->options->dry_run) status = trilha_key_batch_run(r->store, TRILHA_STATEMENT_keys_rewrap, &batch, &none, err);
+  trilha_buffer_add_char(&batch, ']');
+  const trilha_sql_keys_rewrap_params params = {.batch = trilha_buffer_text(&batch)};
+  status = trilha_buffer_check(&batch, err);
+  if (status == TRILHA_OK && !r->options->dry_run)
+    status = trilha_statement_run(r->store, trilha_sql_keys_rewrap(&params), err);
   if (status == TRILHA_OK) *r->result = counts;
   return status;
 }
@@ -130,12 +134,12 @@ static trilha_status rotate_subjects(rotation *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED rows = {0};
   trilha_key_name_text after = trilha_key_name_format(&(trilha_key_name){0});
   for (;;) {
-    const trilha_statement_call stale = {
-        TRILHA_STATEMENT_keys_stale,
-        .values = TRILHA_VALUES({.text = trilha_text_of(r->every_key ? "" : r->wrapping.kid)},
-                                {.text = trilha_text_of(after.subject)}, {.text = TRILHA_TEXT(ROTATE_BATCH)}),
-        .value_count = 3};
-    trilha_status status = trilha_key_rows_query(r->store, stale, &rows, err);
+    const trilha_sql_keys_stale_params params = {.kid = trilha_text_of(r->every_key ? "" : r->wrapping.kid),
+                                                 .after_subject = trilha_text_of(after.subject),
+                                                 .limit = TRILHA_TEXT(ROTATE_BATCH)};
+    const trilha_statement_call stale = trilha_sql_keys_stale(&params, trilha_key_rows_add, &rows);
+    trilha_buffer_clear(&rows);
+    trilha_status status = trilha_statement_run(r->store, stale, err);
     const size_t count = TRILHA_ITEM_COUNT(trilha_key_row, &rows);
     if (status != TRILHA_OK || count == 0) return status;
     after = trilha_key_name_format(&TRILHA_ITEMS(const trilha_key_row, &rows)[count - 1].name);
@@ -173,9 +177,9 @@ static trilha_status expire_caches(const rotation *r, trilha_error *err) {
   const trilha_status status = trilha_seal_random(random, sizeof random, err);
   if (status != TRILHA_OK) return status;
   trilha_hex(random, sizeof random, epoch);
-  const trilha_statement_call call = {TRILHA_STATEMENT_keys_expire_caches,
-                                      .values = TRILHA_VALUES({.text = trilha_text_of(epoch)}), .value_count = 1};
-  return trilha_statement_run(r->store, &call, err);
+  const trilha_sql_keys_expire_caches_params params = {.epoch = trilha_text_of(epoch)};
+  const trilha_statement_call call = trilha_sql_keys_expire_caches(&params);
+  return trilha_statement_run(r->store, call, err);
 }
 
 /* The key of subject ids comes first, because new keys are wrapped like it. Running processes follow within the bound,

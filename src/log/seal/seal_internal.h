@@ -87,9 +87,8 @@ static inline bool trilha_key_name_equal(const trilha_key_name *a, const trilha_
 /* key_store.c: rows of the key store, and wrapping. */
 trilha_key_name_text trilha_key_name_format(const trilha_key_name *name);
 bool trilha_key_name_parse(trilha_text subject, trilha_text id, trilha_key_name *ret_name);
-/* Runs a call whose result is key rows, and replaces the content of `rows` with them. */
-trilha_status trilha_key_rows_query(trilha_store *store, trilha_statement_call call, trilha_buffer *rows,
-                                    trilha_error *err) TRILHA_MUST_USE;
+/* A visitor that appends a trilha_key_row to the buffer `user`. */
+trilha_status trilha_key_rows_add(void *user, const trilha_sql_keys_of_subject_row *columns, trilha_error *err);
 trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
                                  trilha_error *err) TRILHA_MUST_USE;
 /* The rows of several subjects, ordered by name. `subjects` must be sorted. */
@@ -103,9 +102,6 @@ const void *trilha_items_of_subject(const trilha_buffer *items, size_t item_size
 void trilha_items_sort(trilha_buffer *items, size_t item_size);
 /* Milliseconds since 1970; 0 for what is not a timestamp. */
 int64_t trilha_seal_time_ms(trilha_text timestamp);
-/* Runs a call, and replaces the content of `out` with the first column of its row, if it has one. */
-trilha_status trilha_seal_query_text(trilha_store *store, trilha_statement_call call, trilha_buffer *out,
-                                     trilha_error *err) TRILHA_MUST_USE;
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name);
 /* Wraps a key and adds it to an unfinished JSON array, which starts as an empty buffer. */
 trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
@@ -113,9 +109,10 @@ trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *
 /* The same for a new random key of a subject. */
 trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
-/* Finishes the array and runs TRILHA_STATEMENT_keys_of_subjects, TRILHA_STATEMENT_keys_insert or
- * TRILHA_STATEMENT_keys_rewrap on it. */
-trilha_status trilha_key_batch_run(trilha_store *store, trilha_statement query, trilha_buffer *batch,
+typedef trilha_statement_call (*trilha_key_batch_call)(const trilha_sql_keys_of_subjects_params *params,
+                                                       trilha_sql_keys_of_subject_visit visit, void *user);
+/* Finishes the array, runs keys_of_subjects or keys_insert on it, and replaces the content of `rows`. */
+trilha_status trilha_key_batch_run(trilha_store *store, trilha_key_batch_call call_of, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
 
 /* wrapping.c. Fails only without memory; ret_key->state has the result. */

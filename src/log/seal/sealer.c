@@ -120,8 +120,8 @@ trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, t
 
 static trilha_status count_detachments(trilha_store *store, int64_t *ret_times, trilha_error *err) {
   int64_t times = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_log_detached, NULL, 0, trilha_cells_first_number, &times};
-  const trilha_status status = trilha_statement_on_log(store, &call, err);
+  const trilha_statement_call call = trilha_sql_log_detached_into(&times);
+  const trilha_status status = trilha_statement_on_log(store, call, err);
   *ret_times = times;
   return status;
 }
@@ -134,10 +134,10 @@ trilha_status trilha_sealer_copy_depth(trilha_sealer *sealer, int64_t *ret_depth
 
 /* Reads which key store the log uses; with an id, a log that has none gets that one. */
 static trilha_status read_binding(trilha_store *log, const char *id, trilha_buffer *bound, trilha_error *err) {
-  const trilha_statement_call call = {id == NULL ? TRILHA_STATEMENT_key_store_bound : TRILHA_STATEMENT_key_store_bind,
-                                      .values = TRILHA_VALUES({.text = trilha_text_of(id)}),
-                                      .value_count = id == NULL ? 0 : 1};
-  return trilha_seal_query_text(log, call, bound, err);
+  const trilha_sql_key_store_bind_params params = {.id = trilha_text_of(id)};
+  trilha_buffer_clear(bound);
+  return trilha_statement_run(
+      log, id == NULL ? trilha_sql_key_store_bound_into(bound) : trilha_sql_key_store_bind_into(&params, bound), err);
 }
 
 typedef struct detachments {
@@ -156,10 +156,9 @@ static trilha_status note_copied_keys(trilha_store *log, trilha_store *keys, tri
   const trilha_status status = count_both(log, keys, &times, err);
   if (status != TRILHA_OK || times.keys <= times.log) return status;
   (void)snprintf(lead, sizeof lead, "%lld", (long long)(times.keys - times.log));
-  const trilha_statement_call call = {
-      TRILHA_STATEMENT_state_add,
-      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}, {.text = trilha_text_of(lead)}), .value_count = 2};
-  return trilha_statement_run(log, &call, err);
+  const trilha_sql_state_add_params params = {.name = TRILHA_TEXT(COPIED_KEYS), .value = trilha_text_of(lead)};
+  const trilha_statement_call call = trilha_sql_state_add(&params);
+  return trilha_statement_run(log, call, err);
 }
 
 /* Each copy of the log needs a copy of the key database, so the two are detached equally often. A copy would otherwise
@@ -167,13 +166,13 @@ static trilha_status note_copied_keys(trilha_store *log, trilha_store *keys, tri
  * its erasures would leave the real keys. */
 static trilha_status require_own_keys(trilha_store *log, trilha_store *keys, trilha_error *err) {
   TRILHA_BUFFER_SCOPED bound = {0}, lead = {0};
-  const trilha_statement_call call = {TRILHA_STATEMENT_state_get,
-                                      .values = TRILHA_VALUES({.text = TRILHA_TEXT(COPIED_KEYS)}), .value_count = 1};
+  const trilha_sql_state_get_params params = {.name = TRILHA_TEXT(COPIED_KEYS)};
+  const trilha_statement_call call = trilha_sql_state_get_into(&params, &lead);
   detachments times = {0};
   trilha_status status = count_both(log, keys, &times, err);
   if (status != TRILHA_OK || times.log + times.keys == 0) return status;
   status = read_binding(log, NULL, &bound, err); /* first, because it is written last */
-  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &lead, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(log, call, err);
   if (status != TRILHA_OK) return status;
   const int64_t expected = times.log + (lead.size == 0 ? 0 : strtoll(lead.data, NULL, 10));
   if (times.log == 0 && bound.size != 0 && times.keys > expected)
@@ -215,7 +214,7 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
     trilha_wrapping wrapping;
     status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
     if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
-    if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_STATEMENT_keys_insert, &batch, &rows, err);
+    if (status == TRILHA_OK) status = trilha_key_batch_run(store, trilha_sql_keys_insert, &batch, &rows, err);
     if (status == TRILHA_OK && rows.size != 0) trilha_ledger_start(sealer, TRILHA_ITEMS(trilha_key_row, &rows));
   }
   if (status != TRILHA_OK) return status;

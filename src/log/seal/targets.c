@@ -62,9 +62,9 @@ trilha_status trilha_targets_tenant(trilha_sealer *sealer, const trilha_targets 
   return status;
 }
 
-static trilha_status add_erased(void *user, const trilha_cell *row, trilha_error *err) {
-  trilha_target target = {.covers_us = covers_us(row[1].text)};
-  if (trilha_subject_id_parse(row[0].text, target.id)) trilha_buffer_append(user, &target, sizeof target);
+static trilha_status add_erased(void *user, const trilha_sql_person_erasures_row *row, trilha_error *err) {
+  trilha_target target = {.covers_us = covers_us(row->erased_at)};
+  if (trilha_subject_id_parse(row->subject_id, target.id)) trilha_buffer_append(user, &target, sizeof target);
   return trilha_buffer_check(user, err);
 }
 
@@ -77,9 +77,9 @@ trilha_status trilha_targets_erased(trilha_sealer *sealer, trilha_targets *targe
     before = items->size;
     if (before != 0)
       trilha_hex(((trilha_target *)(void *)(items->data + before))[-1].id, TRILHA_SUBJECT_ID_BYTES, after);
-    const trilha_value values[] = {trilha_value_text(trilha_text_of(after)), trilha_value_number(ERASURES_PAGE)};
-    const trilha_statement_call call = {TRILHA_STATEMENT_person_erasures, values, 2, add_erased, items};
-    status = trilha_statement_on_log(keys, &call, err);
+    const trilha_sql_person_erasures_params params = {.after_subject = trilha_text_of(after), .limit = ERASURES_PAGE};
+    const trilha_statement_call call = trilha_sql_person_erasures(&params, add_erased, items);
+    status = trilha_statement_on_log(keys, call, err);
   }
   /* The database's collation need not be the order of the bytes. */
   if (items->size != 0) qsort(items->data, TRILHA_ITEM_COUNT(trilha_target, items), sizeof(trilha_target), compare);

@@ -96,16 +96,16 @@ trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text ki
   return wrapping;
 }
 
-static trilha_status note_current(void *user, const trilha_cell *columns, trilha_error *err) {
+static trilha_status note_current(void *user, const trilha_sql_keys_begin_current_row *row, trilha_error *err) {
   ((trilha_wrapping *)user)->format = TRILHA_KEY_FORMAT_2;
   return TRILHA_OK;
 }
 
 trilha_status trilha_wrapping_first(const trilha_keyring *keyring, trilha_store *store, trilha_wrapping *ret_wrapping,
                                     trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_keys_begin_current, .visit = note_current, .user = ret_wrapping};
+  const trilha_statement_call call = trilha_sql_keys_begin_current(note_current, ret_wrapping);
   *ret_wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring), TRILHA_KEY_FORMAT_1);
-  return trilha_statement_run(store, &call, err);
+  return trilha_statement_run(store, call, err);
 }
 
 static trilha_status read_wrapping(trilha_sealer *sealer, trilha_wrapping *ret_wrapping, trilha_error *err) {

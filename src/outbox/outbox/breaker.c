@@ -7,37 +7,31 @@
 #include "outbox/outbox.h"
 #include "store/operator.h"
 
-enum { DESTINATION, ONLY_TENANT, PROBE_AT, RETRY_AT, OUTAGE_COLUMNS };
-
 typedef struct breaker_visitor {
   trilha_outbox_breaker_visit visit;
   void *user;
   trilha_arena arena;
-  trilha_text outages[TRILHA_OUTBOX_DESTINATIONS_MAX][OUTAGE_COLUMNS];
+  trilha_sql_outages_row outages[TRILHA_OUTBOX_DESTINATIONS_MAX];
   size_t outage_count;
 } breaker_visitor;
 
-static trilha_status keep_outage(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_outage(void *user, const trilha_sql_outages_row *row, trilha_error *err) {
   breaker_visitor *v = user;
   if (v->outage_count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
-  trilha_text *kept = v->outages[v->outage_count++];
-  for (size_t i = 0; i < OUTAGE_COLUMNS; i++) {
-    if (row[i].is_null) continue;
-    kept[i] = trilha_text_of(trilha_arena_copy(&v->arena, row[i].text));
-    if (kept[i].data == NULL) return trilha_error_no_memory(err);
-  }
-  return TRILHA_OK;
+  trilha_sql_outages_row *kept = &v->outages[v->outage_count++];
+  *kept = *row;
+  return trilha_sql_outages_keep(kept, &v->arena) ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
 /* Unless the whole destination is held, the times of its probes are on its tenants' breakers. */
 static void add_tenants(const breaker_visitor *v, trilha_outbox_breaker *breaker) {
   for (size_t i = 0; i < v->outage_count; i++) {
-    const trilha_text *outage = v->outages[i];
-    if (!trilha_text_equal(outage[DESTINATION], breaker->destination)) continue;
-    breaker->only_tenant = outage[ONLY_TENANT];
+    const trilha_sql_outages_row *outage = &v->outages[i];
+    if (!trilha_text_equal(outage->destination, breaker->destination)) continue;
+    breaker->only_tenant = outage->only_tenant;
     if (breaker->only_tenant.data != NULL) return;
-    breaker->probe_at = outage[PROBE_AT];
-    breaker->retry_at = outage[RETRY_AT];
+    breaker->probe_at = outage->probe_at;
+    breaker->retry_at = outage->retry_at;
   }
 }
 
@@ -69,9 +63,9 @@ trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_outbox_breake
                                      trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   breaker_visitor visitor = {visit, user};
-  const trilha_statement_call call = {TRILHA_STATEMENT_outages, NULL, 0, keep_outage, &visitor};
+  const trilha_statement_call call = trilha_sql_outages(keep_outage, &visitor);
   trilha_error own = {0};
-  trilha_status status = trilha_statement_on_outbox(outbox->store, &call, &own);
+  trilha_status status = trilha_statement_on_outbox(outbox->store, call, &own);
   /* An outbox that is not upgraded has no breakers of tenants. */
   if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0)
     status = outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
@@ -85,13 +79,12 @@ trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destinat
                                      trilha_text reason, bool *ret_asked, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   if (reason.size == 0) reason = TRILHA_TEXT("no reason given");
-  const trilha_value values[] = {trilha_value_text(destination), trilha_value_text(user), trilha_value_text(reason)};
+  const trilha_sql_destination_probe_params params = {.destination = destination, .user = user, .reason = reason};
   int64_t asked = -1;
-  const trilha_statement_call call = {TRILHA_STATEMENT_destination_probe, values, sizeof values / sizeof values[0],
-                                      trilha_cells_first_number, &asked};
+  const trilha_statement_call call = trilha_sql_destination_probe_into(&params, &asked);
   trilha_status status = trilha_outbox_check_destination(destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
-  if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, &call, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, call, error);
   if (status != TRILHA_OK) return status;
   if (asked < 0)
     return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",

@@ -14,19 +14,13 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-static trilha_status run(trilha_outbox *outbox, trilha_statement statement, const trilha_value *values, size_t count,
-                         trilha_cells_visit visit, void *user, trilha_error *err) {
-  const trilha_statement_call call = {statement, values, count, visit, user};
-  return trilha_statement_on_outbox(outbox->store, &call, err);
-}
-
-static trilha_status message_value(trilha_text message_id, char room[TRILHA_UUID_TEXT_SIZE], trilha_value *ret_value,
+static trilha_status message_value(trilha_text message_id, char room[TRILHA_UUID_TEXT_SIZE], trilha_text *ret_id,
                                    trilha_error *err) {
   unsigned char id[16];
   trilha_status status = trilha_outbox_read_id(message_id, id, err);
   if (status != TRILHA_OK) return status;
   trilha_uuid_format(id, room);
-  *ret_value = trilha_value_text(trilha_text_of(room));
+  *ret_id = trilha_text_of(room);
   return TRILHA_OK;
 }
 
@@ -43,22 +37,23 @@ typedef struct attempt_visitor {
   bool found;
 } attempt_visitor;
 
-static trilha_status visit_attempt(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_attempt(void *user, const trilha_sql_attempts_row *row, trilha_error *err) {
   attempt_visitor *v = user;
-  const trilha_outbox_attempt attempt = {sizeof attempt, row[0].text, row[1].number, row[2].text,
-                                         row[3].text,    row[4].text, row[5].text};
+  const trilha_outbox_attempt attempt = {sizeof attempt, row->destination, row->attempt,   row->at,
+                                         row->worker,    row->error_code,  row->error_text};
   v->found = true;
-  return row[1].is_null ? TRILHA_OK : v->visit(v->user, &attempt);
+  return !row->has_attempt ? TRILHA_OK : v->visit(v->user, &attempt);
 }
 
 trilha_status trilha_outbox_attempts(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_attempt_visit visit,
                                      void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   char id[TRILHA_UUID_TEXT_SIZE];
-  trilha_value value;
+  trilha_sql_attempts_params params = {0};
   attempt_visitor visitor = {visit, user, false};
-  trilha_status status = message_value(message_id, id, &value, error);
-  if (status == TRILHA_OK) status = run(outbox, TRILHA_STATEMENT_attempts, &value, 1, visit_attempt, &visitor, error);
+  trilha_status status = message_value(message_id, id, &params.message_id, error);
+  if (status == TRILHA_OK)
+    status = trilha_statement_on_outbox(outbox->store, trilha_sql_attempts(&params, visit_attempt, &visitor), error);
   if (status != TRILHA_OK || visitor.found) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
 }
@@ -70,20 +65,20 @@ typedef struct group_visitor {
   void *user;
 } group_visitor;
 
-static trilha_status visit_group(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_group(void *user, const trilha_sql_blocked_row *row, trilha_error *err) {
   const group_visitor *v = user;
-  const trilha_outbox_blocked_group group = {sizeof group,  row[0].text, row[1].text, row[2].text,
-                                             row[3].number, row[4].text, row[5].text, row[6].number,
-                                             row[7].text,   row[8].text, row[9].text, row[10].text};
+  const trilha_outbox_blocked_group group = {sizeof group,   row->destination,  row->state,         row->code,
+                                             row->lanes,     row->since,        row->error_text,    row->tenants,
+                                             row->tenant_id, row->message_type, row->failing_since, row->next_at};
   return v->visit(v->user, &group);
 }
 
 trilha_status trilha_outbox_blocked(trilha_outbox *outbox, trilha_text tenant_id, trilha_outbox_blocked_visit visit,
                                     void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_number(TRILHA_BROWSE_ROWS_MAX)};
+  const trilha_sql_blocked_params params = {.tenant_id = tenant_id, .limit = TRILHA_BROWSE_ROWS_MAX};
   group_visitor visitor = {visit, user};
-  return run(outbox, TRILHA_STATEMENT_blocked, values, COUNT(values), visit_group, &visitor, error);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_blocked(&params, visit_group, &visitor), error);
 }
 
 typedef struct tenant_visitor {
@@ -91,19 +86,19 @@ typedef struct tenant_visitor {
   void *user;
 } tenant_visitor;
 
-static trilha_status visit_tenant(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_tenant(void *user, const trilha_sql_tenants_row *row, trilha_error *err) {
   const tenant_visitor *v = user;
-  const trilha_outbox_tenant tenant = {sizeof tenant, row[0].text,   row[1].text,   row[2].number,     row[3].number,
-                                       row[4].number, row[5].number, row[6].number, row[7].number != 0};
+  const trilha_outbox_tenant tenant = {sizeof tenant, row->tenant_id, row->destination, row->lanes, row->dead,
+                                       row->leased,   row->backlog,   row->failing,     row->paused};
   return v->visit(v->user, &tenant);
 }
 
 trilha_status trilha_outbox_tenants(trilha_outbox *outbox, trilha_text tenant_id, int64_t limit,
                                     trilha_outbox_tenant_visit visit, void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_number(trilha_page_rows(limit))};
+  const trilha_sql_tenants_params params = {.tenant_id = tenant_id, .limit = trilha_page_rows(limit)};
   tenant_visitor visitor = {visit, user};
-  return run(outbox, TRILHA_STATEMENT_tenants, values, COUNT(values), visit_tenant, &visitor, error);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_tenants(&params, visit_tenant, &visitor), error);
 }
 
 typedef struct state_visitor {
@@ -111,27 +106,28 @@ typedef struct state_visitor {
   void *user;
 } state_visitor;
 
-static trilha_status visit_state(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_state(void *user, const trilha_sql_tenant_states_row *row, trilha_error *err) {
   const state_visitor *v = user;
-  const trilha_outbox_tenant_state state = {sizeof state,  row[0].text,  row[1].text,  row[2].text,  row[3].number,
-                                            row[4].number, row[5].text,  row[6].text,  row[7].text,  row[8].text,
-                                            row[9].text,   row[10].text, row[11].text, row[12].text, row[13].text};
+  const trilha_outbox_tenant_state state = {sizeof state,   row->tenant_id,  row->destination,   row->breaker,
+                                            row->lanes,     row->failures,   row->failing_since, row->probe_at,
+                                            row->retry_at,  row->error_code, row->error_text,    row->message_type,
+                                            row->paused_at, row->paused_by,  row->pause_reason};
   return v->visit(v->user, &state);
 }
 
 trilha_status trilha_outbox_tenant_states(trilha_outbox *outbox, trilha_text tenant_id, int64_t limit,
                                           trilha_outbox_tenant_state_visit visit, void *user, trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
-  const trilha_value values[] = {trilha_value_text(tenant_id), trilha_value_number(trilha_page_rows(limit))};
+  const trilha_sql_tenant_states_params params = {.tenant_id = tenant_id, .limit = trilha_page_rows(limit)};
   state_visitor visitor = {visit, user};
-  return run(outbox, TRILHA_STATEMENT_tenant_states, values, COUNT(values), visit_state, &visitor, error);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_tenant_states(&params, visit_state, &visitor), error);
 }
 
 /* *ret_id stays as it is if there is no such aggregate. */
 static trilha_status find_aggregate(trilha_outbox *outbox, trilha_text tenant, trilha_text type, trilha_text key,
                                     int64_t *ret_id, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(tenant), trilha_value_text(type), trilha_value_text(key)};
-  return run(outbox, TRILHA_STATEMENT_aggregate_id, values, COUNT(values), trilha_cells_first_number, ret_id, err);
+  const trilha_sql_aggregate_id_params params = {.tenant_id = tenant, .aggregate_type = type, .aggregate_key = key};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_aggregate_id_into(&params, ret_id), err);
 }
 
 typedef struct aggregate_visitor {
@@ -139,9 +135,10 @@ typedef struct aggregate_visitor {
   void *user;
 } aggregate_visitor;
 
-static trilha_status visit_aggregate(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_aggregate(void *user, const trilha_sql_aggregates_of_key_row *row, trilha_error *err) {
   const aggregate_visitor *v = user;
-  const trilha_outbox_aggregate aggregate = {sizeof aggregate, row[0].text, row[1].text, row[2].text, row[3].number};
+  const trilha_outbox_aggregate aggregate = {sizeof aggregate, row->tenant_id, row->aggregate_type, row->aggregate_key,
+                                             row->last_sequence};
   return v->visit(v->user, &aggregate);
 }
 
@@ -150,10 +147,11 @@ trilha_status trilha_outbox_aggregates(trilha_outbox *outbox, trilha_text tenant
                                        trilha_error *error) {
   if (outbox == NULL || visit == NULL || aggregate_key.data == NULL)
     return trilha_outbox_missing(error, "the outbox, the aggregate key and the visitor");
-  const trilha_value values[] = {trilha_value_text(aggregate_key), trilha_value_text(tenant_id),
-                                 trilha_value_number(trilha_page_rows(limit))};
+  const trilha_sql_aggregates_of_key_params params = {
+      .aggregate_key = aggregate_key, .tenant_id = tenant_id, .limit = trilha_page_rows(limit)};
   aggregate_visitor visitor = {visit, user};
-  return run(outbox, TRILHA_STATEMENT_aggregates_of_key, values, COUNT(values), visit_aggregate, &visitor, error);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_aggregates_of_key(&params, visit_aggregate, &visitor),
+                                    error);
 }
 
 enum { PLACES = 64 }; /* a lane's place is its aggregate's id times this, plus its destination's number */
@@ -187,24 +185,7 @@ trilha_status trilha_outbox_lanes_of(trilha_outbox *outbox, trilha_text tenant_i
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
 
-enum {
-  LOWEST,
-  HIGHEST,
-  LIMIT,
-  TENANT,
-  TYPE,
-  KEY,
-  MESSAGE_TYPE,
-  CORRELATION,
-  DESTINATION,
-  STATUS,
-  FROM,
-  TO,
-  IDS,
-  AGGREGATE,
-  AFTER,
-  VALUES
-};
+typedef trilha_sql_messages_of_aggregate_params message_query;
 
 /* A cursor by id is the first id that was not visited; a cursor of an aggregate is the last sequence that was. */
 typedef struct message_page {
@@ -230,21 +211,29 @@ static size_t split_deliveries(trilha_text text, trilha_outbox_message_status ou
   return count;
 }
 
-static trilha_status visit_message(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_message(void *user, const trilha_sql_messages_of_aggregate_row *row, trilha_error *err) {
   message_page *page = user;
-  if (trilha_text_is(row[0].text, page->next)) return TRILHA_OK; /* the boundary belongs to the next page */
+  if (trilha_text_is(row->message_id, page->next)) return TRILHA_OK; /* the boundary belongs to the next page */
   if (page->rows++ == page->limit) {
     if (page->of_aggregate)
       snprintf(page->next, sizeof page->next, "%lld", (long long)page->last_sequence);
     else
-      snprintf(page->next, sizeof page->next, "%s", row[0].text.data);
+      snprintf(page->next, sizeof page->next, "%s", row->message_id.data);
     return TRILHA_OK;
   }
   trilha_outbox_message_status deliveries[TRILHA_OUTBOX_DESTINATIONS_MAX];
-  const size_t count = split_deliveries(row[8].text, deliveries);
-  const trilha_outbox_message_summary message = {sizeof message, row[0].text,   row[1].text, row[2].text,
-                                                 row[3].text,    row[4].number, row[5].text, row[6].text,
-                                                 row[7].text,    deliveries,    count};
+  const size_t count = split_deliveries(row->deliveries, deliveries);
+  const trilha_outbox_message_summary message = {sizeof message,
+                                                 row->message_id,
+                                                 row->tenant_id,
+                                                 row->aggregate_type,
+                                                 row->aggregate_key,
+                                                 row->aggregate_sequence,
+                                                 row->message_type,
+                                                 row->correlation_id,
+                                                 row->created_at,
+                                                 deliveries,
+                                                 count};
   page->last_sequence = message.aggregate_sequence;
   return page->visit(page->user, &message);
 }
@@ -260,9 +249,9 @@ static bool complete_id(trilha_text prefix, const char *filler, char out[TRILHA_
   return true;
 }
 
-static trilha_status keep_boundary(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_boundary(void *user, const trilha_sql_messages_boundary_row *row, trilha_error *err) {
   message_page *page = user;
-  if (!row[0].is_null) snprintf(page->next, sizeof page->next, "%s", row[0].text.data);
+  if (row->message_id.data != NULL) snprintf(page->next, sizeof page->next, "%s", row->message_id.data);
   return TRILHA_OK;
 }
 
@@ -271,47 +260,51 @@ typedef struct id_list {
   int64_t count;
 } id_list;
 
-static trilha_status add_id(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status add_id(void *user, const trilha_sql_messages_in_state_row *row, trilha_error *err) {
   id_list *list = user;
-  trilha_buffer_add_format(list->json, "%s\"%s\"", list->count++ == 0 ? "" : ",", row[0].text.data);
+  trilha_buffer_add_format(list->json, "%s\"%s\"", list->count++ == 0 ? "" : ",", row->message_id.data);
   return TRILHA_OK;
 }
 
-/* Messages that are not delivered are usually few among many, and the lanes lead to them. Sets values[IDS] to text in
+/* Messages that are not delivered are usually few among many, and the lanes lead to them. Sets query->ids to text in
  * `json`, unless they are so many that a scan finds them as well. */
-static trilha_status list_candidates(trilha_outbox *outbox, trilha_value values[VALUES], trilha_buffer *json,
+static trilha_status list_candidates(trilha_outbox *outbox, message_query *query, trilha_buffer *json,
                                      trilha_error *err) {
-  if (values[STATUS].text.data == NULL || trilha_text_is(values[STATUS].text, "Dispatched")) return TRILHA_OK;
-  const trilha_value wanted[] = {values[STATUS], trilha_value_number(TRILHA_OUTBOX_SCAN_MAX)};
+  if (query->status.data == NULL || trilha_text_is(query->status, "Dispatched")) return TRILHA_OK;
+  const trilha_sql_messages_in_state_params wanted = {.status = query->status, .limit = TRILHA_OUTBOX_SCAN_MAX};
   id_list list = {json, 0};
   trilha_buffer_add_char(json, '[');
-  trilha_status status = run(outbox, TRILHA_STATEMENT_messages_in_state, wanted, COUNT(wanted), add_id, &list, err);
+  trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_messages_in_state(&wanted, add_id, &list), err);
   trilha_buffer_add_char(json, ']');
   if (status == TRILHA_OK) status = trilha_buffer_check(json, err);
-  if (status == TRILHA_OK && list.count < TRILHA_OUTBOX_SCAN_MAX) values[IDS].text = trilha_buffer_text(json);
+  if (status == TRILHA_OK && list.count < TRILHA_OUTBOX_SCAN_MAX) query->ids = trilha_buffer_text(json);
   return status;
 }
 
 /* Scans one window of the ids from `highest` down to `lowest`, within those of the page. */
-static trilha_status scan_window(trilha_outbox *outbox, const char *lowest, const char *highest,
-                                 trilha_value values[VALUES], message_page *page, trilha_error *err) {
+static trilha_status scan_window(trilha_outbox *outbox, const char *lowest, const char *highest, message_query *query,
+                                 message_page *page, trilha_error *err) {
   char boundary[TRILHA_OUTBOX_CURSOR_SIZE];
-  values[LOWEST].text = trilha_text_of(strcmp(lowest, page->lowest) > 0 ? lowest : page->lowest);
-  values[HIGHEST].text = trilha_text_of(strcmp(highest, page->highest) < 0 ? highest : page->highest);
-  values[LIMIT].number = page->limit + 1 - page->rows;
-  if (values[IDS].text.data != NULL)
-    return run(outbox, TRILHA_STATEMENT_messages_listed, values, AGGREGATE, visit_message, page, err);
-  bool filtered = false;
-  for (size_t i = TENANT; i <= TO; i++)
-    filtered = filtered || values[i].text.data != NULL || values[i].kind == TRILHA_VALUE_NUMBER;
-  const trilha_value range[] = {values[LOWEST], values[HIGHEST], trilha_value_number(TRILHA_OUTBOX_SCAN_MAX)};
-  trilha_status status =
-      filtered ? run(outbox, TRILHA_STATEMENT_messages_boundary, range, COUNT(range), keep_boundary, page, err)
-               : TRILHA_OK;
+  query->lowest = trilha_text_of(strcmp(lowest, page->lowest) > 0 ? lowest : page->lowest);
+  query->highest = trilha_text_of(strcmp(highest, page->highest) < 0 ? highest : page->highest);
+  query->limit = page->limit + 1 - page->rows;
+  if (query->ids.data != NULL)
+    return trilha_statement_on_outbox(outbox->store, trilha_sql_messages_listed(query, visit_message, page), err);
+  const trilha_text filters[] = {query->tenant_id,    query->aggregate_type, query->aggregate_key,
+                                 query->message_type, query->correlation_id, query->destination,
+                                 query->status};
+  bool filtered = query->has_from_us || query->has_to_us;
+  for (size_t i = 0; i < COUNT(filters); i++) filtered |= filters[i].data != NULL;
+  const trilha_sql_messages_boundary_params range = {
+      .lowest = query->lowest, .highest = query->highest, .offset = TRILHA_OUTBOX_SCAN_MAX};
+  trilha_status status = filtered ? trilha_statement_on_outbox(
+                                        outbox->store, trilha_sql_messages_boundary(&range, keep_boundary, page), err)
+                                  : TRILHA_OK;
   if (status != TRILHA_OK) return status;
   memcpy(boundary, page->next, sizeof boundary);
-  if (boundary[0] != '\0') values[LOWEST].text = trilha_text_of(boundary);
-  return run(outbox, TRILHA_STATEMENT_messages_by_id, values, IDS, visit_message, page, err);
+  if (boundary[0] != '\0') query->lowest = trilha_text_of(boundary);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_messages_by_id(query, visit_message, page), err);
 }
 
 /* Generated ids begin with their time in milliseconds. A search that ends at a fixed time therefore starts at the ids
@@ -329,36 +322,30 @@ static bool split_at_end(trilha_text to, char below[TRILHA_UUID_TEXT_SIZE], char
 }
 
 static trilha_status search_by_id(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
-                                  trilha_value values[VALUES], message_page *page, trilha_error *err) {
+                                  message_query *query, message_page *page, trilha_error *err) {
   char from[TRILHA_UUID_TEXT_SIZE], below[TRILHA_UUID_TEXT_SIZE], above[TRILHA_UUID_TEXT_SIZE];
   const trilha_text after = filter->after;
   TRILHA_BUFFER_SCOPED ids = {0};
   if (after.data != NULL && (after.size != sizeof from - 1 || !complete_id(after, page->highest, from)))
     return bad_cursor(err);
-  trilha_status status = list_candidates(outbox, values, &ids, err);
+  trilha_status status = list_candidates(outbox, query, &ids, err);
   if (status != TRILHA_OK) return status;
   const char *start = after.data != NULL ? from : page->highest;
-  if (!split_at_end(filter->to, below, above)) return scan_window(outbox, page->lowest, start, values, page, err);
-  if (after.data != NULL && strcmp(from, below) > 0) return scan_window(outbox, above, from, values, page, err);
-  status = scan_window(outbox, page->lowest, after.data != NULL ? from : below, values, page, err);
+  if (!split_at_end(filter->to, below, above)) return scan_window(outbox, page->lowest, start, query, page, err);
+  if (after.data != NULL && strcmp(from, below) > 0) return scan_window(outbox, above, from, query, page, err);
+  status = scan_window(outbox, page->lowest, after.data != NULL ? from : below, query, page, err);
   if (status != TRILHA_OK || page->next[0] != '\0') return status;
-  return scan_window(outbox, above, page->highest, values, page, err);
+  return scan_window(outbox, above, page->highest, query, page, err);
 }
 
 static trilha_status search_aggregate(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
-                                      trilha_value values[VALUES], message_page *page, trilha_error *err) {
+                                      message_query *query, message_page *page, trilha_error *err) {
   const trilha_text after = filter->after;
-  values[AGGREGATE] = values[AFTER] = trilha_value_number(0);
-  if (after.data != NULL && !trilha_inbox_place_number(after, &values[AFTER].number)) return bad_cursor(err);
+  if (after.data != NULL && !trilha_inbox_place_number(after, &query->after_sequence)) return bad_cursor(err);
   trilha_status status =
-      find_aggregate(outbox, values[TENANT].text, values[TYPE].text, values[KEY].text, &values[AGGREGATE].number, err);
+      find_aggregate(outbox, query->tenant_id, query->aggregate_type, query->aggregate_key, &query->aggregate_id, err);
   if (status != TRILHA_OK) return status;
-  return run(outbox, TRILHA_STATEMENT_messages_of_aggregate, values, VALUES, visit_message, page, err);
-}
-
-static trilha_status time_value(trilha_text text, bool is_start, trilha_value *ret_value, trilha_error *err) {
-  if (text.data != NULL) *ret_value = trilha_value_number(0);
-  return trilha_moment_bound(text, is_start, 1, &ret_value->number, err);
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_messages_of_aggregate(query, visit_message, page), err);
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *err) {
@@ -387,21 +374,23 @@ trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_
     return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID",
                             "id_prefix must be the start of a UUID, with its hyphens");
   char correlation[TRILHA_UUID_TEXT_SIZE];
-  trilha_value values[VALUES] = {[LOWEST] = trilha_value_text(trilha_text_of(page.lowest)),
-                                 [HIGHEST] = trilha_value_text(trilha_text_of(page.highest)),
-                                 [LIMIT] = trilha_value_number(page.limit + 1),
-                                 [TENANT] = trilha_value_text(f.tenant_id),
-                                 [TYPE] = trilha_value_text(f.aggregate_type),
-                                 [KEY] = trilha_value_text(f.aggregate_key),
-                                 [MESSAGE_TYPE] = trilha_value_text(f.message_type),
-                                 [DESTINATION] = trilha_value_text(f.destination),
-                                 [STATUS] = trilha_value_text(f.status)};
-  status = trilha_value_uuid(f.correlation_id, "correlation_id", correlation, &values[CORRELATION], error);
+  message_query query = {.lowest = trilha_text_of(page.lowest),
+                         .highest = trilha_text_of(page.highest),
+                         .limit = page.limit + 1,
+                         .tenant_id = f.tenant_id,
+                         .aggregate_type = f.aggregate_type,
+                         .aggregate_key = f.aggregate_key,
+                         .message_type = f.message_type,
+                         .destination = f.destination,
+                         .status = f.status,
+                         .has_from_us = f.from.data != NULL,
+                         .has_to_us = f.to.data != NULL};
+  status = trilha_uuid_filter(f.correlation_id, "correlation_id", correlation, &query.correlation_id, error);
   if (status == TRILHA_OK) status = check_status(f.status, error);
-  if (status == TRILHA_OK) status = time_value(f.from, true, &values[FROM], error);
-  if (status == TRILHA_OK) status = time_value(f.to, false, &values[TO], error);
+  if (status == TRILHA_OK) status = trilha_moment_bound(f.from, true, 1, &query.from_us, error);
+  if (status == TRILHA_OK) status = trilha_moment_bound(f.to, false, 1, &query.to_us, error);
   if (status == TRILHA_OK)
-    status = (page.of_aggregate ? search_aggregate : search_by_id)(outbox, &f, values, &page, error);
+    status = (page.of_aggregate ? search_aggregate : search_by_id)(outbox, &f, &query, &page, error);
   if (status == TRILHA_OK) memcpy(ret_next, page.next, sizeof page.next);
   return status;
 }
@@ -415,20 +404,20 @@ typedef struct trail_page {
   int64_t rows, limit, below[2];
 } trail_page;
 
-static trilha_status visit_entry(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_entry(void *user, const trilha_sql_trail_row *row, trilha_error *err) {
   trail_page *page = user;
   if (page->rows++ == page->limit) return TRILHA_OK;
-  page->below[row[0].number != 0] = row[1].number;
+  page->below[row->is_maintenance] = row->id;
   const trilha_outbox_trail_entry entry = {.size = sizeof entry,
-                                           .at = row[2].text,
-                                           .action = row[3].text,
-                                           .user = row[4].text,
-                                           .reason = row[5].text,
-                                           .message_id = row[6].text,
-                                           .destination = row[7].text,
-                                           .reconciliation = row[8].text,
-                                           .subject = row[9].text,
-                                           .rows = row[10].is_null ? -1 : row[10].number};
+                                           .at = row->at,
+                                           .action = row->action,
+                                           .user = row->user,
+                                           .reason = row->reason,
+                                           .message_id = row->message_id,
+                                           .destination = row->destination,
+                                           .reconciliation = row->reconciliation,
+                                           .subject = row->subject,
+                                           .rows = !row->has_rows ? -1 : row->rows};
   return page->visit(page->user, &entry);
 }
 
@@ -450,12 +439,16 @@ trilha_status trilha_outbox_trail(trilha_outbox *outbox, trilha_text message_id,
   if (after.data != NULL && !read_trail_cursor(after, page.below)) return bad_cursor(error);
   char id[TRILHA_UUID_TEXT_SIZE];
   const bool of_message = message_id.data != NULL;
-  trilha_value values[] = {trilha_value_number(page.below[0]), trilha_value_number(page.below[1]),
-                           trilha_value_number(page.limit + 1), trilha_value_text(message_id)};
-  trilha_status status = of_message ? message_value(message_id, id, &values[3], error) : TRILHA_OK;
+  trilha_sql_trail_params params = {.below_operation = page.below[0],
+                                    .below_maintenance = page.below[1],
+                                    .limit = page.limit + 1,
+                                    .message_id = message_id};
+  trilha_status status = of_message ? message_value(message_id, id, &params.message_id, error) : TRILHA_OK;
   if (status == TRILHA_OK)
-    status = run(outbox, of_message ? TRILHA_STATEMENT_trail_of_message : TRILHA_STATEMENT_trail, values, COUNT(values),
-                 visit_entry, &page, error);
+    status = trilha_statement_on_outbox(outbox->store,
+                                        of_message ? trilha_sql_trail_of_message(&params, visit_entry, &page)
+                                                   : trilha_sql_trail(&params, visit_entry, &page),
+                                        error);
   if (status != TRILHA_OK) return status;
   ret_next[0] = '\0';
   if (page.rows > page.limit)

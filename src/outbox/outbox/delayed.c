@@ -12,10 +12,6 @@
 #include "store/operator.h"
 
 #define DELAY_MS_MAX (TRILHA_DELAY_DAYS_MAX * INT64_C(86400000))
-#define RUN(outbox, name, values, visit, user, err) \
-  trilha_statement_on_outbox(                       \
-      (outbox)->store,                              \
-      &(trilha_statement_call){TRILHA_STATEMENT_##name, values, sizeof(values) / sizeof(values)[0], visit, user}, err)
 
 enum { NAME_MAX_CHARACTERS = 255 };
 
@@ -54,23 +50,25 @@ trilha_status trilha_outbox_check_delay_key(trilha_text tenant_id, trilha_text k
 
 /* --- counting ----------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_counts(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_counts(void *user, const trilha_sql_delayed_count_row *row, trilha_error *err) {
   trilha_delayed_counts *counts = user;
   *counts = (trilha_delayed_counts){.size = sizeof *counts,
-                                    .waiting = row[0].number,
-                                    .overdue = row[1].number,
-                                    .id_taken = row[2].number,
-                                    .late_us = row[4].number};
-  if (!row[3].is_null) (void)snprintf(counts->next_due_at, sizeof counts->next_due_at, "%s", row[3].text.data);
+                                    .waiting = row->waiting,
+                                    .overdue = row->overdue,
+                                    .id_taken = row->id_taken,
+                                    .late_us = row->late_us};
+  if (row->next_due_at.data != NULL)
+    (void)snprintf(counts->next_due_at, sizeof counts->next_due_at, "%s", row->next_due_at.data);
   return TRILHA_OK;
 }
 
 trilha_status trilha_outbox_delayed_count(trilha_outbox *outbox, trilha_delayed_counts *ret_counts,
                                           trilha_error *error) {
   if (outbox == NULL || ret_counts == NULL) return trilha_outbox_missing(error, "the outbox and the output pointer");
-  const trilha_value values[] = {trilha_value_number(TRILHA_DELAYED_OVERDUE_MS)};
+  const trilha_sql_delayed_count_params params = {.overdue_ms = TRILHA_DELAYED_OVERDUE_MS};
   trilha_delayed_counts own = {0};
-  const trilha_status status = RUN(outbox, delayed_count, values, keep_counts, &own, error);
+  const trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_count(&params, keep_counts, &own), error);
   return status == TRILHA_OK ? trilha_sized_write(ret_counts, &own, sizeof own, "trilha_delayed_counts", error)
                              : status;
 }
@@ -117,35 +115,36 @@ static bool read_cursor(trilha_text cursor, listing *l) {
   return true;
 }
 
-static trilha_status visit_row(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_row(void *user, const trilha_sql_delayed_list_row *row, trilha_error *err) {
   listing *l = user;
-  const trilha_delayed_message message = {sizeof message, row[0].text,         row[1].text,  row[2].text, row[3].text,
-                                          row[4].text,    row[5].text,         row[6].text,  row[7].text, row[8].text,
-                                          row[9].text,    row[10].number != 0, l->taken != 0};
+  const trilha_delayed_message message = {sizeof message,      row->message_id,    row->tenant_id,    row->key,
+                                          row->aggregate_type, row->aggregate_key, row->message_type, row->version,
+                                          row->correlation_id, row->due_at,        row->written_at,   row->overdue,
+                                          l->taken != 0};
   l->rows++;
-  l->due_us = row[11].number;
-  l->tie = row[12].number;
-  (void)snprintf(l->id, sizeof l->id, "%s", row[0].text.data);
+  l->due_us = row->cursor_us;
+  l->tie = row->cursor_tie;
+  (void)snprintf(l->id, sizeof l->id, "%s", row->message_id.data);
   return l->visit(l->user, &message);
 }
 
-static trilha_status list_from(trilha_outbox *outbox, const trilha_delayed_filter *f, trilha_value message, listing *l,
+static trilha_status list_from(trilha_outbox *outbox, const trilha_delayed_filter *f, trilha_text message, listing *l,
                                trilha_error *err) {
   char after[TRILHA_UUID_TEXT_SIZE]; /* the visitor changes l->id while the statement runs */
   memcpy(after, l->id, sizeof after);
-  const trilha_value values[] = {trilha_value_number(l->taken),
-                                 trilha_value_number(l->due_us),
-                                 trilha_value_number(l->tie),
-                                 trilha_value_text(trilha_text_of(after)),
-                                 trilha_value_number(trilha_page_rows(f->limit) - l->rows),
-                                 trilha_value_number(TRILHA_DELAYED_OVERDUE_MS),
-                                 trilha_value_number(f->overdue),
-                                 trilha_value_text(f->tenant_id),
-                                 trilha_value_text(f->key),
-                                 trilha_value_text(f->message_type),
-                                 trilha_value_text(f->aggregate_key),
-                                 message};
-  return RUN(outbox, delayed_list, values, visit_row, l, err);
+  const trilha_sql_delayed_list_params params = {.taken = l->taken,
+                                                 .after_due_us = l->due_us,
+                                                 .after_tie = l->tie,
+                                                 .after_id = trilha_text_of(after),
+                                                 .limit = trilha_page_rows(f->limit) - l->rows,
+                                                 .overdue_ms = TRILHA_DELAYED_OVERDUE_MS,
+                                                 .overdue_only = f->overdue,
+                                                 .tenant_id = f->tenant_id,
+                                                 .key = f->key,
+                                                 .message_type = f->message_type,
+                                                 .aggregate_key = f->aggregate_key,
+                                                 .message_id = message};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_list(&params, visit_row, l), err);
 }
 
 trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_delayed_filter *filter,
@@ -155,11 +154,11 @@ trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_del
     return trilha_outbox_missing(error, "the outbox, the visitor and the cursor");
   listing l = {.visit = visit, .user = user, .taken = 1, .id = "00000000-0000-0000-0000-000000000000"};
   trilha_delayed_filter f;
-  trilha_value message;
+  trilha_text message;
   char id[TRILHA_UUID_TEXT_SIZE];
   ret_next[0] = '\0';
   trilha_status status = trilha_sized_read(&f, sizeof f, filter, "trilha_delayed_filter", error);
-  if (status == TRILHA_OK) status = trilha_value_uuid(f.message_id, "message_id", id, &message, error);
+  if (status == TRILHA_OK) status = trilha_uuid_filter(f.message_id, "message_id", id, &message, error);
   if (status == TRILHA_OK && f.after.size > 0 && !read_cursor(f.after, &l))
     status = trilha_error_set(error, TRILHA_INVALID, "PLACE_INVALID",
                               "invalid pagination cursor: pass the one that the previous page of this list returned");
@@ -176,37 +175,28 @@ trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_del
 
 /* --- one message -------------------------------------------------------------------------------------------------- */
 
-static trilha_status run_audited(trilha_outbox *outbox, trilha_statement_call call, const unsigned char id[16],
-                                 trilha_text user, trilha_text reason, trilha_error *err) {
-  char text[TRILHA_UUID_TEXT_SIZE];
-  trilha_uuid_format(id, text);
-  const trilha_value values[] = {trilha_value_text(trilha_text_of(text)), trilha_value_text(user),
-                                 trilha_value_text(reason)};
-  call.values = values;
-  call.value_count = sizeof values / sizeof values[0];
-  return trilha_statement_on_outbox(outbox->store, &call, err);
-}
-
 trilha_status trilha_outbox_delayed_cancel(trilha_outbox *outbox, trilha_text message_id, trilha_text user,
                                            trilha_text reason, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   unsigned char id[16];
   int64_t cancelled = 0;
-  const trilha_statement_call call = {
-      .statement = TRILHA_STATEMENT_delayed_cancel, .visit = trilha_cells_first_number, .user = &cancelled};
   trilha_status status = trilha_outbox_check_who(user, reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
-  if (status == TRILHA_OK) status = run_audited(outbox, call, id, user, reason, error);
+  if (status != TRILHA_OK) return status;
+  char text[TRILHA_UUID_TEXT_SIZE];
+  trilha_uuid_format(id, text);
+  const trilha_sql_delayed_cancel_params params = {.message_id = trilha_text_of(text), .user = user, .reason = reason};
+  status = trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_cancel_into(&params, &cancelled), error);
   if (status != TRILHA_OK || cancelled != 0) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND",
                           "no delayed message with this id is waiting: it became due, or was cancelled or replaced. "
                           "`trilha outbox show` finds one that became due");
 }
 
-static trilha_status keep_payload(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_payload(void *user, const trilha_sql_delayed_reveal_row *row, trilha_error *err) {
   char **payload = user;
-  if (row[0].is_null) return TRILHA_OK;
-  *payload = strndup(row[0].text.data, row[0].text.size);
+  if (row->payload.data == NULL) return TRILHA_OK;
+  *payload = strndup(row->payload.data, row->payload.size);
   return *payload == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
@@ -214,9 +204,11 @@ trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned
                                            trilha_text reason, char **ret_payload, trilha_error *err) {
   char *payload = NULL;
   trilha_error own = {0};
-  const trilha_statement_call call = {
-      .statement = TRILHA_STATEMENT_delayed_reveal, .visit = keep_payload, .user = &payload};
-  if (run_audited(outbox, call, id, user, reason, &own) == TRILHA_OK) {
+  char text[TRILHA_UUID_TEXT_SIZE];
+  trilha_uuid_format(id, text);
+  const trilha_sql_delayed_reveal_params params = {.message_id = trilha_text_of(text), .user = user, .reason = reason};
+  if (trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_reveal(&params, keep_payload, &payload), &own) ==
+      TRILHA_OK) {
     *ret_payload = payload;
     return TRILHA_OK;
   }
@@ -227,6 +219,6 @@ trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned
 trilha_status trilha_outbox_delayed_advance(trilha_outbox *outbox, int64_t ms, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   if (ms < 0 || ms > DELAY_MS_MAX) return refuse(error, "the time to advance must be from 0 to 100 years");
-  const trilha_value values[] = {trilha_value_number(ms)};
-  return RUN(outbox, delayed_advance, values, NULL, NULL, error);
+  const trilha_sql_delayed_advance_params params = {.ms = ms};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_delayed_advance(&params), error);
 }

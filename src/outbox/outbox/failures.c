@@ -12,23 +12,22 @@ typedef struct revealer {
   bool found;
 } revealer;
 
-static trilha_status visit_revealed(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { DESTINATION, ATTEMPT, AT, WORKER, CODE, CONTENT, STATUS, DURATION };
+static trilha_status visit_revealed(void *user, const trilha_sql_attempts_reveal_row *row, trilha_error *err) {
   revealer *r = user;
   r->found = true;
-  if (row[DESTINATION].is_null) return TRILHA_OK;
-  if (!row[ATTEMPT].is_null) {
-    const trilha_outbox_attempt attempt = {sizeof attempt,   row[DESTINATION].text, row[ATTEMPT].number, row[AT].text,
-                                           row[WORKER].text, row[CODE].text,        row[CONTENT].text};
+  if (row->destination.data == NULL) return TRILHA_OK;
+  if (row->has_attempt) {
+    const trilha_outbox_attempt attempt = {sizeof attempt, row->destination, row->attempt, row->at,
+                                           row->worker,    row->error_code,  row->content};
     return r->visit_attempt(r->user, &attempt);
   }
   const trilha_outbox_answer answer = {.size = sizeof answer,
-                                       .destination = row[DESTINATION].text,
-                                       .at = row[AT].text,
-                                       .error_code = row[CODE].text,
-                                       .status = row[STATUS].number,
-                                       .duration_ms = row[DURATION].is_null ? -1 : row[DURATION].number,
-                                       .body = row[CONTENT].text};
+                                       .destination = row->destination,
+                                       .at = row->at,
+                                       .error_code = row->error_code,
+                                       .status = row->status,
+                                       .duration_ms = !row->has_duration_ms ? -1 : row->duration_ms,
+                                       .body = row->content};
   return r->visit_answer(r->user, &answer);
 }
 
@@ -49,10 +48,10 @@ trilha_status trilha_outbox_reveal_attempts(trilha_outbox *outbox, trilha_text m
   if (status == TRILHA_OK) status = normalise_id(message_id, id, error);
   if (status != TRILHA_OK) return status;
   revealer r = {visit_attempt, visit_answer, user, false};
-  const trilha_value values[] = {trilha_value_text(trilha_text_of(id)), trilha_value_text(user_name),
-                                 trilha_value_text(reason)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_attempts_reveal, values, 3, visit_revealed, &r};
-  status = trilha_statement_on_outbox(outbox->store, &call, error);
+  const trilha_sql_attempts_reveal_params params = {
+      .message_id = trilha_text_of(id), .user = user_name, .reason = reason};
+  const trilha_statement_call call = trilha_sql_attempts_reveal(&params, visit_revealed, &r);
+  status = trilha_statement_on_outbox(outbox->store, call, error);
   if (status != TRILHA_OK || r.found) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
 }
@@ -61,8 +60,8 @@ typedef struct unreconciled {
   int64_t unknown, refused;
 } unreconciled;
 
-static trilha_status keep_counts(void *user, const trilha_cell *row, trilha_error *err) {
-  *(unreconciled *)user = (unreconciled){row[0].number, row[1].number};
+static trilha_status keep_counts(void *user, const trilha_sql_unreconciled_row *row, trilha_error *err) {
+  *(unreconciled *)user = (unreconciled){row->unknown, row->refused};
   return TRILHA_OK;
 }
 
@@ -80,9 +79,9 @@ static trilha_status count_heads(trilha_outbox *outbox, trilha_text destination,
   trilha_buffer_add_char(&json, ']');
   if (status == TRILHA_OK) status = trilha_buffer_check(&json, error);
   if (status != TRILHA_OK || count == 0) return status;
-  const trilha_value values[] = {trilha_value_text(destination), trilha_value_text(trilha_buffer_text(&json))};
-  const trilha_statement_call call = {TRILHA_STATEMENT_unreconciled, values, 2, keep_counts, ret_counts};
-  return trilha_statement_on_outbox(outbox->store, &call, error);
+  const trilha_sql_unreconciled_params params = {.destination = destination, .message_ids = trilha_buffer_text(&json)};
+  const trilha_statement_call call = trilha_sql_unreconciled(&params, keep_counts, ret_counts);
+  return trilha_statement_on_outbox(outbox->store, call, error);
 }
 
 trilha_status trilha_outbox_count_unreconciled(trilha_outbox *outbox, trilha_text destination,
@@ -101,18 +100,18 @@ typedef struct answered_visitor {
   void *user;
 } answered_visitor;
 
-static trilha_status visit_answered(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_answered(void *user, const trilha_sql_last_answered_row *row, trilha_error *err) {
   const answered_visitor *v = user;
-  return v->visit(v->user, row[0].text, row[1].text);
+  return v->visit(v->user, row->destination, row->message_id);
 }
 
 trilha_status trilha_outbox_last_answered(trilha_outbox *outbox, trilha_outbox_answered_visit visit, void *user,
                                           trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   answered_visitor visitor = {visit, user};
-  const trilha_statement_call call = {TRILHA_STATEMENT_last_answered, NULL, 0, visit_answered, &visitor};
+  const trilha_statement_call call = trilha_sql_last_answered(visit_answered, &visitor);
   trilha_error own = {0};
-  const trilha_status status = trilha_statement_on_outbox(outbox->store, &call, &own);
+  const trilha_status status = trilha_statement_on_outbox(outbox->store, call, &own);
   /* An outbox that is not upgraded has no answers. */
   if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
   return own.status == TRILHA_OK ? status : trilha_error_copy(error, &own);

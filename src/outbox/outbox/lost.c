@@ -33,16 +33,17 @@ static bool copy(comparison *c, trilha_text text, trilha_text *ret_copy) {
   return ret_copy->data != NULL;
 }
 
-static trilha_status keep_entry(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_entry(void *user, const trilha_sql_delivered_page_row *row, trilha_error *err) {
   comparison *c = user;
   entry *e = trilha_arena_alloc(&c->arena, sizeof *e);
   if (e == NULL) return trilha_error_no_memory(err);
-  *e = (entry){.message = {.size = sizeof e->message, .aggregate_sequence = row[2].number},
-               .aggregate_id = row[0].number,
-               .run = row[1].number,
-               .was_lost = row[7].number > 0};
-  if (!copy(c, row[3].text, &e->message.message_id) || !copy(c, row[4].text, &e->message.tenant_id) ||
-      !copy(c, row[5].text, &e->message.aggregate_type) || !copy(c, row[6].text, &e->message.aggregate_key))
+  *e = (entry){.message = {.size = sizeof e->message, .aggregate_sequence = row->aggregate_sequence},
+               .aggregate_id = row->aggregate_id,
+               .run = row->run,
+               .was_lost = row->lost > 0};
+  if (!copy(c, row->message_id, &e->message.message_id) || !copy(c, row->tenant_id, &e->message.tenant_id) ||
+      !copy(c, row->aggregate_type, &e->message.aggregate_type) ||
+      !copy(c, row->aggregate_key, &e->message.aggregate_key))
     return trilha_error_no_memory(err);
   *(c->last == NULL ? &c->first : &c->last->next) = e;
   c->last = e;
@@ -54,10 +55,6 @@ static void clear_page(comparison *c) {
   trilha_arena_reset(&c->arena);
   c->first = c->last = NULL;
   c->count = 0;
-}
-
-static trilha_status ignore_row(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
 }
 
 /* Stores the answers that differ from what is known, also when a later question fails. */
@@ -74,34 +71,36 @@ static trilha_status compare_page(comparison *c, trilha_error *err) {
                                !has);
   }
   if (json.size > 0) trilha_buffer_add_char(&json, ']');
-  const trilha_value values[] = {trilha_value_text(c->range.destination), trilha_value_text(trilha_buffer_text(&json)),
-                                 trilha_value_text(c->user_name)};
+  const trilha_sql_lost_set_params params = {
+      .destination = c->range.destination, .answers = trilha_buffer_text(&json), .user = c->user_name};
   trilha_status stored = trilha_buffer_check(&json, err);
   if (stored == TRILHA_OK && json.size > 0)
-    stored = TRILHA_RESEND_RUN(c->outbox, lost_set, values, ignore_row, NULL, err);
+    stored = trilha_statement_on_outbox(c->outbox->store, trilha_sql_lost_set(&params), err);
   return status == TRILHA_OK ? stored : status;
 }
 
 static trilha_status compare_purged(comparison *c, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(c->range.destination), trilha_value_number(c->since_us),
-                                 trilha_value_number(c->range.low), trilha_value_number(c->range.high)};
+  const trilha_sql_purged_page_params params = {
+      .destination = c->range.destination, .since_us = c->since_us, .low = c->range.low, .high = c->range.high};
   clear_page(c);
-  trilha_status status = TRILHA_RESEND_RUN(c->outbox, purged_page, values, keep_entry, c, err);
+  trilha_status status =
+      trilha_statement_on_outbox(c->outbox->store, trilha_sql_purged_page(&params, keep_entry, c), err);
   return status == TRILHA_OK ? compare_page(c, err) : status;
 }
 
 static trilha_status compare_kept(comparison *c, trilha_error *err) {
   entry after = {.aggregate_id = c->range.low + 1};
   for (;;) {
-    const trilha_value values[] = {trilha_value_text(c->range.destination),
-                                   trilha_value_number(c->since_us),
-                                   trilha_value_number(after.aggregate_id),
-                                   trilha_value_number(after.run),
-                                   trilha_value_number(after.message.aggregate_sequence),
-                                   trilha_value_number(c->range.high),
-                                   trilha_value_number(PAGE_ROWS)};
+    const trilha_sql_delivered_page_params params = {.destination = c->range.destination,
+                                                     .since_us = c->since_us,
+                                                     .after_aggregate = after.aggregate_id,
+                                                     .after_run = after.run,
+                                                     .after_sequence = after.message.aggregate_sequence,
+                                                     .high = c->range.high,
+                                                     .limit = PAGE_ROWS};
     clear_page(c);
-    trilha_status status = TRILHA_RESEND_RUN(c->outbox, delivered_page, values, keep_entry, c, err);
+    trilha_status status =
+        trilha_statement_on_outbox(c->outbox->store, trilha_sql_delivered_page(&params, keep_entry, c), err);
     if (status == TRILHA_OK) status = compare_page(c, err);
     if (status != TRILHA_OK || c->count < PAGE_ROWS) return status;
     after = *c->last;
@@ -133,9 +132,9 @@ typedef struct loss_visitor {
   void *user;
 } loss_visitor;
 
-static trilha_status visit_loss(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_loss(void *user, const trilha_sql_losses_row *row, trilha_error *err) {
   const loss_visitor *v = user;
-  const trilha_outbox_loss loss = {sizeof loss, row[0].text, row[1].number, row[2].number};
+  const trilha_outbox_loss loss = {sizeof loss, row->destination, row->messages, row->purged_aggregates};
   return v->visit(v->user, &loss);
 }
 
@@ -143,8 +142,8 @@ trilha_status trilha_outbox_losses(trilha_outbox *outbox, trilha_outbox_loss_vis
                                    trilha_error *error) {
   if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
   loss_visitor visitor = {visit, user};
-  const trilha_statement_call call = {TRILHA_STATEMENT_losses, NULL, 0, visit_loss, &visitor};
-  return trilha_statement_on_outbox(outbox->store, &call, error);
+  const trilha_statement_call call = trilha_sql_losses(visit_loss, &visitor);
+  return trilha_statement_on_outbox(outbox->store, call, error);
 }
 
 /* --- the receiver's side -------------------------------------------------------------------------------------- */
@@ -154,8 +153,10 @@ trilha_status trilha_inbox_last_sequence(trilha_outbox *inbox, trilha_text consu
                                          trilha_error *error) {
   if (inbox == NULL || message == NULL || ret_sequence == NULL)
     return trilha_outbox_missing(error, "the inbox, the message and ret_sequence");
-  const trilha_value values[] = {trilha_value_text(message->tenant_id), trilha_value_text(consumer),
-                                 trilha_value_text(message->aggregate_type), trilha_value_text(message->aggregate_key)};
+  const trilha_sql_inbox_position_params params = {.tenant_id = message->tenant_id,
+                                                   .consumer = consumer,
+                                                   .aggregate_type = message->aggregate_type,
+                                                   .aggregate_key = message->aggregate_key};
   *ret_sequence = 0;
-  return TRILHA_RESEND_RUN(inbox, inbox_position, values, trilha_cells_first_number, ret_sequence, error);
+  return trilha_statement_on_outbox(inbox->store, trilha_sql_inbox_position_into(&params, ret_sequence), error);
 }

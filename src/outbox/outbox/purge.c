@@ -117,13 +117,8 @@ static int64_t batch_rows(const purge *p) {
   return p->retention->purge.batch == 0 ? PURGE_BATCH_DEFAULT : p->retention->purge.batch;
 }
 
-static trilha_status ask(const purge *p, trilha_statement statement, const trilha_value *values, size_t count,
-                         bool *ret_yes, trilha_error *error) {
-  int64_t answer = 0;
-  const trilha_statement_call call = {statement, values, count, trilha_cells_first_number, &answer};
-  trilha_status status = trilha_statement_on_outbox(p->outbox->store, &call, error);
-  *ret_yes = answer != 0;
-  return status;
+static trilha_status ask(const purge *p, trilha_statement_call call, trilha_error *error) {
+  return trilha_statement_on_outbox(p->outbox->store, call, error);
 }
 
 static bool is_scheduled(const purge *p) {
@@ -137,9 +132,9 @@ static trilha_status claim(const purge *p, int64_t interval_ms, bool *ret_claime
   snprintf(settings, sizeof settings, "%lld %lld %lld %lld %lld", (long long)r->purge.messages_ms,
            (long long)r->purge.inbox_ms, (long long)r->receipts_ms, (long long)r->aggregates_ms,
            (long long)r->inbox_marks_ms);
-  return ask(p, TRILHA_STATEMENT_purge_claim,
-             TRILHA_VALUES(trilha_value_number(interval_ms), trilha_value_text(trilha_text_of(settings))), 2,
-             ret_claimed, error);
+  const trilha_sql_purge_claim_params params = {.interval_ms = interval_ms, .settings = trilha_text_of(settings)};
+  *ret_claimed = false;
+  return ask(p, trilha_sql_purge_claim_into(&params, ret_claimed), error);
 }
 
 static stage stage_of(const purge *p, int64_t older_ms, trilha_purge_part *part) {
@@ -168,28 +163,34 @@ static trilha_status finish_batch(purge *p, stage *s, trilha_error *error) {
   return is_scheduled(p) && !batch->ended ? claim(p, CLAIM_RENEW, &renewed, error) : TRILHA_OK;
 }
 
-static trilha_status read_batch(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status read_batch(void *user, const trilha_sql_purge_messages_row *row, trilha_error *err) {
   stage *s = user;
-  s->batch.purged = row[0].number;
-  s->batch.oldest_us = row[1].number;
-  s->batch.newest_us = row[2].number;
-  s->cursor[0] = row[3].number;
-  s->cursor[1] = row[4].number;
-  s->batch.ended = row[5].number != 0;
+  s->batch.purged = row->purged;
+  s->batch.oldest_us = row->oldest_us;
+  s->batch.newest_us = row->newest_us;
+  s->cursor[0] = row->next_major;
+  s->cursor[1] = row->next_minor;
+  s->batch.ended = row->ended;
   return TRILHA_OK;
 }
 
-static trilha_status run_stage(purge *p, trilha_statement run, trilha_statement plan, stage s, trilha_error *error) {
+typedef trilha_statement_call (*batch_call)(const trilha_sql_purge_messages_params *params,
+                                            trilha_sql_purge_messages_visit visit, void *user);
+
+static trilha_status run_stage(purge *p, batch_call run, batch_call plan, stage s, trilha_error *error) {
   const trilha_purge_options *o = &p->retention->purge;
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && !s.batch.ended && !p->stopped) {
-    const trilha_value values[] = {
-        trilha_value_number(s.batch.older_ms), trilha_value_number(s.cursor[0]), trilha_value_number(s.cursor[1]),
-        trilha_value_number(s.batch.rows_max), trilha_value_text(o->user),       trilha_value_text(o->reason),
-        trilha_value_number(o->messages_ms),   trilha_value_number(s.started_us)};
-    const trilha_statement_call call = {o->dry_run ? plan : run, values, sizeof values / sizeof *values, read_batch,
-                                        &s};
-    status = trilha_statement_on_outbox(p->outbox->store, &call, error);
+    const trilha_sql_purge_messages_params params = {.age_ms = s.batch.older_ms,
+                                                     .after_major = s.cursor[0],
+                                                     .after_minor = s.cursor[1],
+                                                     .limit = s.batch.rows_max,
+                                                     .user = o->user,
+                                                     .reason = o->reason,
+                                                     .messages_ms = o->messages_ms,
+                                                     .now_us = s.started_us};
+    const trilha_statement_call call = (o->dry_run ? plan : run)(&params, read_batch, &s);
+    status = trilha_statement_on_outbox(p->outbox->store, call, error);
     if (status == TRILHA_OK) status = finish_batch(p, &s, error);
   }
   return status;
@@ -199,8 +200,9 @@ static trilha_status run_stage(purge *p, trilha_statement run, trilha_statement 
 static trilha_status has_work(const purge *p, int64_t older_ms, bool aggregates, bool *ret_has, trilha_error *error) {
   *ret_has = true;
   if (!p->retention->purge.dry_run) return TRILHA_OK;
-  return ask(p, TRILHA_STATEMENT_purge_is_due,
-             TRILHA_VALUES(trilha_value_number(older_ms), trilha_value_number(aggregates)), 2, ret_has, error);
+  const trilha_sql_purge_is_due_params params = {.age_ms = older_ms, .with_aggregates = aggregates};
+  *ret_has = false;
+  return ask(p, trilha_sql_purge_is_due_into(&params, ret_has), error);
 }
 
 static trilha_status purge_messages(purge *p, trilha_error *error) {
@@ -208,13 +210,13 @@ static trilha_status purge_messages(purge *p, trilha_error *error) {
   bool due = false;
   trilha_status status = ms < 0 ? TRILHA_OK : has_work(p, ms, false, &due, error);
   if (status != TRILHA_OK || !due) return status;
-  return run_stage(p, TRILHA_STATEMENT_purge_messages, TRILHA_STATEMENT_plan_messages,
-                   stage_of(p, ms, &p->done.purged.messages), error);
+  return run_stage(p, trilha_sql_purge_messages, trilha_sql_plan_messages, stage_of(p, ms, &p->done.purged.messages),
+                   error);
 }
 
 static trilha_status purge_receipts(purge *p, trilha_error *error) {
   if (p->retention->receipts_ms == 0) return TRILHA_OK;
-  return run_stage(p, TRILHA_STATEMENT_purge_receipts, TRILHA_STATEMENT_plan_receipts,
+  return run_stage(p, trilha_sql_purge_receipts, trilha_sql_plan_receipts,
                    stage_of(p, p->retention->receipts_ms, &p->done.receipts), error);
 }
 
@@ -223,13 +225,14 @@ static trilha_status purge_aggregates(purge *p, trilha_error *error) {
   bool due = false, undated = !p->retention->purge.dry_run;
   trilha_status status = ms == 0 ? TRILHA_OK : has_work(p, ms, true, &due, error);
   while (status == TRILHA_OK && due && undated && !p->stopped) {
-    status = ask(p, TRILHA_STATEMENT_purge_date_marks, TRILHA_VALUES(trilha_value_number(batch_rows(p))), 1, &undated,
-                 error);
+    const trilha_sql_purge_date_marks_params params = {.limit = batch_rows(p)};
+    undated = false;
+    status = ask(p, trilha_sql_purge_date_marks_into(&params, &undated), error);
     if (status == TRILHA_OK && undated) status = finish_batch(p, &(stage){0}, error);
   }
   if (status != TRILHA_OK || !due) return status;
-  return run_stage(p, TRILHA_STATEMENT_purge_aggregates, TRILHA_STATEMENT_plan_aggregates,
-                   stage_of(p, ms, &p->done.aggregates), error);
+  return run_stage(p, trilha_sql_purge_aggregates, trilha_sql_plan_aggregates, stage_of(p, ms, &p->done.aggregates),
+                   error);
 }
 
 static trilha_status purge_inbox(purge *p, trilha_error *error) {
@@ -244,7 +247,7 @@ static trilha_status purge_inbox(purge *p, trilha_error *error) {
 
 static trilha_status purge_inbox_marks(purge *p, trilha_error *error) {
   if (p->retention->inbox_marks_ms == 0) return TRILHA_OK;
-  return run_stage(p, TRILHA_STATEMENT_purge_inbox_marks, TRILHA_STATEMENT_plan_inbox_marks,
+  return run_stage(p, trilha_sql_purge_inbox_marks, trilha_sql_plan_inbox_marks,
                    stage_of(p, p->retention->inbox_marks_ms, &p->done.inbox_marks), error);
 }
 

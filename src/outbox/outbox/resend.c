@@ -11,20 +11,23 @@
 
 /* --- ranges --------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_range(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_range(void *user, const trilha_sql_resend_range_row *row, trilha_error *err) {
   trilha_aggregate_range *range = user;
-  range->low = row[0].number;
-  range->high = row[1].number;
-  range->ended = row[1].is_null;
+  range->low = row->low;
+  range->high = row->high;
+  range->ended = !row->has_high;
   return TRILHA_OK;
 }
 
 trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregate_range *range, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(range->destination), trilha_value_number(range->high),
-                                 trilha_value_number(range->message_id.data != NULL ? 1 : TRILHA_RESEND_AGGREGATES),
-                                 trilha_value_number(range->lost), trilha_value_text(range->message_id)};
+  const trilha_sql_resend_range_params params = {.destination = range->destination,
+                                                 .after_aggregate = range->high,
+                                                 .limit = range->message_id.data != NULL ? 1 : TRILHA_RESEND_AGGREGATES,
+                                                 .lost_only = range->lost,
+                                                 .message_id = range->message_id};
   range->low = -1;
-  trilha_status status = TRILHA_RESEND_RUN(outbox, resend_range, values, keep_range, range, err);
+  trilha_status status =
+      trilha_statement_on_outbox(outbox->store, trilha_sql_resend_range(&params, keep_range, range), err);
   if (status != TRILHA_OK || range->low >= 0) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
                           "this outbox has no such destination; `trilha outbox routes` lists them");
@@ -70,42 +73,45 @@ typedef struct resend {
   size_t count;
 } resend;
 
-static trilha_status keep_lane(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_lane(void *user, const trilha_sql_resend_plan_row *row, trilha_error *err) {
   resend *r = user;
   /* An aggregate that was committed after the range was read can overfill it. The next range starts after the last. */
   if (r->count == TRILHA_RESEND_AGGREGATES)
     r->range.high = r->lanes[r->count - 1].aggregate_id;
   else
-    r->lanes[r->count++] = (planned_lane){.aggregate_id = row[0].number,
-                                          .first = row[1].number,
-                                          .selected = row[2].number,
-                                          .messages = row[3].number,
-                                          .corrected = row[4].number,
-                                          .dead = row[5].number > 0,
-                                          .leased = row[6].number > 0,
-                                          .purged = row[7].number > 0};
+    r->lanes[r->count++] = (planned_lane){.aggregate_id = row->aggregate_id,
+                                          .first = row->first_sequence,
+                                          .selected = row->selected,
+                                          .messages = row->messages,
+                                          .corrected = row->corrected,
+                                          .dead = row->dead > 0,
+                                          .leased = row->leased > 0,
+                                          .purged = row->purged > 0};
   return TRILHA_OK;
 }
 
 static trilha_status plan(resend *r, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_number(r->range.low),
-                                 trilha_value_number(r->range.high),      trilha_value_text(r->options.tenant_id),
-                                 trilha_value_number(r->since_us),        trilha_value_number(r->range.lost),
-                                 trilha_value_text(r->range.message_id)};
+  const trilha_sql_resend_plan_params params = {.destination = r->range.destination,
+                                                .low = r->range.low,
+                                                .high = r->range.high,
+                                                .tenant_id = r->options.tenant_id,
+                                                .since_us = r->since_us,
+                                                .lost_only = r->range.lost,
+                                                .message_id = r->range.message_id};
   r->count = 0;
-  return TRILHA_RESEND_RUN(r->outbox, resend_plan, values, keep_lane, r, err);
+  return trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_plan(&params, keep_lane, r), err);
 }
 
 static bool abandons(const resend *r, const planned_lane *lane) {
   return lane->purged && r->options.abandon_purged;
 }
 
-static trilha_status keep_head(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_head(void *user, const trilha_sql_resend_row *row, trilha_error *err) {
   resend *r = user;
   for (size_t i = 0; i < r->count; i++) {
-    if (r->lanes[i].aggregate_id != row[0].number) continue;
+    if (r->lanes[i].aggregate_id != row->aggregate_id) continue;
     r->lanes[i].handled = true;
-    r->lanes[i].head = row[1].number;
+    r->lanes[i].head = row->head;
   }
   return TRILHA_OK;
 }
@@ -120,10 +126,10 @@ static void write_lanes(const resend *r, trilha_buffer *json) {
   trilha_buffer_add_char(json, ']');
 }
 
-static trilha_status add_risks(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status add_risks(void *user, const trilha_sql_resend_risks_row *row, trilha_error *err) {
   trilha_outbox_resend_counts *counts = user;
-  counts->old += row[0].number;
-  counts->erased += row[1].number;
+  counts->old += row->too_old;
+  counts->erased += row->erased;
   return TRILHA_OK;
 }
 
@@ -131,10 +137,13 @@ static trilha_status count_risks(resend *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json = {0};
   trilha_error own = {0};
   write_lanes(r, &json);
-  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(trilha_buffer_text(&json)),
-                                 trilha_value_number(trilha_resend_old_before_us(r->options.retry_ms))};
+  const trilha_sql_resend_risks_params params = {.destination = r->range.destination,
+                                                 .lanes = trilha_buffer_text(&json),
+                                                 .old_before_us = trilha_resend_old_before_us(r->options.retry_ms)};
   trilha_status status = trilha_buffer_check(&json, &own);
-  if (status == TRILHA_OK) status = TRILHA_RESEND_RUN(r->outbox, resend_risks, values, add_risks, &r->counts, &own);
+  if (status == TRILHA_OK)
+    status =
+        trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend_risks(&params, add_risks, &r->counts), &own);
   /* An outbox that is not upgraded cannot count them, and resends as release 0.3.0 did. */
   if (strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
@@ -146,13 +155,16 @@ static trilha_status move_heads(resend *r, trilha_error *err) {
   write_lanes(r, &json);
   const int64_t now_us = trilha_clock_wall_us();
   r->now_us = now_us > r->now_us ? now_us : r->now_us + 1; /* identifies the transaction's audit rows */
-  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(trilha_buffer_text(&json)),
-                                 trilha_value_text(r->options.user), trilha_value_text(r->options.reason),
-                                 trilha_value_number(r->now_us)};
+  const trilha_sql_resend_params params = {.destination = r->range.destination,
+                                           .lanes = trilha_buffer_text(&json),
+                                           .user = r->options.user,
+                                           .reason = r->options.reason,
+                                           .now_us = r->now_us};
   trilha_status status = trilha_buffer_check(&json, err);
   if (status == TRILHA_OK && TRILHA_FAULT("outbox.resend.planned"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point outbox.resend.planned");
-  if (status == TRILHA_OK) status = TRILHA_RESEND_RUN(r->outbox, resend, values, keep_head, r, err);
+  if (status == TRILHA_OK)
+    status = trilha_statement_on_outbox(r->outbox->store, trilha_sql_resend(&params, keep_head, r), err);
   r->lanes[0].handled = true; /* also if its aggregate is gone */
   return status;
 }
@@ -250,24 +262,25 @@ static trilha_status read_options(resend *r, const trilha_outbox_resend_options 
 
 /* Otherwise an open breaker would keep the repaired lanes waiting for its next probe. */
 static trilha_status probe(resend *r, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(r->options.user),
-                                 trilha_value_text(r->options.reason)};
+  const trilha_sql_destination_probe_params params = {
+      .destination = r->range.destination, .user = r->options.user, .reason = r->options.reason};
   int64_t was_failing = 0;
-  return TRILHA_RESEND_RUN(r->outbox, destination_probe, values, trilha_cells_first_number, &was_failing, err);
+  return trilha_statement_on_outbox(r->outbox->store, trilha_sql_destination_probe_into(&params, &was_failing), err);
 }
 
-static trilha_status keep_incomplete(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status keep_incomplete(void *user, const trilha_sql_inbox_history_row *row, trilha_error *err) {
   resend *r = user;
   int64_t purged_us = 0;
-  r->counts.incomplete = !row[3].is_null && trilha_timestamp_parse(row[3].text, &purged_us) && r->since_us < purged_us;
+  r->counts.incomplete = row->aggregates_purged_before.data != NULL &&
+                         trilha_timestamp_parse(row->aggregates_purged_before, &purged_us) && r->since_us < purged_us;
   return TRILHA_OK;
 }
 
 /* A purge keeps the aggregates of lost messages, so only a selection by time can reach deleted ones. */
 static trilha_status check_complete(resend *r, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_inbox_history, NULL, 0, keep_incomplete, r};
+  const trilha_statement_call call = trilha_sql_inbox_history(keep_incomplete, r);
   if (r->options.since.data == NULL || r->options.lost) return TRILHA_OK;
-  return trilha_statement_on_outbox(r->outbox->store, &call, err);
+  return trilha_statement_on_outbox(r->outbox->store, call, err);
 }
 
 /* Reads every range before the first one is changed. */

@@ -27,10 +27,4 @@ int64_t trilha_resend_old_before_us(int64_t retry_ms);
 /* Returns CONFLICT (MESSAGE_TOO_OLD). */
 trilha_status trilha_resend_refuse_old(int64_t count, trilha_error *err);
 
-#define TRILHA_RESEND_RUN(outbox, statement, values, visit, user, err)                                    \
-  trilha_statement_on_outbox((outbox)->store,                                                             \
-                             &(trilha_statement_call){TRILHA_STATEMENT_##statement, values,               \
-                                                      sizeof(values) / sizeof((values)[0]), visit, user}, \
-                             err)
-
 #endif

@@ -64,22 +64,18 @@ static void add_answer(trilha_buffer *json, const trilha_sending *lane) {
   trilha_buffer_add_char(json, '}');
 }
 
-static trilha_status ignore_row(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
-}
-
 void trilha_relay_store_answers(trilha_relay_round *round) {
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next) add_answer(&json, lane);
   if (json.size == 0) return;
   trilha_buffer_add_char(&json, ']');
-  const trilha_value values[] = {trilha_value_text(round->transport->destination),
-                                 trilha_value_text(trilha_buffer_text(&json))};
-  const trilha_statement_call call = {TRILHA_STATEMENT_answers_store, values, 2, ignore_row, NULL};
+  const trilha_sql_answers_store_params params = {.destination = round->transport->destination,
+                                                  .answers = trilha_buffer_text(&json)};
+  const trilha_statement_call call = trilha_sql_answers_store(&params);
   trilha_error why = {0};
   if (trilha_buffer_check(&json, &why) == TRILHA_OK &&
-      trilha_statement_on_outbox(round->worker->store, &call, &why) == TRILHA_OK)
+      trilha_statement_on_outbox(round->worker->store, call, &why) == TRILHA_OK)
     return;
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "destination", round->transport->destination);

@@ -10,18 +10,13 @@ enum {
   WAKE_PAUSE_MS = 50,     /* from a wake-up to its poll, so that no send waits for it and many wake-ups share one */
 };
 
-static trilha_status run(trilha_relay_worker *w, trilha_statement statement, int64_t *ret_number, trilha_error *err) {
-  const trilha_value limit = trilha_value_number(BATCH);
-  const trilha_statement_call call = {statement, &limit, statement == TRILHA_STATEMENT_delayed_promote,
-                                      trilha_cells_first_number, ret_number};
-  return trilha_statement_on_outbox(w->store, &call, err);
-}
-
 /* Lowers *pause_ms if there is a reason to come back sooner. */
 static trilha_status promote(trilha_relay_worker *w, int64_t *pause_ms, trilha_error *err) {
   int64_t until_us = INT64_MAX, handled = 0;
-  trilha_status status = run(w, TRILHA_STATEMENT_delayed_next, &until_us, err);
-  if (status == TRILHA_OK && until_us <= 0) status = run(w, TRILHA_STATEMENT_delayed_promote, &handled, err);
+  const trilha_sql_delayed_promote_params batch = {.limit = BATCH};
+  trilha_status status = trilha_statement_on_outbox(w->store, trilha_sql_delayed_next_into(&until_us), err);
+  if (status == TRILHA_OK && until_us <= 0)
+    status = trilha_statement_on_outbox(w->store, trilha_sql_delayed_promote_into(&batch, &handled), err);
   if (status != TRILHA_OK) return status;
   const int64_t ms = until_us > 0 ? until_us / 1000 + 1 : handled > 0 ? 0 : BLOCKED_PAUSE_MS;
   if (ms < *pause_ms) *pause_ms = ms;

@@ -9,12 +9,14 @@ static void watch(trilha_store *store, trilha_archive_watch *watched) {
 }
 
 static trilha_status exclude_older(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_archive_exclude_older, .deadline = &deadline};
+  trilha_statement_call call = trilha_sql_archive_exclude_older();
+  call.deadline = &deadline;
   return trilha_postgres_statements.on_log(store, &call, err);
 }
 
 static trilha_status exclude_key_readers(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_archive_exclude_key_readers, .deadline = &deadline};
+  trilha_statement_call call = trilha_sql_archive_exclude_key_readers();
+  call.deadline = &deadline;
   return trilha_postgres_statements.on_log(store, &call, err);
 }
 

@@ -81,10 +81,9 @@ static trilha_status audit_within_limit(trilha_store *store, const trilha_audit_
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_value values[6];
+  const trilha_text texts[] = {row->entity, row->entity_id, row->change_type, row->action, row->user, row->metadata};
   trilha_pg_parameters_init(&p);
-  trilha_values_of_audit(row, values);
-  for (size_t i = 0; i < 6; i++) trilha_pg_add_text(&p, values[i].text);
+  for (size_t i = 0; i < 6; i++) trilha_pg_add_text(&p, texts[i]);
   trilha_pg_add_i64(&p, limit);
   trilha_pg_write_transaction w;
   trilha_pg_step steps[STEPS] = {[LOCK] = step_of(trilha_sql_postgres_search_audit_lock, NULL),

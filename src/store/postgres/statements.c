@@ -1,28 +1,25 @@
 /* store/postgres/statements: runs the statements of store/operator.h. */
 #include "store/postgres/statements.h"
 
-#include "base/assert.h"
 #include "base/uuid.h"
 #include "postgres_archive_queries.h"
 #include "postgres_operator_queries.h"
+#include "store/fields.h"
 #include "store/postgres/outbox/outbox.h"
 
 typedef struct query {
-  const char *sql, *columns;
-  int access;
+  const char *sql;
   bool of_subjects; /* it is prepared once, and may run on a key store, which has no log to keep in step with */
 } query;
 
-#define QUERY(name, access, columns) {trilha_sql_postgres_operator_##name, columns, access, false},
-#define ARCHIVE_QUERY(name, access)  {trilha_sql_postgres_archive_##name, NULL, access, false},
-#define SUBJECT_QUERY(name, access)  {trilha_sql_postgres_##name, NULL, access, true},
-/* clang-format off */
-static const query QUERIES[TRILHA_STATEMENT_COUNT] = {
-    TRILHA_STATEMENTS(QUERY)
-    TRILHA_ARCHIVE_STATEMENTS(ARCHIVE_QUERY)
-    TRILHA_POSTGRES_ARCHIVE_STATEMENTS(ARCHIVE_QUERY)
-    TRILHA_SUBJECT_STATEMENTS(SUBJECT_QUERY)};
-/* clang-format on */
+#define OPERATOR(name) [TRILHA_STATEMENT_##name] = {trilha_sql_postgres_operator_##name, false},
+#define ARCHIVE(name)  [TRILHA_STATEMENT_##name] = {trilha_sql_postgres_##name, false},
+#define SUBJECTS(name) [TRILHA_STATEMENT_##name] = {trilha_sql_postgres_##name, true},
+static const query QUERIES[TRILHA_STATEMENT_COUNT] = {TRILHA_POSTGRES_STATEMENTS(OPERATOR, ARCHIVE, SUBJECTS)};
+
+static trilha_statement_access access_of(const trilha_statement_call *call) {
+  return trilha_statement_layout_of(call->statement)->access;
+}
 
 /* Writes of two steps. The rows are those of the second. */
 static const char *const PAIRS[TRILHA_STATEMENT_COUNT][2] = {
@@ -33,47 +30,46 @@ static const char *const PAIRS[TRILHA_STATEMENT_COUNT][2] = {
                                              trilha_sql_postgres_resealed_keys_drop},
 };
 
-/* The first value of a detach says that it is a dry run, which must not wait for a synchronous standby. */
+/* The dry run of a detach must not wait for a synchronous standby. */
 static bool writes(const trilha_statement_call *call) {
-  if (call->statement == TRILHA_STATEMENT_log_detach || call->statement == TRILHA_STATEMENT_outbox_detach)
-    return call->values[0].number == 0;
-  return QUERIES[call->statement].access != 0;
+  if (call->statement == TRILHA_STATEMENT_log_detach)
+    return !((const trilha_sql_log_detach_params *)call->params)->dry_run;
+  if (call->statement == TRILHA_STATEMENT_outbox_detach)
+    return !((const trilha_sql_outbox_detach_params *)call->params)->dry_run;
+  return access_of(call) != TRILHA_READS;
 }
 
 static void add_values(trilha_pg_parameters *p, const trilha_statement_call *call) {
   trilha_pg_parameters_init(p);
-  for (size_t i = 0; i < call->value_count; i++) {
-    const trilha_value *value = &call->values[i];
-    if (value->kind == TRILHA_VALUE_NUMBER)
-      trilha_pg_add_i64(p, value->number);
-    else if (value->kind == TRILHA_VALUE_TIME)
-      trilha_pg_add_time(p, value->number);
+  for (int i = 0; i < trilha_statement_layout_of(call->statement)->params.count; i++) {
+    const trilha_value value = trilha_statement_param(call, i);
+    if (trilha_sql_is_number(value.type))
+      trilha_pg_add_i64(p, value.number);
+    else if (value.type == TRILHA_SQL_TIME)
+      trilha_pg_add_time(p, value.number);
     else
-      trilha_pg_add_text(p, value->text);
+      trilha_pg_add_text(p, value.text);
   }
 }
 
-static void read_cell(const PGresult *r, int row, int column, int kind, trilha_cell *cell) {
+static void read_cell(const PGresult *r, int row, int column, trilha_sql_type kind, trilha_cell *cell) {
   unsigned char id[16] = {0};
   *cell = (trilha_cell){.is_null = PQgetisnull(r, row, column) != 0};
   if (cell->is_null) return;
-  if (kind == 'n' || kind == '*') cell->number = trilha_pg_get_i64(r, row, column);
-  if (kind == 't' || kind == '*') cell->text = trilha_pg_get_text(r, row, column);
-  if (kind == 'w') trilha_timestamp_format(trilha_pg_get_time(r, row, column), cell->room);
-  if (kind == 'u' && trilha_pg_get_uuid(r, row, column, id)) trilha_uuid_format(id, cell->room);
-  if (kind == 'w' || kind == 'u') cell->text = trilha_text_of(cell->room);
+  if (trilha_sql_is_number(kind)) cell->number = trilha_pg_get_i64(r, row, column);
+  if (kind == TRILHA_SQL_TEXT) cell->text = trilha_pg_get_text(r, row, column);
+  if (kind == TRILHA_SQL_TIME) trilha_timestamp_format(trilha_pg_get_time(r, row, column), cell->formatted);
+  if (kind == TRILHA_SQL_UUID && trilha_pg_get_uuid(r, row, column, id)) trilha_uuid_format(id, cell->formatted);
+  if (kind == TRILHA_SQL_TIME || kind == TRILHA_SQL_UUID) cell->text = trilha_text_of(cell->formatted);
 }
 
 static trilha_status visit_rows(const PGresult *r, const trilha_statement_call *call, trilha_error *err) {
-  const char *columns = QUERIES[call->statement].columns;
-  const int count = columns != NULL ? (int)strlen(columns) : PQnfields(r);
-  TRILHA_ASSERT(count <= TRILHA_STATEMENT_COLUMNS);
+  const trilha_statement_layout *layout = trilha_statement_layout_of(call->statement);
   trilha_status status = TRILHA_OK;
-  for (int row = 0; status == TRILHA_OK && call->visit != NULL && row < PQntuples(r); row++) {
-    trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
-    cells[0] = (trilha_cell){.is_null = true}; /* for a statement without columns */
-    for (int i = 0; i < count; i++) read_cell(r, row, i, columns != NULL ? columns[i] : '*', &cells[i]);
-    status = call->visit(call->user, cells, err);
+  for (int row = 0; status == TRILHA_OK && trilha_statement_wants_rows(call) && row < PQntuples(r); row++) {
+    trilha_cell cells[TRILHA_STATEMENT_FIELDS];
+    for (int i = 0; i < layout->row.count; i++) read_cell(r, row, i, layout->row.fields[i].type, &cells[i]);
+    status = trilha_statement_visit_cells(call, cells, err);
   }
   return status;
 }
@@ -126,7 +122,7 @@ static trilha_status write_call(trilha_pg_store *s, const trilha_statement_call 
   trilha_pg_step steps[TRILHA_PG_STEPS_MAX];
   size_t count = 0;
   trilha_pg_parameters_init(&audit);
-  if (q->access == TRILHA_WRITES_KEYS)
+  if (access_of(call) == TRILHA_WRITES_KEYS)
     steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_keys_hide_parameters};
   if (pair[0] != NULL) steps[count++] = step_of(q, pair[0], p);
   steps[count++] = step_of(q, pair[0] != NULL ? pair[1] : q->sql, p);

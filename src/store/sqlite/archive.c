@@ -5,7 +5,6 @@
 
 #include "sqlite_archive_queries.h"
 #include "store/sqlite/sqlite_internal.h"
-#include "store/sqlite/statements.h"
 #include "store/sqlite/vfs/vfs.h"
 
 enum { REMOVE_ROWS = 8 }; /* they hold the write lock about as long as a publish does */
@@ -26,20 +25,20 @@ trilha_status trilha_sqlite_observe_archive(trilha_sqlite_store *s, trilha_sqlit
   return status;
 }
 
-trilha_status trilha_sqlite_record_clearance(trilha_sqlite_connection *c, trilha_error *err) {
-  const trilha_statement_call call = {0};
-  const trilha_status status =
-      trilha_sqlite_run_script(c, trilha_sql_sqlite_archive_record_clearance, NULL, &call, err);
-  return status == TRILHA_OK
-             ? trilha_sqlite_run_script(c, trilha_sql_sqlite_archive_record_expiry_clearance, NULL, &call, err)
-             : status;
+static int note_row(void *found, int count, char **values, char **names) {
+  if (found != NULL) *(bool *)found = true;
+  return 0;
 }
 
-static trilha_status note_row(void *user, const trilha_cell *columns, trilha_error *err) {
-  (void)columns;
-  (void)err;
-  *(bool *)user = true;
-  return TRILHA_OK;
+/* Sets *found, which may be NULL, if the script returns a row. */
+static trilha_status run_script(trilha_sqlite_connection *c, const char *sql, bool *found, trilha_error *err) {
+  const int rc = sqlite3_exec(c->db, sql, note_row, found, NULL);
+  return rc == SQLITE_OK ? TRILHA_OK : trilha_sqlite_fail(c, rc, err, "excluding older readers");
+}
+
+trilha_status trilha_sqlite_record_clearance(trilha_sqlite_connection *c, trilha_error *err) {
+  const trilha_status status = run_script(c, trilha_sql_sqlite_archive_record_clearance, NULL, err);
+  return status == TRILHA_OK ? run_script(c, trilha_sql_sqlite_archive_record_expiry_clearance, NULL, err) : status;
 }
 
 /* A release that must not have the database open. A connection in WAL mode holds its shared lock until it closes. */
@@ -63,12 +62,11 @@ static trilha_status exclude(trilha_store *store, const older *o, trilha_deadlin
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   bool cleared = false;
-  const trilha_statement_call clearance = {.visit = note_row, .user = &cleared};
   trilha_status status = trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_run_script(c, o->cleared, NULL, &clearance, err);
+  status = run_script(c, o->cleared, &cleared, err);
   if (status == TRILHA_OK && !cleared) status = require_only_ours(c, o, err);
-  if (status == TRILHA_OK && !cleared) status = trilha_sqlite_run_script(c, o->clear, NULL, &clearance, err);
+  if (status == TRILHA_OK && !cleared) status = run_script(c, o->clear, &cleared, err);
   if (status == TRILHA_OK && !cleared) return trilha_sqlite_write_commit(s, err);
   trilha_sqlite_write_abort(s);
   return status;

@@ -95,9 +95,8 @@ static trilha_status audit_within_limit(trilha_store *store, const trilha_audit_
   if (status != TRILHA_OK) return status;
   status = prepare(c, trilha_sql_sqlite_search_audit_within_limit, &statement, err);
   if (status == TRILHA_OK) {
-    trilha_value values[6];
-    trilha_values_of_audit(row, values);
-    for (int i = 0; i < 6; i++) trilha_sqlite_bind(statement, i + 1, values[i].text);
+    const trilha_text texts[] = {row->entity, row->entity_id, row->change_type, row->action, row->user, row->metadata};
+    for (int i = 0; i < 6; i++) trilha_sqlite_bind(statement, i + 1, texts[i]);
     sqlite3_bind_int64(statement, 7, limit);
     status = trilha_sqlite_execute(c, statement, err);
   }

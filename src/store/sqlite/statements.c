@@ -3,30 +3,26 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "sqlite_archive_queries.h"
 #include "sqlite_operator_queries.h"
 #include "sqlite_subjects_queries.h"
+#include "store/fields.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/outbox/outbox.h"
 
 typedef struct script {
-  const char *sql, *columns;
-  int access;
+  const char *sql;
   bool of_subjects; /* it is one statement, or several in STEPS, and each is prepared once */
 } script;
 
-#define SCRIPT(name, access, columns) {trilha_sql_sqlite_operator_##name, columns, access, false},
-#define ARCHIVE_SCRIPT(name, access)  {trilha_sql_sqlite_archive_##name, NULL, access, false},
-#define NO_SCRIPT(name, access)       {"", NULL, false, false},
-#define SUBJECT_SCRIPT(name, access)  {trilha_sql_sqlite_subjects_##name, NULL, access, true},
-/* clang-format off */
-static const script SCRIPTS[TRILHA_STATEMENT_COUNT] = {
-    TRILHA_STATEMENTS(SCRIPT)
-    TRILHA_ARCHIVE_STATEMENTS(ARCHIVE_SCRIPT)
-    TRILHA_POSTGRES_ARCHIVE_STATEMENTS(NO_SCRIPT)
-    TRILHA_SUBJECT_STATEMENTS(SUBJECT_SCRIPT)};
-/* clang-format on */
+#define OPERATOR(name) [TRILHA_STATEMENT_##name] = {trilha_sql_sqlite_operator_##name, false},
+#define ARCHIVE(name)  [TRILHA_STATEMENT_##name] = {trilha_sql_sqlite_##name, false},
+#define SUBJECTS(name) [TRILHA_STATEMENT_##name] = {trilha_sql_sqlite_subjects_##name, true},
+static const script SCRIPTS[TRILHA_STATEMENT_COUNT] = {TRILHA_SQLITE_STATEMENTS(OPERATOR, ARCHIVE, SUBJECTS)};
+
+static trilha_statement_access access_of(const trilha_statement_call *call) {
+  return trilha_statement_layout_of(call->statement)->access;
+}
 
 enum { STEPS_MAX = 4 };
 static const char *const STEPS[TRILHA_STATEMENT_COUNT][STEPS_MAX] = {
@@ -45,36 +41,39 @@ enum { NOW_US = 20, BOOT_ID = 21, BOOT_US = 22 };
 
 static void bind_values(sqlite3_stmt *s, const trilha_statement_call *call,
                         char times[NOW_US][TRILHA_SQLITE_TIMESTAMP_SIZE]) {
-  for (size_t i = 0; i < call->value_count && (int)i < sqlite3_bind_parameter_count(s); i++) {
-    const trilha_value *value = &call->values[i];
-    if (value->kind == TRILHA_VALUE_TIME) trilha_sqlite_timestamp(value->number, times[i]);
-    if (value->kind == TRILHA_VALUE_NUMBER)
-      sqlite3_bind_int64(s, (int)i + 1, value->number);
+  for (int i = 0; i < trilha_statement_layout_of(call->statement)->params.count && i < sqlite3_bind_parameter_count(s);
+       i++) {
+    const trilha_value value = trilha_statement_param(call, i);
+    if (value.type == TRILHA_SQL_TIME) trilha_sqlite_timestamp(value.number, times[i]);
+    if (trilha_sql_is_number(value.type))
+      sqlite3_bind_int64(s, i + 1, value.number);
     else
-      trilha_sqlite_bind(s, (int)i + 1, value->kind == TRILHA_VALUE_TIME ? trilha_text_of(times[i]) : value->text);
+      trilha_sqlite_bind(s, i + 1, value.type == TRILHA_SQL_TIME ? trilha_text_of(times[i]) : value.text);
   }
 }
 
 /* The log stores times as text, and an outbox as microseconds. */
-static trilha_status read_cell(sqlite3_stmt *s, int column, int kind, trilha_cell *cell, trilha_error *err) {
+static trilha_status read_cell(sqlite3_stmt *s, int column, trilha_sql_type kind, trilha_cell *cell,
+                               trilha_error *err) {
   const int type = sqlite3_column_type(s, column);
   *cell = (trilha_cell){.is_null = type == SQLITE_NULL};
   if (cell->is_null) return TRILHA_OK;
-  if (kind == 'n' || type == SQLITE_INTEGER || type == SQLITE_FLOAT) cell->number = sqlite3_column_int64(s, column);
-  if (kind != 'n' && (kind != 'w' || type != SQLITE_INTEGER)) {
+  if (trilha_sql_is_number(kind) || type == SQLITE_INTEGER || type == SQLITE_FLOAT)
+    cell->number = sqlite3_column_int64(s, column);
+  if (!trilha_sql_is_number(kind) && (kind != TRILHA_SQL_TIME || type != SQLITE_INTEGER)) {
     cell->text = trilha_sqlite_borrow(s, column);
     if (cell->text.data == NULL) return trilha_error_no_memory(err);
   }
-  if (kind != 'w') return TRILHA_OK;
+  if (kind != TRILHA_SQL_TIME) return TRILHA_OK;
   trilha_status status =
       type == SQLITE_INTEGER ? TRILHA_OK : trilha_sqlite_timestamp_read(cell->text, &cell->number, err);
-  trilha_timestamp_format(trilha_timestamp_clamp(cell->number), cell->room);
-  cell->text = trilha_text_of(cell->room);
+  trilha_timestamp_format(trilha_timestamp_clamp(cell->number), cell->formatted);
+  cell->text = trilha_text_of(cell->formatted);
   return status;
 }
 
-static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, const char *columns,
-                                  const trilha_statement_call *call, trilha_error *err) {
+static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, const trilha_statement_call *call,
+                                  trilha_error *err) {
   char times[NOW_US][TRILHA_SQLITE_TIMESTAMP_SIZE];
   trilha_sqlite_moment moment;
   bind_values(s, call, times);
@@ -84,29 +83,27 @@ static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, 
     trilha_sqlite_bind(s, BOOT_ID, trilha_text_of(moment.boot_id));
     sqlite3_bind_int64(s, BOOT_US, moment.boot_us);
   }
-  const int count = columns != NULL ? (int)strlen(columns) : sqlite3_column_count(s);
-  TRILHA_ASSERT(count <= TRILHA_STATEMENT_COLUMNS);
+  const trilha_statement_layout *layout = trilha_statement_layout_of(call->statement);
   bool row = false;
   trilha_status status = trilha_sqlite_step(c, s, &row, err);
   while (status == TRILHA_OK && row) {
-    trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
-    cells[0] = (trilha_cell){.is_null = true}; /* for a statement without columns */
-    for (int i = 0; status == TRILHA_OK && i < count; i++)
-      status = read_cell(s, i, columns != NULL ? columns[i] : '*', &cells[i], err);
-    if (status == TRILHA_OK && call->visit != NULL) status = call->visit(call->user, cells, err);
+    trilha_cell cells[TRILHA_STATEMENT_FIELDS];
+    for (int i = 0; status == TRILHA_OK && i < layout->row.count; i++)
+      status = read_cell(s, i, layout->row.fields[i].type, &cells[i], err);
+    if (status == TRILHA_OK) status = trilha_statement_visit_cells(call, cells, err);
     if (status == TRILHA_OK) status = trilha_sqlite_step(c, s, &row, err);
   }
   return status;
 }
 
-trilha_status trilha_sqlite_run_script(trilha_sqlite_connection *c, const char *sql, const char *columns,
-                                       const trilha_statement_call *call, trilha_error *err) {
+static trilha_status run_script(trilha_sqlite_connection *c, const char *sql, const trilha_statement_call *call,
+                                trilha_error *err) {
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && *sql != '\0') {
     sqlite3_stmt *s = NULL;
     const int rc = sqlite3_prepare_v2(c->db, sql, -1, &s, &sql);
     if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "preparing a statement");
-    if (s != NULL) status = run_prepared(c, s, columns, call, err);
+    if (s != NULL) status = run_prepared(c, s, call, err);
     sqlite3_finalize(s);
   }
   return status;
@@ -116,7 +113,7 @@ static trilha_status run_kept(trilha_sqlite_connection *c, const char *sql, cons
                               trilha_error *err) {
   TRILHA_SQLITE_SCOPED *s = NULL;
   const trilha_status status = trilha_sqlite_outbox_kept(c, "", sql, &s, err);
-  return status == TRILHA_OK ? run_prepared(c, s, SCRIPTS[call->statement].columns, call, err) : status;
+  return status == TRILHA_OK ? run_prepared(c, s, call, err) : status;
 }
 
 static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_statement_call *call,
@@ -125,8 +122,9 @@ static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_s
   const char *const one[STEPS_MAX] = {q->sql};
   const char *const *steps = STEPS[call->statement][0] != NULL ? STEPS[call->statement] : one;
   /* Pages that a key leaves, by a split or an update, must not keep a copy of it. */
-  const int rc =
-      q->access == 0 ? SQLITE_OK : sqlite3_exec(c->db, trilha_sql_sqlite_subjects_secure_delete, NULL, NULL, NULL);
+  const int rc = access_of(call) == TRILHA_READS
+                     ? SQLITE_OK
+                     : sqlite3_exec(c->db, trilha_sql_sqlite_subjects_secure_delete, NULL, NULL, NULL);
   trilha_status status = rc == SQLITE_OK ? TRILHA_OK : trilha_sqlite_fail(c, rc, err, "turning on secure_delete");
   for (size_t i = 0; status == TRILHA_OK && i < STEPS_MAX && steps[i] != NULL; i++)
     status = run_kept(c, steps[i], call, err);
@@ -138,9 +136,7 @@ static trilha_status run_explained(trilha_sqlite_connection *c, const char *sql,
                                    trilha_error *err) {
   trilha_error own = {0};
   const bool in_every_scan = call->statement == TRILHA_STATEMENT_delayed_next;
-  const trilha_status status = in_every_scan
-                                   ? run_kept(c, sql, call, &own)
-                                   : trilha_sqlite_run_script(c, sql, SCRIPTS[call->statement].columns, call, &own);
+  const trilha_status status = in_every_scan ? run_kept(c, sql, call, &own) : run_script(c, sql, call, &own);
   return status == TRILHA_OK || own.status == TRILHA_OK ? status : trilha_sqlite_outbox_explain(c, &own, err);
 }
 
@@ -152,16 +148,16 @@ static trilha_status run(trilha_sqlite_store *s, const char *sql, const trilha_s
           ? *call->deadline
           : trilha_deadline_in_ms(s->of_outbox || q->of_subjects ? s->lock_timeout_ms : TRILHA_STATEMENT_MS);
   trilha_sqlite_connection *c = NULL;
-  trilha_status status = q->access == 0 ? trilha_sqlite_read_begin(s, deadline, &c, err)
-                         : q->access == TRILHA_WRITES_UNSYNCED
+  trilha_status status = access_of(call) == TRILHA_READS ? trilha_sqlite_read_begin(s, deadline, &c, err)
+                         : access_of(call) == TRILHA_WRITES_UNSYNCED
                              ? trilha_sqlite_write_begin_unsynced(s, deadline, &c, err)
                              : trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   /* Defensive mode forbids writing the schema table, which is SQLite's documented way to remove a constraint. */
-  if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
+  if (access_of(call) == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
   status = q->of_subjects ? run_on_subjects(c, call, err) : run_explained(c, sql, call, err);
-  if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-  if (q->access == 0) {
+  if (access_of(call) == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+  if (access_of(call) == TRILHA_READS) {
     trilha_sqlite_read_end(s, c);
     return status;
   }
@@ -170,11 +166,12 @@ static trilha_status run(trilha_sqlite_store *s, const char *sql, const trilha_s
     trilha_sqlite_timestamp(trilha_sqlite_now_us(), now);
     status = trilha_sqlite_audit_write(c, call->audit, now, err);
   }
-  if (q->access == TRILHA_ERASES) s->empty_wal = status == TRILHA_OK;
+  if (access_of(call) == TRILHA_ERASES) s->empty_wal = status == TRILHA_OK;
   return trilha_sqlite_write_end(s, status, err);
 }
 
 static trilha_status on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
+  if (SCRIPTS[call->statement].sql == NULL) return TRILHA_OK; /* it exists only on PostgreSQL */
   return run(trilha_sqlite_of(store), SCRIPTS[call->statement].sql, call, err);
 }
 

@@ -131,11 +131,11 @@ static trilha_status store_progress(const progress *p, bool at_most_first, trilh
   }
   trilha_buffer_add_char(&rows, ']');
   const trilha_kafka_partition at = trilha_kafka_partition_of(p->feed, p->topic, 0);
-  const trilha_value values[] = {trilha_value_text(at.colonia), trilha_value_text(at.grupo),
-                                 trilha_value_text(at.topic), trilha_value_text(trilha_buffer_text(&rows))};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_carry, values, 4};
+  const trilha_sql_kafka_carry_params params = {
+      .colonia = at.colonia, .grupo = at.grupo, .topic = at.topic, .offsets = trilha_buffer_text(&rows)};
+  const trilha_statement_call call = trilha_sql_kafka_carry(&params);
   const trilha_status status = trilha_buffer_check(&rows, err);
-  return status == TRILHA_OK ? trilha_statement_on_log(c->store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(c->store, call, err) : status;
 }
 
 trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_history *h, uint64_t types, bool *lost,

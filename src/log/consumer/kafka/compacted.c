@@ -13,9 +13,9 @@ void trilha_kafka_note_compacted(trilha_store *store, const trilha_kafka_setting
     trilha_buffer_add_format(&json, "%c\"%s\":%s", i == 0 ? '{' : ',', settings->topics[i].name, answer);
   }
   trilha_buffer_add_char(&json, '}');
-  const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_topics, &value, 1};
-  if (json.failed == TRILHA_OK) (void)!trilha_statement_on_log(store, &call, &ignored);
+  const trilha_sql_kafka_note_topics_params params = {.topics = trilha_buffer_text(&json)};
+  const trilha_statement_call call = trilha_sql_kafka_note_topics(&params);
+  if (json.failed == TRILHA_OK) (void)!trilha_statement_on_log(store, call, &ignored);
 }
 
 typedef struct stored {
@@ -25,13 +25,12 @@ typedef struct stored {
   trilha_buffer names; /* of the compacted ones, each terminated */
 } stored;
 
-static trilha_status take_topic(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { TOPIC, COMPACTED, AGE_S };
+static trilha_status take_topic(void *user, const trilha_sql_kafka_topics_row *row, trilha_error *err) {
   stored *s = user;
   for (size_t i = 0; s->settings != NULL && i < s->settings->topic_count; i++)
-    s->current += row[AGE_S].number < s->max_age_s && trilha_text_is(row[TOPIC].text, s->settings->topics[i].name);
-  if (row[COMPACTED].number == 0) return TRILHA_OK;
-  trilha_buffer_add_text(&s->names, row[TOPIC].text);
+    s->current += row->age_s < s->max_age_s && trilha_text_is(row->topic, s->settings->topics[i].name);
+  if (!row->compacted) return TRILHA_OK;
+  trilha_buffer_add_text(&s->names, row->topic);
   trilha_buffer_add_char(&s->names, '\0');
   return TRILHA_OK;
 }
@@ -52,8 +51,8 @@ static void ask(trilha_store *store, stored *s) {
 trilha_status trilha_kafka_list_compacted(trilha_store *store, const trilha_kafka_settings *settings, int64_t max_age_s,
                                           trilha_kafka_name_visit visit, void *user, trilha_error *err) {
   stored s = {settings, max_age_s};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_topics, NULL, 0, take_topic, &s};
-  trilha_status status = trilha_statement_on_log(store, &call, err);
+  const trilha_statement_call call = trilha_sql_kafka_topics(take_topic, &s);
+  trilha_status status = trilha_statement_on_log(store, call, err);
   if (status == TRILHA_OK && settings != NULL && max_age_s >= 0 && s.current < settings->topic_count) ask(store, &s);
   if (status == TRILHA_OK) status = trilha_buffer_check(&s.names, err);
   for (size_t at = 0; status == TRILHA_OK && at < s.names.size; at += strlen(s.names.data + at) + 1)

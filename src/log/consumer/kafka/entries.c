@@ -7,47 +7,44 @@
 #include "json/json.h"
 #include "store/operator.h"
 
-/* Each statement takes the first call.value_count of these values. */
-static trilha_status run(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_statement_call call,
-                         const trilha_buffer *json, int64_t offset, trilha_error *err) {
-  const trilha_kafka_partition *p = &a->at.partition;
-  const trilha_value values[] = {
-      trilha_value_text(p->colonia),    trilha_value_text(p->grupo),
-      trilha_value_text(p->topic),      trilha_value_number(p->number),
-      trilha_value_number(a->at.token), trilha_value_text(json == NULL ? (trilha_text){0} : trilha_buffer_text(json)),
-      trilha_value_number(offset)};
-  const trilha_status status = json == NULL ? TRILHA_OK : trilha_buffer_check(json, err);
-  call.values = values;
-  return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, &call, err) : status;
+/* `json` is among the call's parameters. */
+static trilha_status run(const trilha_kafka_feed *f, trilha_statement_call call, const trilha_buffer *json,
+                         trilha_error *err) {
+  const trilha_status status = trilha_buffer_check(json, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, call, err) : status;
 }
 
-static trilha_status take_entry(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_entry(void *user, const trilha_sql_kafka_window_read_row *row, trilha_error *err) {
   trilha_buffer *entries = user;
-  trilha_kafka_entry entry = {
-      .offset = row[0].number, .finished = row[2].number != 0, .failed_calls = row[3].number, .attempt = row[4].number};
-  if (!trilha_uuid_parse(row[1].text, entry.identity))
+  trilha_kafka_entry entry = {.offset = row->record_offset,
+                              .finished = row->finished,
+                              .failed_calls = row->failed_calls,
+                              .attempt = row->attempt};
+  if (!trilha_uuid_parse(row->event_id, entry.identity))
     return trilha_error_set(err, TRILHA_CORRUPT, "UUID_INVALID", "a stored event id is not a UUID");
   trilha_buffer_append(entries, &entry, sizeof entry);
   return trilha_buffer_check(entries, err);
 }
 
 trilha_status trilha_kafka_entries_load(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_read, NULL, 4, take_entry, &a->entries};
-  const trilha_status status = run(f, a, call, NULL, 0, err);
+  const trilha_sql_kafka_window_read_params params = {.partition = a->at.partition};
+  const trilha_statement_call call = trilha_sql_kafka_window_read(&params, take_entry, &a->entries);
+  const trilha_status status = trilha_statement_on_log(f->consumer->store, call, err);
   a->has_entries = a->entries.size > 0;
   return status;
 }
 
-static trilha_status extend(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status extend(void *user, const trilha_sql_kafka_window_read_row *row, trilha_error *err) {
   int64_t *offset = user;
-  if (row[0].number >= *offset) *offset = row[0].number + 1;
+  if (row->record_offset >= *offset) *offset = row->record_offset + 1;
   return TRILHA_OK;
 }
 
 trilha_status trilha_kafka_entries_reach(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t *offset,
                                          trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_read, NULL, 4, extend, offset};
-  return run(f, a, call, NULL, 0, err);
+  const trilha_sql_kafka_window_read_params params = {.partition = a->at.partition};
+  const trilha_statement_call call = trilha_sql_kafka_window_read(&params, extend, offset);
+  return trilha_statement_on_log(f->consumer->store, call, err);
 }
 
 const trilha_kafka_entry *trilha_kafka_entry_of(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
@@ -81,18 +78,14 @@ void trilha_kafka_entry_add(trilha_buffer *list, const trilha_kafka_entry *entry
 
 enum { ROW_LOCKED = -1, NOT_HELD = -2 };
 
-static trilha_status take_count(void *user, const trilha_cell *row, trilha_error *err) {
-  if (!row[0].is_null) *(int64_t *)user = row[0].number;
-  return TRILHA_OK;
-}
-
 trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_buffer *list,
                                          int64_t *ret_finished, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_store, NULL, 6, take_count, ret_finished};
   *ret_finished = NOT_HELD;
   a->has_entries = true;
   trilha_buffer_add_char(list, ']');
-  const trilha_status status = run(f, a, call, list, 0, err);
+  const trilha_sql_kafka_window_store_params params = {
+      .partition = a->at.partition, .token = a->at.token, .entries = trilha_buffer_text(list)};
+  const trilha_status status = run(f, trilha_sql_kafka_window_store_into(&params, ret_finished), list, err);
   if (status != TRILHA_OK || *ret_finished >= 0) return status;
   if (*ret_finished == ROW_LOCKED)
     return trilha_error_set(err, TRILHA_TIMEOUT, "TRANSACTION_OPEN", "the handler's transaction is still open");
@@ -103,14 +96,11 @@ trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafk
 
 trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
                                                   trilha_buffer *list, int64_t *ret_finished, trilha_error *err) {
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_finished, NULL, 6, take_count, ret_finished};
   *ret_finished = 0;
   trilha_buffer_add_char(list, ']');
-  return run(f, a, call, list, 0, err);
-}
-
-static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
+  const trilha_sql_kafka_window_finished_params params = {
+      .partition = a->at.partition, .token = a->at.token, .entries = trilha_buffer_text(list)};
+  return run(f, trilha_sql_kafka_window_finished_into(&params, ret_finished), list, err);
 }
 
 /* A type that this member does not have resumes at an earlier offset, so its entries stay. */
@@ -123,6 +113,9 @@ trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka
   }
   trilha_buffer_add_char(&types, ']');
   a->trimmed_below = a->stored_next;
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, ignore, NULL};
-  return run(f, a, call, &types, a->stored_next, err);
+  const trilha_sql_kafka_window_remove_params params = {.partition = a->at.partition,
+                                                        .token = a->at.token,
+                                                        .types = trilha_buffer_text(&types),
+                                                        .below_offset = a->stored_next};
+  return run(f, trilha_sql_kafka_window_remove(&params), &types, err);
 }

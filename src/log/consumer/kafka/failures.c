@@ -5,17 +5,13 @@
 #include "consumer/kafka/kafka_internal.h"
 #include "store/operator.h"
 
-static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
-}
-
 static trilha_status note(const trilha_kafka_feed *f, const char *event_id, const char *step, trilha_error *err) {
   if (f == NULL) return TRILHA_OK;
   const trilha_consumer_options *o = &f->consumer->options;
-  const trilha_value values[] = {trilha_value_text(o->colonia), trilha_value_text(o->grupo),
-                                 trilha_value_text(trilha_text_of(event_id)), trilha_value_text(trilha_text_of(step))};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_failure, values, 4, ignore, NULL};
-  return trilha_statement_on_log(f->consumer->store, &call, err);
+  const trilha_sql_kafka_note_failure_params params = {
+      .colonia = o->colonia, .grupo = o->grupo, .event_id = trilha_text_of(event_id), .step = trilha_text_of(step)};
+  const trilha_statement_call call = trilha_sql_kafka_note_failure(&params);
+  return trilha_statement_on_log(f->consumer->store, call, err);
 }
 
 trilha_status trilha_kafka_note_failure(const trilha_kafka_feed *f, const char *event_id, trilha_error *err) {
@@ -26,11 +22,11 @@ trilha_status trilha_kafka_may_reprocess(const trilha_kafka_feed *f, const char 
                                          trilha_error *err) {
   if (f == NULL || !*wanted) return TRILHA_OK;
   const trilha_consumer_options *o = &f->consumer->options;
-  const trilha_value values[] = {trilha_value_text(o->colonia), trilha_value_text(o->grupo),
-                                 trilha_value_text(trilha_text_of(event_id))};
+  const trilha_sql_kafka_may_reprocess_params params = {
+      .colonia = o->colonia, .grupo = o->grupo, .event_id = trilha_text_of(event_id)};
   int64_t may = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_may_reprocess, values, 3, trilha_cells_first_number, &may};
-  const trilha_status status = trilha_statement_on_log(f->consumer->store, &call, err);
+  const trilha_statement_call call = trilha_sql_kafka_may_reprocess_into(&params, &may);
+  const trilha_status status = trilha_statement_on_log(f->consumer->store, call, err);
   *wanted = may != 0;
   return status;
 }

@@ -19,10 +19,6 @@ void trilha_kafka_holds_clear(trilha_kafka_holds *holds, size_t index) {
   holds->changed = true;
 }
 
-static trilha_status ignore_row(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
-}
-
 void trilha_kafka_holds_store(trilha_kafka_holds *holds, const trilha_kafka_settings *settings, trilha_store *store) {
   if (!holds->changed) return;
   TRILHA_BUFFER_SCOPED json = {0};
@@ -37,10 +33,10 @@ void trilha_kafka_holds_store(trilha_kafka_holds *holds, const trilha_kafka_sett
     trilha_buffer_add_char(&json, ']');
   }
   trilha_buffer_add_char(&json, ']');
-  const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
-  const trilha_statement_call call = {TRILHA_STATEMENT_forward_holds_store, &value, 1, ignore_row, NULL};
+  const trilha_sql_forward_holds_store_params params = {.holds = trilha_buffer_text(&json)};
+  const trilha_statement_call call = trilha_sql_forward_holds_store(&params);
   trilha_error ignored = {0};
-  if (json.failed != TRILHA_OK || trilha_statement_on_log(store, &call, &ignored) != TRILHA_OK) return;
+  if (json.failed != TRILHA_OK || trilha_statement_on_log(store, call, &ignored) != TRILHA_OK) return;
   holds->stored = true;
   holds->changed = false;
 }
@@ -50,20 +46,20 @@ typedef struct listing {
   void *user;
 } listing;
 
-static trilha_status visit_row(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status visit_row(void *user, const trilha_sql_forward_holds_row *row, trilha_error *err) {
   const listing *l = user;
   const trilha_kafka_forward_hold hold = {.size = sizeof hold,
-                                          .topic = row[0].text.size == 0 ? (trilha_text){0} : row[0].text,
-                                          .sequence_number = row[1].number,
-                                          .code = row[2].text,
-                                          .reason = row[3].text,
-                                          .since = row[4].text};
+                                          .topic = row->topic.size == 0 ? (trilha_text){0} : row->topic,
+                                          .sequence_number = row->sequence_number,
+                                          .code = row->code,
+                                          .reason = row->reason,
+                                          .since = row->since};
   return l->visit(l->user, &hold);
 }
 
 trilha_status trilha_kafka_holds_list(trilha_store *store, trilha_kafka_forward_hold_visit visit, void *user,
                                       trilha_error *err) {
   listing l = {visit, user};
-  const trilha_statement_call call = {TRILHA_STATEMENT_forward_holds, NULL, 0, visit_row, &l};
-  return trilha_statement_on_log(store, &call, err);
+  const trilha_statement_call call = trilha_sql_forward_holds(visit_row, &l);
+  return trilha_statement_on_log(store, call, err);
 }

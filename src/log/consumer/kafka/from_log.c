@@ -31,11 +31,13 @@ trilha_status trilha_kafka_begin_feed(const trilha_kafka_feed *f, uint64_t types
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < c->options.type_count; i++) {
     const bool begins = !trilha_has_bit(earlier, i);
-    const trilha_value values[] = {trilha_value_text(c->options.colonia), trilha_value_text(c->types[i]),
-                                   trilha_value_number(begins ? start : 0),
-                                   trilha_value_number(f->settings->deduplicate_s), trilha_value_number(begins)};
-    const trilha_statement_call call = {TRILHA_STATEMENT_kafka_feed_begin, values, 5};
-    if (trilha_has_bit(types, i)) status = trilha_statement_on_log(c->store, &call, err);
+    const trilha_sql_kafka_feed_begin_params params = {.colonia = c->options.colonia,
+                                                       .tipo = c->types[i],
+                                                       .log_sequence = begins ? start : 0,
+                                                       .deduplicate_s = f->settings->deduplicate_s,
+                                                       .complete = begins};
+    const trilha_statement_call call = trilha_sql_kafka_feed_begin(&params);
+    if (trilha_has_bit(types, i)) status = trilha_statement_on_log(c->store, call, err);
   }
   return status;
 }
@@ -72,9 +74,9 @@ trilha_status trilha_kafka_warn_of_unread(const trilha_kafka_feed *f, uint64_t t
   return status;
 }
 
-static trilha_status pass_item(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status pass_item(void *user, const trilha_sql_kafka_passed_on_log_row *row, trilha_error *err) {
   trilha_kafka_run *run = user;
-  run->items[row[0].number].kind = TRILHA_KAFKA_PASS;
+  run->items[row->item].kind = TRILHA_KAFKA_PASS;
   return TRILHA_OK;
 }
 
@@ -99,9 +101,9 @@ trilha_status trilha_kafka_drop_passed_on_log(const trilha_kafka_feed *f, trilha
     trilha_buffer_add_char(&list, '}');
   }
   if (list.size > 0) trilha_buffer_add_char(&list, ']');
-  const trilha_value values[] = {trilha_value_text(f->consumer->options.colonia),
-                                 trilha_value_text(trilha_buffer_text(&list))};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_passed_on_log, values, 2, pass_item, run};
+  const trilha_sql_kafka_passed_on_log_params params = {.colonia = f->consumer->options.colonia,
+                                                        .events = trilha_buffer_text(&list)};
+  const trilha_statement_call call = trilha_sql_kafka_passed_on_log(&params, pass_item, run);
   const trilha_status status = trilha_buffer_check(&list, err);
-  return status == TRILHA_OK && list.size > 0 ? trilha_statement_on_log(f->consumer->store, &call, err) : status;
+  return status == TRILHA_OK && list.size > 0 ? trilha_statement_on_log(f->consumer->store, call, err) : status;
 }

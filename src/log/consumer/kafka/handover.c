@@ -72,16 +72,15 @@ trilha_status trilha_kafka_await_readers(const trilha_consumer *c, const trilha_
 
 static trilha_status park(const trilha_consumer *c, const trilha_kafka_group *from, size_t type, bool retire,
                           trilha_error *err) {
-  trilha_value values[] = {trilha_value_text(c->options.colonia), trilha_value_text(from->name),
-                           trilha_value_text(c->types[type]), trilha_value_number(retire)};
-  trilha_status status =
-      trilha_statement_on_log(c->store, &(trilha_statement_call){TRILHA_STATEMENT_kafka_park, values, 4}, err);
-  values[3] = trilha_value_text(c->options.grupo);
+  const trilha_sql_kafka_park_params params = {
+      .colonia = c->options.colonia, .grupo = from->name, .tipo = c->types[type], .retire = retire};
+  trilha_status status = trilha_statement_on_log(c->store, trilha_sql_kafka_park(&params), err);
+  const trilha_sql_kafka_take_over_params successor = {
+      .colonia = c->options.colonia, .from_grupo = from->name, .tipo = c->types[type], .grupo = c->options.grupo};
   if (status == TRILHA_OK && TRILHA_FAULT("kafka.handover.after_park"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   if (status == TRILHA_OK && c->feed != NULL)
-    status =
-        trilha_statement_on_log(c->store, &(trilha_statement_call){TRILHA_STATEMENT_kafka_take_over, values, 4}, err);
+    status = trilha_statement_on_log(c->store, trilha_sql_kafka_take_over(&successor), err);
   if (status != TRILHA_OK || !trilha_has_bit(from->held, type)) return status;
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "colonia", c->options.colonia);

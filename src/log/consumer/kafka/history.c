@@ -24,58 +24,41 @@ static trilha_kafka_group *group_named(trilha_kafka_history *h, trilha_text name
   return group.name.data == NULL || h->group_memory.failed != TRILHA_OK ? NULL : &h->groups[h->group_count++];
 }
 
-static trilha_status take_offset(void *user, const trilha_cell *row, trilha_error *err) {
-  enum {
-    GRUPO,
-    TOPIC,
-    TIPO,
-    PART,
-    NEXT,
-    END,
-    CHECKED,
-    CHECKED_HASH,
-    LAST,
-    LAST_HASH,
-    ACTIVE,
-    RETIRED,
-    SOURCE,
-    PLANNED
-  };
+static trilha_status take_offset(void *user, const trilha_sql_kafka_type_offsets_row *row, trilha_error *err) {
   trilha_kafka_history *h = user;
-  if (trilha_text_is(row[GRUPO].text, TRILHA_KAFKA_SUBSCRIPTIONS_GROUP) !=
-      trilha_kafka_feeds_subscriptions(h->consumer))
+  if (trilha_text_is(row->grupo, TRILHA_KAFKA_SUBSCRIPTIONS_GROUP) != trilha_kafka_feeds_subscriptions(h->consumer))
     return TRILHA_OK;
-  trilha_kafka_group *group = group_named(h, row[GRUPO].text);
+  trilha_kafka_group *group = group_named(h, row->grupo);
   if (group == NULL) return trilha_error_no_memory(err);
-  const uint64_t type = trilha_kafka_type_bit(h->consumer, row[TIPO].text);
-  const bool holds = row[ACTIVE].number != 0 && (group->is_own || row[RETIRED].number == 0);
+  const uint64_t type = trilha_kafka_type_bit(h->consumer, row->tipo);
+  const bool holds = row->active && (group->is_own || !row->retired);
   group->knows_other_types |= type == 0;
   if (type == 0) return TRILHA_OK;
   group->known |= type;
   if (holds) group->held |= type;
-  const trilha_kafka_offset offset = {.group = h->group_count - 1,
-                                      .type = (size_t)__builtin_ctzll(type),
-                                      .topic = {trilha_arena_copy(&h->arena, row[TOPIC].text), row[TOPIC].text.size},
-                                      .partition = row[PART].number,
-                                      .next = row[NEXT].number,
-                                      .end = row[END].number,
-                                      .anchors = {.checked = {row[CHECKED].number, row[CHECKED_HASH].number},
-                                                  .last = {row[LAST].number, row[LAST_HASH].number}},
-                                      .active = row[ACTIVE].number != 0,
-                                      .retired = row[RETIRED].number != 0,
-                                      .is_source = row[SOURCE].number != 0,
-                                      .is_planned = row[PLANNED].number != 0};
+  const trilha_kafka_offset offset = {
+      .group = h->group_count - 1,
+      .type = (size_t)__builtin_ctzll(type),
+      .topic = {trilha_arena_copy(&h->arena, row->topic), row->topic.size},
+      .partition = row->part,
+      .next = row->next_offset,
+      .end = row->end_offset,
+      .anchors = {.checked = {row->anchor_offset, row->anchor_hash}, .last = {row->last_offset, row->last_hash}},
+      .active = row->active,
+      .retired = row->retired,
+      .is_source = row->is_source,
+      .is_planned = row->is_planned};
   trilha_buffer_append(&h->offset_memory, &offset, sizeof offset);
   return offset.topic.data == NULL ? trilha_error_no_memory(err) : trilha_buffer_check(&h->offset_memory, err);
 }
 
 trilha_status trilha_kafka_history_load(const trilha_consumer *c, trilha_kafka_history *h, trilha_error *err) {
-  const trilha_value colonia = trilha_value_text(c->options.colonia);
-  const trilha_statement_call note = {TRILHA_STATEMENT_kafka_note_sources, &colonia, 1};
-  const trilha_statement_call list = {TRILHA_STATEMENT_kafka_type_offsets, &colonia, 1, take_offset, h};
+  const trilha_sql_kafka_note_sources_params colonia = {.colonia = c->options.colonia};
+  const trilha_statement_call note = trilha_sql_kafka_note_sources(&colonia);
+  const trilha_statement_call list = trilha_sql_kafka_type_offsets(&colonia, take_offset, h);
   *h = (trilha_kafka_history){.consumer = c};
-  trilha_status status = trilha_statement_on_log(c->store, &note, err);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(c->store, &list, err);
+  trilha_status status = trilha_statement_on_log(c->store, note, err);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(c->store, list, err);
   if (status != TRILHA_OK) return status;
   h->offsets = (trilha_kafka_offset *)(void *)h->offset_memory.data;
   h->offset_count = h->offset_memory.size / sizeof *h->offsets;
@@ -99,22 +82,21 @@ void trilha_kafka_history_done(trilha_kafka_history *h) {
   trilha_arena_done(&h->arena);
 }
 
-static trilha_status take_fed(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { TIPO, LOG_SEQUENCE, IDS_COMPLETE, CURSOR_MOVED, POSITIONED };
+static trilha_status take_fed(void *user, const trilha_sql_kafka_feeds_row *row, trilha_error *err) {
   trilha_kafka_fed *fed = user;
-  const uint64_t type = trilha_kafka_type_bit(fed->consumer, row[TIPO].text);
+  const uint64_t type = trilha_kafka_type_bit(fed->consumer, row->tipo);
   if (type == 0) return TRILHA_OK;
   fed->types |= type;
-  fed->log_sequence[__builtin_ctzll(type)] = row[LOG_SEQUENCE].number;
-  if (row[IDS_COMPLETE].number != 0) fed->ids_complete |= type;
-  if (row[CURSOR_MOVED].number != 0) fed->cursor_moved |= type;
-  if (row[POSITIONED].number != 0) fed->positioned |= type;
+  fed->log_sequence[__builtin_ctzll(type)] = row->log_sequence;
+  if (row->ids_complete) fed->ids_complete |= type;
+  if (row->cursor_moved) fed->cursor_moved |= type;
+  if (row->positioned) fed->positioned |= type;
   return TRILHA_OK;
 }
 
 trilha_status trilha_kafka_fed_load(const trilha_consumer *c, trilha_kafka_fed *ret_fed, trilha_error *err) {
-  const trilha_value colonia = trilha_value_text(c->options.colonia);
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_feeds, &colonia, 1, take_fed, ret_fed};
+  const trilha_sql_kafka_feeds_params colonia = {.colonia = c->options.colonia};
+  const trilha_statement_call call = trilha_sql_kafka_feeds(&colonia, take_fed, ret_fed);
   *ret_fed = (trilha_kafka_fed){.consumer = c};
-  return trilha_statement_on_log(c->store, &call, err);
+  return trilha_statement_on_log(c->store, call, err);
 }

@@ -78,18 +78,17 @@ static trilha_status read_types(trilha_kafka_log_reader *r, const trilha_cursor 
   return TRILHA_OK;
 }
 
-static trilha_status keep_horizon(void *user, const trilha_cell *totals, trilha_error *err) {
-  enum { HORIZON = 6 };
-  *(int64_t *)user = totals[HORIZON].number;
+static trilha_status keep_horizon(void *user, const trilha_sql_archive_totals_row *row, trilha_error *err) {
+  *(int64_t *)user = row->horizon;
   return TRILHA_OK;
 }
 
 /* A cursor moves only to an event whose key the database has, and only a read by type puts back an expired one. Asking
  * once is enough, because the keys that a cursor has yet to pass are not deleted. */
 static bool has_keys_after(trilha_kafka_log_reader *r, int64_t after) {
-  const trilha_statement_call totals = {TRILHA_STATEMENT_archive_totals, .visit = keep_horizon, .user = &r->horizon};
+  const trilha_statement_call totals = trilha_sql_archive_totals(keep_horizon, &r->horizon);
   trilha_error ignored = {0}; /* the read by type reports a store that fails */
-  if (r->horizon < 0 && trilha_statement_on_log(r->consumer->store, &totals, &ignored) != TRILHA_OK) return false;
+  if (r->horizon < 0 && trilha_statement_on_log(r->consumer->store, totals, &ignored) != TRILHA_OK) return false;
   return after >= r->horizon;
 }
 

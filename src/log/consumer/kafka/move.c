@@ -117,15 +117,10 @@ static trilha_status ask(trilha_kafka_client *admin, move *m, trilha_error *err)
                           (long long)m->offset, (long long)m->first[m->partition], (long long)m->end[m->partition]);
 }
 
-static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
-}
-
 /* Adds the partition to the audit row's metadata, which is a JSON object with members. The store adds the previous
  * offset. */
 static trilha_status store_one(trilha_store *store, const move *m, trilha_audit_row audit, trilha_kafka_moved *moved,
                                trilha_error *err) {
-  enum { AUDIT = 6, VALUES = 12 };
   TRILHA_BUFFER_SCOPED metadata = {0};
   trilha_buffer_add_format(&metadata, "{\"tipo\":\"kafka:%s/%lld\",\"last_sequence\":\"%lld\",\"grupo\":", moved->topic,
                            (long long)moved->partition, (long long)moved->offset);
@@ -133,19 +128,19 @@ static trilha_status store_one(trilha_store *store, const move *m, trilha_audit_
   trilha_buffer_add_char(&metadata, ',');
   trilha_buffer_append(&metadata, audit.metadata.data + 1, audit.metadata.size - 1);
   audit.metadata = trilha_buffer_text(&metadata);
-  trilha_value values[VALUES] = {trilha_value_text(m->options->colonia),
-                                 trilha_value_text(m->grupo),
-                                 trilha_value_text(trilha_text_of(moved->topic)),
-                                 trilha_value_number(moved->partition),
-                                 trilha_value_number(moved->offset),
-                                 trilha_value_number(m->forgets ? 0 : m->end[moved->partition])};
-  const size_t omitted = m->forgets ? 2 : 0; /* the offset and the end */
-  trilha_values_of_audit(&audit, values + AUDIT - omitted);
-  const trilha_statement_call call = {m->forgets ? TRILHA_STATEMENT_kafka_forget : TRILHA_STATEMENT_kafka_move, values,
-                                      VALUES - omitted, m->forgets ? ignore : trilha_cells_first_number,
-                                      &moved->previous_offset};
+  const trilha_kafka_partition partition = {.colonia = m->options->colonia,
+                                            .grupo = m->grupo,
+                                            .topic = trilha_text_of(moved->topic),
+                                            .number = moved->partition};
+  const trilha_sql_kafka_forget_params forgotten = {.partition = partition, .audit = audit};
+  const trilha_sql_kafka_move_params target = {.partition = partition,
+                                               .offset = moved->offset,
+                                               .end_offset = m->forgets ? 0 : m->end[moved->partition],
+                                               .audit = audit};
+  const trilha_statement_call call =
+      m->forgets ? trilha_sql_kafka_forget(&forgotten) : trilha_sql_kafka_move_into(&target, &moved->previous_offset);
   const trilha_status status = trilha_buffer_check(&metadata, err);
-  return status == TRILHA_OK ? trilha_statement_on_log(store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(store, call, err) : status;
 }
 
 static trilha_status note_forgotten(void *user, const trilha_kafka_listed *listed, trilha_error *err) {

@@ -18,17 +18,14 @@
 enum { POLL_MS = 1000, POLL_SHARE = 20, DUE_MOST = 50000, SLICE_MS = 1000 };
 enum { CLOCK_SKEW_US = 60000000 }; /* between a producer and the store */
 
-static trilha_status on_partition(const trilha_kafka_feed *f, trilha_statement statement,
-                                  const trilha_kafka_assigned *a, trilha_buffer *array, trilha_cells_visit visit,
-                                  void *user, trilha_error *err) {
-  const trilha_kafka_partition *p = &a->at.partition;
+static trilha_status note_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_buffer *array,
+                                  trilha_error *err) {
   trilha_buffer_add_string(array, array->size == 0 ? "[]" : "]");
-  const trilha_value values[] = {trilha_value_text(p->colonia), trilha_value_text(p->grupo),
-                                 trilha_value_text(p->topic), trilha_value_number(p->number),
-                                 trilha_value_text(trilha_buffer_text(array))};
-  const trilha_statement_call call = {statement, values, sizeof values / sizeof *values, visit, user};
+  const trilha_sql_kafka_note_pending_params params = {.partition = a->at.partition,
+                                                       .records = trilha_buffer_text(array)};
   const trilha_status status = trilha_buffer_check(array, err);
-  return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, trilha_sql_kafka_note_pending(&params), err)
+                             : status;
 }
 
 /* The column record_us has the time of setting aside as a negative number. */
@@ -78,10 +75,10 @@ static void hold_from(holding *h, int64_t key, int64_t offset, bool also_pending
 }
 
 /* A waiting record that is due again has no earlier one that still waits: the query of due records saw to that. */
-static trilha_status take_key(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_key(void *user, const trilha_sql_kafka_pending_keys_row *row, trilha_error *err) {
   holding *h = user;
   h->any_stored = true;
-  if (!row[0].is_null) hold_from(h, row[0].number, row[1].number, false);
+  if (row->has_key_hash) hold_from(h, row->key_hash, row->lowest_offset, false);
   return TRILHA_OK;
 }
 
@@ -111,8 +108,14 @@ static void log_waiting(const trilha_kafka_feed *f, const trilha_kafka_assigned 
               "an event's version is not registered; it and the later events of its key wait until it is", &fields);
 }
 
-static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
-  return TRILHA_OK;
+static trilha_status find_keys(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_buffer *array,
+                               holding *h, trilha_error *err) {
+  trilha_buffer_add_string(array, array->size == 0 ? "[]" : "]");
+  const trilha_sql_kafka_pending_keys_params params = {.partition = a->at.partition, .keys = trilha_buffer_text(array)};
+  const trilha_status status = trilha_buffer_check(array, err);
+  return status == TRILHA_OK
+             ? trilha_statement_on_log(f->consumer->store, trilha_sql_kafka_pending_keys(&params, take_key, h), err)
+             : status;
 }
 
 trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run, trilha_error *err) {
@@ -129,7 +132,7 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
     begin_element(&keys);
     trilha_buffer_add_i64(&keys, h.keys[i]);
   }
-  const trilha_status status = on_partition(f, TRILHA_STATEMENT_kafka_pending_keys, a, &keys, take_key, &h, err);
+  const trilha_status status = find_keys(f, a, &keys, &h, err);
   if (status != TRILHA_OK) return status;
   a->none_pending = !h.any_stored && !any_lacks;
   for (size_t i = 0; i < run->count; i++) {
@@ -141,34 +144,33 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
     item->kind = TRILHA_KAFKA_PASS;
     item->waits = true;
   }
-  return rows.size == 0 ? TRILHA_OK : on_partition(f, TRILHA_STATEMENT_kafka_note_pending, a, &rows, ignore, NULL, err);
+  return rows.size == 0 ? TRILHA_OK : note_pending(f, a, &rows, err);
 }
 
 trilha_status trilha_kafka_store_pending_attempt(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
                                                  int64_t offset, int64_t attempt, trilha_error *err) {
   TRILHA_BUFFER_SCOPED rows = {0};
   trilha_buffer_add_format(&rows, "[{\"record_offset\":%lld,\"attempt\":%lld}", (long long)offset, (long long)attempt);
-  return on_partition(f, TRILHA_STATEMENT_kafka_note_pending, a, &rows, ignore, NULL, err);
+  return note_pending(f, a, &rows, err);
 }
 
 trilha_status trilha_kafka_lose_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err) {
   const trilha_kafka_partition *p = &a->at.partition;
-  const trilha_value values[] = {trilha_value_text(p->colonia), trilha_value_text(p->grupo),
-                                 trilha_value_text(p->topic), trilha_value_number(p->number)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_lose_pending, values, 4, ignore, NULL};
-  return trilha_statement_on_log(f->consumer->store, &call, err);
+  const trilha_sql_kafka_lose_pending_params params = {.partition = *p};
+  const trilha_statement_call call = trilha_sql_kafka_lose_pending(&params);
+  return trilha_statement_on_log(f->consumer->store, call, err);
 }
 
 /* --- delivering ------------------------------------------------------------------------------------------------- */
 
-static trilha_status take_due(void *user, const trilha_cell *row, trilha_error *err) {
+static trilha_status take_due(void *user, const trilha_sql_kafka_pending_due_row *row, trilha_error *err) {
   trilha_kafka_feed *f = user;
   for (size_t i = 0; i < f->assigned_count; i++) {
     trilha_kafka_assigned *a = &f->assigned[i];
-    if (a->state != TRILHA_KAFKA_READING || a->at.partition.number != row[1].number ||
-        !trilha_text_equal(a->at.partition.topic, row[0].text))
+    if (a->state != TRILHA_KAFKA_READING || a->at.partition.number != row->part ||
+        !trilha_text_equal(a->at.partition.topic, row->topic))
       continue;
-    const trilha_kafka_due due = {a, row[2].number, decode_stamp(row[3].number), row[4].number};
+    const trilha_kafka_due due = {a, row->record_offset, decode_stamp(row->record_us), row->attempt};
     trilha_buffer_append(&f->pending.due, &due, sizeof due);
   }
   return trilha_buffer_check(&f->pending.due, err);
@@ -189,15 +191,16 @@ static trilha_status find_due(trilha_kafka_feed *f, trilha_error *err) {
     trilha_json_write_string(&types, f->consumer->types[i]);
   }
   trilha_buffer_add_char(&types, ']');
-  const trilha_value values[] = {trilha_value_text(o->colonia), trilha_value_text(o->grupo),
-                                 trilha_value_text(trilha_text_of(f->lease_name)),
-                                 trilha_value_text(trilha_buffer_text(&types)), trilha_value_number(DUE_MOST)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_pending_due, values, sizeof values / sizeof *values,
-                                      take_due, f};
+  const trilha_sql_kafka_pending_due_params params = {.colonia = o->colonia,
+                                                      .grupo = o->grupo,
+                                                      .member = trilha_text_of(f->lease_name),
+                                                      .types = trilha_buffer_text(&types),
+                                                      .limit = DUE_MOST};
+  const trilha_statement_call call = trilha_sql_kafka_pending_due(&params, take_due, f);
   const int64_t began_ns = trilha_clock_monotonic_ns();
   trilha_kafka_forget_due(f);
   if (status == TRILHA_OK) status = trilha_buffer_check(&types, err);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(f->consumer->store, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(f->consumer->store, call, err);
   for (size_t i = 0; f->pending.due.size == 0 && i < f->assigned_count; i++) f->assigned[i].pending_suspects = 0;
   const int64_t pause_ms = (trilha_clock_monotonic_ns() - began_ns) / 1000000 * POLL_SHARE;
   f->pending.poll_at = trilha_deadline_in_ms(pause_ms > POLL_MS ? pause_ms : POLL_MS);
@@ -260,7 +263,7 @@ static trilha_status remove_rows(trilha_kafka_feed *f, const bool *is_event, siz
   if (rows.size == 0) return TRILHA_OK;
   if (TRILHA_FAULT("kafka.pending.before_remove"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  return on_partition(f, TRILHA_STATEMENT_kafka_note_pending, f->run->from, &rows, ignore, NULL, err);
+  return note_pending(f, f->run->from, &rows, err);
 }
 
 /* Delivers some of the next due records, all of one partition. */

@@ -67,26 +67,25 @@ typedef struct predecessors {
   predecessor *first;
 } predecessors;
 
-static trilha_status take_predecessor(void *user, const trilha_cell *row, trilha_error *err) {
-  enum { GRUPO, TIPO };
+static trilha_status take_predecessor(void *user, const trilha_sql_kafka_predecessors_row *row, trilha_error *err) {
   predecessors *list = user;
-  if (list->first == NULL || !trilha_text_equal(list->first->grupo, row[GRUPO].text)) {
+  if (list->first == NULL || !trilha_text_equal(list->first->grupo, row->grupo)) {
     predecessor *added = trilha_arena_alloc(list->arena, sizeof *added);
-    const char *grupo = trilha_arena_copy(list->arena, row[GRUPO].text);
+    const char *grupo = trilha_arena_copy(list->arena, row->grupo);
     if (added == NULL || grupo == NULL) return trilha_error_no_memory(err);
     *added = (predecessor){.grupo = trilha_text_of(grupo), .next = list->first};
     list->first = added;
   }
-  list->first->types |= trilha_kafka_type_bit(list->feed->consumer, row[TIPO].text);
+  list->first->types |= trilha_kafka_type_bit(list->feed->consumer, row->tipo);
   return TRILHA_OK;
 }
 
 static trilha_status list_predecessors(predecessors *list, trilha_error *err) {
   const trilha_consumer *c = list->feed->consumer;
-  const trilha_value values[] = {trilha_value_text(c->options.colonia), trilha_value_text(c->options.grupo),
-                                 trilha_value_number(list->feed->settings->deduplicate_s)};
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_predecessors, values, 3, take_predecessor, list};
-  return trilha_statement_on_log(c->store, &call, err);
+  const trilha_sql_kafka_predecessors_params params = {
+      .colonia = c->options.colonia, .grupo = c->options.grupo, .age_s = list->feed->settings->deduplicate_s};
+  const trilha_statement_call call = trilha_sql_kafka_predecessors(&params, take_predecessor, list);
+  return trilha_statement_on_log(c->store, call, err);
 }
 
 trilha_status trilha_kafka_find_predecessors(trilha_kafka_feed *f, trilha_error *err) {

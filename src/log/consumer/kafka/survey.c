@@ -151,9 +151,10 @@ static void survey_done(survey *s) {
 }
 
 static trilha_status save(trilha_store *store, const survey *s, const trilha_deadline *deadline, trilha_error *err) {
-  const trilha_value value = trilha_value_text(trilha_buffer_text(&s->json));
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_survey, &value, 1, .deadline = deadline};
-  return s->json.size == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+  const trilha_sql_kafka_note_survey_params params = {.survey = trilha_buffer_text(&s->json)};
+  trilha_statement_call call = trilha_sql_kafka_note_survey(&params);
+  call.deadline = deadline;
+  return s->json.size == 0 ? TRILHA_OK : trilha_statement_on_log(store, call, err);
 }
 
 trilha_status trilha_kafka_refresh(trilha_store *store, const trilha_kafka_settings *settings, trilha_error *err) {

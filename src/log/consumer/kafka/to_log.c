@@ -127,34 +127,31 @@ static trilha_status finish_ahead(trilha_consumer *c, const trilha_cursor *curso
   open_item(&cursors, cursor->tipo, cursor->last_sequence);
   trilha_buffer_add_string(&cursors, "]]");
   trilha_buffer_add_string(&rows, "]]");
-  const trilha_value values[] = {trilha_value_text(c->lease.colonia),
-                                 trilha_value_text(c->lease.grupo),
-                                 trilha_value_number(c->lease.token),
-                                 trilha_value_number(c->lease.writes),
-                                 trilha_value_text(trilha_buffer_text(&cursors)),
-                                 trilha_value_text(trilha_buffer_text(&rows)),
-                                 trilha_value_text(TRILHA_TEXT("[]"))};
+  const trilha_sql_window_store_params params = {.lease = c->lease,
+                                                 .writes = c->lease.writes,
+                                                 .cursors = trilha_buffer_text(&cursors),
+                                                 .rows = trilha_buffer_text(&rows),
+                                                 .committed = TRILHA_TEXT("[]")};
   int64_t stored = -1;
-  const trilha_statement_call call = {TRILHA_STATEMENT_window_store, values, sizeof values / sizeof *values,
-                                      trilha_cells_first_number, &stored};
+  const trilha_statement_call call = trilha_sql_window_store_into(&params, &stored);
   trilha_status status = trilha_buffer_check(&rows, err);
   if (status == TRILHA_OK) status = trilha_buffer_check(&cursors, err);
-  if (status == TRILHA_OK) status = trilha_statement_on_log(c->store, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(c->store, call, err);
   if (status == TRILHA_OK && stored < 0) status = trilha_consumer_lease_lost(err);
   c->lease.writes += status == TRILHA_OK;
   return status;
 }
 
 static trilha_status carry_type(trilha_consumer *c, const trilha_kafka_history *h, size_t type, trilha_error *err) {
-  const trilha_value values[] = {trilha_value_text(c->options.colonia), trilha_value_text(c->types[type])};
-  const trilha_statement_call end = {TRILHA_STATEMENT_kafka_feed_end, values, 2};
+  const trilha_sql_kafka_feed_end_params params = {.colonia = c->options.colonia, .tipo = c->types[type]};
+  const trilha_statement_call end = trilha_sql_kafka_feed_end(&params);
   trilha_cursor *cursor = &c->positions[type], read = *cursor;
   trilha_status status = TRILHA_OK;
   page p;
   c->everything[type] = false;
   for (bool has_gap = false; status == TRILHA_OK && !trilha_consumer_must_end(c);) {
     status = next_page(c, &read, &p, err);
-    if (status == TRILHA_OK && p.count == 0) return trilha_statement_on_log(c->store, &end, err);
+    if (status == TRILHA_OK && p.count == 0) return trilha_statement_on_log(c->store, end, err);
     if (status == TRILHA_OK) status = find_handled(h, type, &p, err);
     size_t passed = 0;
     while (!has_gap && passed < p.count && (p.handled[passed] || p.failed[passed])) passed++;
