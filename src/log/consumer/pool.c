@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/wait.h"
 #include "bus/deferred.h"
@@ -16,7 +17,11 @@
 
 enum { FENCE_AGAIN_MS = 200 };
 
+/* FREE -> CALLING -> ENDED -> FREE. The step to ENDED is made under the mutex. */
+typedef enum slot_phase { SLOT_FREE, SLOT_CALLING, SLOT_ENDED } slot_phase;
+
 typedef struct slot {
+  slot_phase phase;
   struct slot *next;
   trilha_pool *pool;
   size_t index; /* in pool->order */
@@ -70,6 +75,8 @@ static void call_ended(void *user) {
   slot *s = user;
   trilha_pool *pool = s->pool;
   pthread_mutex_lock(&pool->mutex);
+  TRILHA_ASSERT(s->phase == SLOT_CALLING); /* a call ends once */
+  s->phase = SLOT_ENDED;
   append(&pool->ended, s);
   pthread_cond_signal(&pool->has_ended);
   pthread_mutex_unlock(&pool->mutex);
@@ -132,6 +139,7 @@ trilha_status trilha_pool_new(trilha_consumer *c, trilha_schedule *schedule, con
 void trilha_pool_free(trilha_pool *take_pool) {
   trilha_pool *pool = take_pool;
   if (pool == NULL) return;
+  TRILHA_ASSERT(pool->running == 0);
   pthread_mutex_lock(&pool->mutex);
   pool->closing = true;
   pthread_cond_broadcast(&pool->has_queued);
@@ -152,6 +160,7 @@ size_t trilha_pool_running(const trilha_pool *pool) {
 }
 
 trilha_job *trilha_pool_job_at(const trilha_pool *pool, size_t index) {
+  TRILHA_ASSERT(index < pool->running);
   return pool->order[index]->call.job;
 }
 
@@ -162,6 +171,7 @@ trilha_job *trilha_pool_take(trilha_pool *pool, size_t reserved) {
   trilha_task *task = trilha_schedule_peek(pool->schedule);
   if (task != NULL && task->key != 0 && task->key == pool->guest_key) {
     trilha_schedule_take(pool->schedule, task);
+    TRILHA_ASSERT(pool->behind_guest == NULL); /* a key has one ready task */
     pool->behind_guest = task;
     task = trilha_schedule_peek(pool->schedule);
   }
@@ -204,6 +214,8 @@ static void show(trilha_consumer *c, const slot *longest) {
 static trilha_status launch(trilha_pool *pool, slot *s, trilha_call_state *state, trilha_error *err) {
   trilha_consumer *c = pool->consumer;
   trilha_status status = TRILHA_OK;
+  TRILHA_ASSERT(s->phase == SLOT_FREE);
+  s->phase = SLOT_CALLING;
   s->running = state;
   s->sequence_number = state->opened->sequence_number;
   s->since_ns = trilha_clock_monotonic_ns();
@@ -212,11 +224,14 @@ static trilha_status launch(trilha_pool *pool, slot *s, trilha_call_state *state
     call_ended(s);
   else
     status = c->deferred != NULL ? run_deferred(c, s, err) : run_on_thread(pool, s, err);
+  if (status != TRILHA_OK) s->phase = SLOT_FREE;
   if (status == TRILHA_OK && pool->running++ == 0) show(c, s);
   return status;
 }
 
 trilha_status trilha_pool_start(trilha_pool *pool, trilha_job *job, trilha_error *err) {
+  TRILHA_ASSERT(job->task.state == TRILHA_TASK_TAKEN);
+  TRILHA_ASSERT(pool->running < (job->alone ? 1 : pool->size));
   slot *s = pool->order[pool->running];
   s->call = (trilha_call){.op = pool->op,
                           .feed = pool->feed,
@@ -242,6 +257,7 @@ bool trilha_pool_has_space_for(const trilha_pool *pool, uint64_t key) {
 }
 
 trilha_status trilha_pool_start_guest(trilha_pool *pool, trilha_job *job, trilha_call_state *state, trilha_error *err) {
+  TRILHA_ASSERT(pool->guest_key == 0 && trilha_pool_has_space_for(pool, job->task.key));
   slot *s = pool->order[pool->running];
   s->call = (trilha_call){.job = job};
   s->state = (trilha_call_state){0};
@@ -255,6 +271,8 @@ trilha_status trilha_pool_start_guest(trilha_pool *pool, trilha_job *job, trilha
 /* --- settling --------------------------------------------------------------------------------------------------- */
 
 static void release(trilha_pool *pool, slot *s) {
+  TRILHA_ASSERT(s->index < pool->running && pool->order[s->index] == s);
+  s->phase = SLOT_FREE;
   slot *last = pool->order[--pool->running];
   trilha_call_state_done(&s->state);
   last->index = s->index;
@@ -290,6 +308,7 @@ static trilha_status settle(trilha_pool *pool, slot *s, trilha_error *err) {
   const trilha_consumer *c = pool->consumer;
   trilha_job *job = s->call.job;
   trilha_error own = {0};
+  TRILHA_ASSERT(s->phase == SLOT_ENDED);
   if (s->context != NULL) trilha_delivery_conclude(s->context, c->deferred->end(s->deferred));
   s->context = NULL;
   if (s->running != &s->state) {
@@ -360,6 +379,7 @@ trilha_status trilha_pool_drain(trilha_pool *pool, bool failed, trilha_error *er
     const trilha_status own = wait_and_settle(pool, TRILHA_CONSUMER_WAIT_MS, status == TRILHA_OK ? err : NULL);
     if (status == TRILHA_OK) status = own;
   }
+  TRILHA_ASSERT(pool->open.first == NULL && pool->behind_guest == NULL);
   pool->failed = false;
   return status;
 }

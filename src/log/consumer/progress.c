@@ -5,6 +5,7 @@
  * transactions: the rows first, then the cursors. A row is deleted only after its cursor has passed it. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "consumer/window.h"
 #include "json/json.h"
@@ -156,6 +157,8 @@ static trilha_status move_cursors(trilha_window *w, unsigned char (*ids)[16], tr
   memcpy(cursors, p->cursors, sizeof cursors);
   for (trilha_task *task = w->stream.first; task != NULL && trilha_entry_of(task)->passable; task = task->next) {
     const trilha_entry *e = trilha_entry_of(task);
+    TRILHA_ASSERT(task->state == TRILHA_TASK_FINISHED); /* a cursor passes only the finished prefix */
+    TRILHA_ASSERT(id_count < p->passable);
     if (!e->succeeded) continue;
     passed = cursors[e->type] = e->finish.sequence_number;
     memcpy(ids[id_count++], e->finish.event_id, sizeof *ids);
@@ -178,6 +181,8 @@ trilha_status trilha_progress_checkpoint(trilha_window *w, bool always, trilha_e
   trilha_progress *p = &w->progress;
   trilha_status status = store_rows(w, always, err);
   if (status != TRILHA_OK || p->passable == 0) return status;
+  TRILHA_ASSERT(p->changed == NULL); /* that list must not keep the entries that are freed here */
+  TRILHA_ASSERT(p->passable <= w->schedule.count - w->schedule.unfinished);
   unsigned char(*ids)[16] = malloc(p->passable * sizeof *ids);
   status = ids == NULL ? trilha_error_no_memory(err) : move_cursors(w, ids, err);
   free(ids);

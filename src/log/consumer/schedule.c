@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 
 /* --- a heap with the lowest rank first -------------------------------------------------------------------------- */
@@ -30,6 +31,7 @@ static void push(trilha_task_heap *heap, trilha_task *task, int64_t rank) {
 }
 
 static void extract(trilha_task_heap *heap, const trilha_task *task) {
+  TRILHA_ASSERT(task->heap_index < heap->count && heap->tasks[task->heap_index] == task);
   trilha_task *last = heap->tasks[--heap->count];
   if (last != task) sift(heap, task->heap_index, last);
 }
@@ -60,6 +62,8 @@ static trilha_task **last_of_key(const trilha_schedule *s, uint64_t key) {
 }
 
 static void make_ready(trilha_schedule *s, trilha_task *task) {
+  TRILHA_ASSERT(task->state == TRILHA_TASK_BLOCKED || task->state == TRILHA_TASK_DELAYED);
+  TRILHA_ASSERT(s->ready.count + s->delayed.count < s->unfinished);
   task->state = TRILHA_TASK_READY;
   push(&s->ready, task, task->number);
 }
@@ -69,6 +73,7 @@ static bool is_first_unfinished(const trilha_task *task) {
 }
 
 void trilha_schedule_add(trilha_schedule *s, trilha_stream *stream, trilha_task *task, bool finished) {
+  TRILHA_ASSERT(s->count < s->window); /* the heaps have no more space */
   *task = (trilha_task){.key = finished ? 0 : task->key,
                         .bytes = task->bytes,
                         .state = finished ? TRILHA_TASK_FINISHED : TRILHA_TASK_BLOCKED,
@@ -101,11 +106,15 @@ trilha_task *trilha_schedule_peek(trilha_schedule *s) {
 }
 
 void trilha_schedule_take(trilha_schedule *s, trilha_task *task) {
+  TRILHA_ASSERT(task->state == TRILHA_TASK_READY);
+  TRILHA_ASSERT(is_first_unfinished(task)); /* order per key */
   extract(&s->ready, task);
   task->state = TRILHA_TASK_TAKEN;
 }
 
 void trilha_schedule_finish(trilha_schedule *s, trilha_task *task) {
+  TRILHA_ASSERT(task->state == TRILHA_TASK_TAKEN);
+  TRILHA_ASSERT(s->unfinished > 0 && s->bytes >= task->bytes);
   task->state = TRILHA_TASK_FINISHED;
   s->unfinished--;
   s->bytes -= task->bytes;
@@ -113,6 +122,7 @@ void trilha_schedule_finish(trilha_schedule *s, trilha_task *task) {
 }
 
 void trilha_schedule_delay(trilha_schedule *s, trilha_task *task, trilha_deadline at) {
+  TRILHA_ASSERT(task->state == TRILHA_TASK_TAKEN);
   task->state = TRILHA_TASK_DELAYED;
   push(&s->delayed, task, at.monotonic_ns);
 }
@@ -147,6 +157,7 @@ trilha_task *trilha_schedule_drop(trilha_schedule *s, trilha_stream *stream) {
     s->bytes -= task->bytes;
   }
   if (task->key != 0) leave_chain(s, task);
+  TRILHA_ASSERT(s->unfinished <= s->count && (s->unfinished > 0 || s->bytes == 0));
   return task;
 }
 

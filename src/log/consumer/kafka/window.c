@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/hash.h"
 
@@ -330,5 +331,6 @@ void trilha_kafka_window_drain(trilha_kafka_feed *f) {
     for (trilha_task *task = NULL; (task = trilha_schedule_drop(&w->schedule, &a->stream)) != NULL;)
       free_job(w, (trilha_kafka_job *)task);
   }
+  TRILHA_ASSERT(w->schedule.count == 0); /* no job outlives the assignment of its partition */
   w->unstored = 0;
 }
