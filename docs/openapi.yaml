@@ -2090,6 +2090,7 @@ components:
         timeout_ms: {type: integer, minimum: 0}
         margin_ms: {type: integer, minimum: 0}
         lease_ms: {type: integer, minimum: 0}
+        retry_limit: {type: string, enum: [attempts, time], description: 'With time, a message is retried for a day, and attempts limits only its expired leases in a row'}
         attempts: {type: integer, minimum: 0}
         backoff_ms: {type: integer, minimum: 0}
         quota: {type: integer, minimum: 0}

@@ -48,8 +48,9 @@ typedef struct trilha_relay_options {
                               fit in a day */
   unsigned scan_ms; /**< longest sleep, and so the worst latency of an idle relay; default 1,000, on SQLite 100. The
                        sleep grows with the time that nothing was due: an eighth of it, from 1 ms up to this */
-  int64_t inbox_retention_ms; /**< how long consumers keep their inbox; 0: not checked. Must be at least attempts_max
-                                 times backoff_max_ms plus restore_window_ms, or a late repeat would be taken for new */
+  int64_t inbox_retention_ms; /**< how long consumers keep their inbox; 0: not checked. It must cover the retries (a
+                                 day, or attempts_max times backoff_max_ms) plus restore_window_ms, or a late repeat
+                                 would be taken for new */
   int64_t restore_window_ms;  /**< how far back a restored backup of the producer may be */
   bool once;                  /**< end when nothing is due; what fails meanwhile is left to the next run */
   const char *credential;     /**< the service in whose name it dispatches, where the outbox asks for one

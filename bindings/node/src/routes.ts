@@ -51,7 +51,7 @@ interface RelayArguments extends OutboxLocation {
  * @internal The library's relay ends with DESTINATION_UNKNOWN if one of its destinations never had a route.
  *
  * This runs it again without those, polls the outbox, and replaces the run when it can serve more. At most one run is
- * active. The receiver is told of the end only after stop(), a drain, or another error.
+ * active. The end is reported to the receiver only after stop(), a drain, or another error.
  */
 export class RelayRuns {
   readonly #session: Session;

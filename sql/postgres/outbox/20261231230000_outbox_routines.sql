@@ -1319,7 +1319,7 @@ $$;
 
 -- source: outbox/outbox_message_get.sql 21f1a32b6230c20e0cd885ac933c7d7cc93f64536edc9e1ead1ea6e638823dcc
 
--- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data (ruling R24). dispatched_revision
+-- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data. dispatched_revision
 -- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
 CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
     RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,

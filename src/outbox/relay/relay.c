@@ -66,7 +66,7 @@ static trilha_status check_counts(const trilha_relay_options *o, trilha_error *e
 
 /* The algebra of the windows (requirement O20): a confirmation that comes in time is never refused, and a repeat that
  * may come is never taken for new. */
-static trilha_status check_windows(const trilha_relay_options *o, trilha_error *err) {
+static trilha_status check_windows(const trilha_relay_options *o, bool counts_attempts, trilha_error *err) {
   int64_t send = (int64_t)o->timeout_ms + o->margin_ms;
   int64_t repeats = (int64_t)o->attempts_max * o->backoff_max_ms + o->restore_window_ms;
   if ((int64_t)o->lease_ms <= send)
@@ -78,6 +78,12 @@ static trilha_status check_windows(const trilha_relay_options *o, trilha_error *
     return trilha_error_set(err, TRILHA_USAGE, "WINDOW_INVALID",
                             "the maximum backoff (%u ms) must not be below the initial backoff (%u ms)",
                             o->backoff_max_ms, o->backoff_ms);
+  if (o->inbox_retention_ms > 0 && o->inbox_retention_ms < repeats && !counts_attempts)
+    return trilha_error_set(
+        err, TRILHA_USAGE, "WINDOW_INVALID",
+        "the inbox retention (%lld ms) must cover a day of retries plus the restore window (%lld ms): %lld ms",
+        (long long)o->inbox_retention_ms, (long long)o->restore_window_ms,
+        (long long)o->restore_window_ms + TRILHA_POLICY_RETRY_MS);
   if (o->inbox_retention_ms > 0 && o->inbox_retention_ms < repeats)
     return trilha_error_set(
         err, TRILHA_USAGE, "WINDOW_INVALID",
@@ -86,6 +92,20 @@ static trilha_status check_windows(const trilha_relay_options *o, trilha_error *
         (long long)o->inbox_retention_ms, o->attempts_max, o->backoff_max_ms, (long long)o->restore_window_ms,
         (long long)repeats);
   return TRILHA_OK;
+}
+
+/* Without a limit of attempts, repeats come for a day. Earlier releases accept a shorter retention, so it only warns.
+ */
+static void warn_of_short_retention(const trilha_relay_options *o) {
+  const int64_t needed_ms = TRILHA_POLICY_RETRY_MS + o->restore_window_ms;
+  if (o->inbox_retention_ms <= 0 || o->inbox_retention_ms >= needed_ms) return;
+  trilha_fields fields = {0};
+  trilha_fields_i64(&fields, "retention_ms", o->inbox_retention_ms);
+  trilha_fields_i64(&fields, "needed_ms", needed_ms);
+  trilha_emit(&o->outbox.diagnostics, TRILHA_WARNING, "relay.inbox_retention_short",
+              "the inbox retention is below a day of retries plus the restore window, so a late repeat may be taken "
+              "for new; raise it, or limit the attempts",
+              &fields);
 }
 
 /* Their names, parted by commas; NULL: no memory. */
@@ -151,10 +171,11 @@ static void name_owner(trilha_relay *r) {
 trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open, unsigned scan_ms,
                                 trilha_relay **ret_relay, trilha_error *err) {
   trilha_relay_options filled = *options;
+  const bool counts_attempts = options->attempts_max != 0 || options->backoff_ms != 0 || options->backoff_max_ms != 0;
   fill_in(&filled, scan_ms);
   trilha_status status = check_counts(&filled, err);
   if (status == TRILHA_OK) status = check_guarantees(&filled, err);
-  if (status == TRILHA_OK) status = check_windows(&filled, err);
+  if (status == TRILHA_OK) status = check_windows(&filled, counts_attempts, err);
   if (status != TRILHA_OK) return status;
   trilha_relay *r = calloc(1, sizeof *r);
   if (r == NULL) return trilha_error_no_memory(err);
@@ -163,7 +184,7 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   r->lanes_grow = options->lanes == 0;
   r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;
-  const bool counts_attempts = options->attempts_max != 0 || options->backoff_ms != 0 || options->backoff_max_ms != 0;
+  if (!counts_attempts) warn_of_short_retention(&filled);
   r->policy = (trilha_policy){filled.backoff_ms, filled.backoff_max_ms, counts_attempts ? filled.attempts_max : 0};
   name_owner(r);
   if (!copy_options(r, &filled)) {

@@ -24,6 +24,7 @@ void trilha_view_source(trilha_buffer *out, const trilha_config_source *source, 
   int64_t number = 0;
   for (size_t i = 0; (name = trilha_config_source_number(source, i, &number)) != NULL; i++)
     trilha_view_number(out, name, number);
+  trilha_view_string(out, "retry_limit", source->counts_attempts ? "attempts" : "time");
 }
 
 void trilha_view_finding(trilha_buffer *out, trilha_text source, const char *check, trilha_text problem) {

@@ -418,6 +418,29 @@ static void windows_that_do_not_fit_are_refused_with_their_numbers(void **state)
   assert_int_equal(trilha_relay_new(&options, &relay, NULL), TRILHA_USAGE);
 }
 
+static void count_short_retention(void *user, const trilha_diagnostic *diagnostic) {
+  *(int *)user += strcmp(diagnostic->name, "relay.inbox_retention_short") == 0;
+}
+
+static void the_default_policy_needs_a_day_of_inbox_retention(void **state) {
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive, NULL, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay *relay = NULL;
+  trilha_error err = {0};
+  int warnings = 0;
+  trilha_relay_options options = {.outbox.diagnostics = {.emit = count_short_retention, .user = &warnings},
+                                  .transports = &transport,
+                                  .transport_count = 1,
+                                  .restore_window_ms = 500,
+                                  .inbox_retention_ms = 1000};
+  assert_int_equal(trilha_relay_new(&options, &relay, &err), TRILHA_USAGE);
+  assert_non_null(strstr(err.text, "86400500 ms"));
+  for (options.inbox_retention_ms = 86400499; options.inbox_retention_ms <= 86400500; options.inbox_retention_ms++) {
+    CHECKED(trilha_relay_new(&options, &relay, error));
+    trilha_relay_free(relay);
+    assert_int_equal(warnings, 1);
+  }
+}
+
 static void a_destination_that_is_not_routed_is_an_error_not_an_idle_relay(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   const trilha_transport transport = {TRILHA_TEXT("nobody"), receive, NULL, .guarantee = TRILHA_GUARANTEE_DURABLE};
@@ -590,6 +613,7 @@ int main(void) {
       TEST(every_tenant_gets_its_turn_where_there_are_more_than_a_claim_can_visit),
       ON_POSTGRES(TEST(a_claim_costs_the_same_however_much_is_blocked_behind_a_dead_head)),
       TEST(windows_that_do_not_fit_are_refused_with_their_numbers),
+      TEST(the_default_policy_needs_a_day_of_inbox_retention),
       TEST(a_destination_that_is_not_routed_is_an_error_not_an_idle_relay),
       TEST(several_workers_deliver_everything_once_and_in_order_while_producers_go_on),
       TEST(a_wake_ends_the_sleep_long_before_the_scan),

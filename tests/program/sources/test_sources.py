@@ -59,6 +59,13 @@ def test_windows_that_do_not_fit_are_refused_at_the_start_with_their_numbers_and
         assert worker(sources, "--all-sources", "--lease", "20").status == 0  # the command line goes before the file
 
 
+def test_the_list_shows_whether_time_or_attempts_end_a_message():
+    with Sources() as sources:
+        sources.register(stock=", attempts: 3")
+        assert [row["retry_limit"] for row in parsed(sources.run("source", "list", "--json").out)] == ["time", "attempts"]
+        assert [line.split()[-1] for line in sources.run("source", "list").out.splitlines()[-2:]] == ["24h", "3"]
+
+
 def test_the_windows_of_a_source_are_the_relay_s():
     with Sources() as sources:
         sources.register(billing=", attempts: 2, backoff_ms: 1000, timeout_ms: 60000, lease_ms: 90000")

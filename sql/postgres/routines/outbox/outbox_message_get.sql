@@ -1,4 +1,4 @@
--- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data (ruling R24). dispatched_revision
+-- One message; a row for each of its destinations. Of the payload only size and digest: it is the producer's own data. dispatched_revision
 -- is the revision that was current when the destination acknowledged: a correction is refused while a lease on the message lives.
 CREATE OR REPLACE FUNCTION {{p}}outbox_message_get(p_message uuid)
     RETURNS TABLE (tenant_id text, company_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text,

@@ -1,4 +1,4 @@
--- UUIDv7 (ruling R4): the version's two bits are set in a random id whose first 48 bits are the time in milliseconds. Without a search path of its own and
+-- UUIDv7: the version's two bits are set in a random id whose first 48 bits are the time in milliseconds. Without a search path of its own and
 -- so part of the caller's plan: a call costs as much as the whole INSERT of a message.
 CREATE OR REPLACE FUNCTION {{p}}outbox_message_id() RETURNS uuid LANGUAGE sql VOLATILE AS $$
     SELECT pg_catalog.encode(pg_catalog.set_bit(pg_catalog.set_bit(pg_catalog.overlay(pg_catalog.uuid_send(pg_catalog.gen_random_uuid()),

@@ -54,7 +54,10 @@ static void put_source(void *user, const trilha_config_source *s) {
   trilha_cli_table_add(&r->table, s->destination_count == 0 ? (trilha_text){0} : trilha_buffer_text(&destinations));
   trilha_cli_table_add_number(&r->table, s->timeout_ms);
   trilha_cli_table_add_number(&r->table, s->lease_ms);
-  trilha_cli_table_add_number(&r->table, s->attempts);
+  if (s->counts_attempts)
+    trilha_cli_table_add_number(&r->table, s->attempts);
+  else
+    trilha_cli_table_add(&r->table, TRILHA_TEXT("24h")); /* the time ends a message */
 }
 
 static int trilha_cli_run_source_list(trilha_cli *cli, const trilha_cli_args *args) {
