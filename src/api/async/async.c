@@ -178,6 +178,10 @@ trilha_diagnostics trilha_async_diagnostics(trilha_async *async) {
   return async == NULL ? (trilha_diagnostics){0} : async->sink;
 }
 
+trilha_exit_hook *trilha_async_exit_hook(trilha_async *async) {
+  return &async->exit_hook;
+}
+
 int trilha_async_fd(const trilha_async *async) {
   return async == NULL ? -1 : async->waker.fd;
 }

@@ -5,6 +5,7 @@
 #ifndef TRILHA_ASYNC_ASYNC_H
 #define TRILHA_ASYNC_ASYNC_H
 
+#include "base/exit.h"
 #include "consumer/service.h"
 #include "trilha/async.h"
 
@@ -25,6 +26,8 @@ trilha_status trilha_async_start_threads(trilha_async *async, trilha *handle, co
 /* USAGE unless `async` was opened in this process. */
 trilha_status trilha_async_check_process(const trilha_async *async, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_async_refuse_without_log(trilha_error *err);
+/* Zeroed storage for the caller, which lives as long as `async`. */
+trilha_exit_hook *trilha_async_exit_hook(trilha_async *async);
 /* Cancels all work and joins the threads, also after a failed start. */
 void trilha_async_stop_threads(trilha_async *async);
 void trilha_async_free(trilha_async *take_async);

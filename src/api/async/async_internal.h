@@ -167,6 +167,7 @@ struct trilha_async {
   trilha *handle; /* NULL: there is no event log, and so no parts, service, recorder or writers */
   trilha_reprocessor parts;
   trilha_service *service;
+  trilha_exit_hook exit_hook;
   pid_t opened_by;
   const bool *unforked; /* a page that fork() clears in the child, which saves a system call; NULL: there is none */
   pthread_mutex_t mutex;

@@ -5,53 +5,88 @@
 #include "base/sized.h"
 #include "jobs/jobs.h"
 #include "lib/handle.h"
+#include "store/postgres/postgres.h"
+
+static void cancel_at_exit(void *async) {
+  trilha_async_shutdown(async, 0);
+}
+
+static void stop_at_exit(void *async) {
+  const trilha *handle = trilha_async_handle(async);
+  trilha_async_stop_threads(async);
+  if (handle != NULL) {
+    trilha_service_give_leases_back(handle->service);
+    trilha_otlp_finish(handle->otlp);
+  }
+  trilha_postgres_stop_listeners();
+}
+
+static trilha_status refuse_at_exit(trilha_error *error) {
+  return trilha_error_set(error, TRILHA_CANCELLED, "ASYNC_CLOSED", "the process is exiting");
+}
+
+static void close_all(trilha_async *take_async) {
+  trilha_exit_remove(trilha_async_exit_hook(take_async));
+  trilha_async_stop_threads(take_async);
+  trilha_close(trilha_async_handle(take_async));
+  trilha_async_free(take_async);
+}
+
+static trilha_status start_with_log(trilha_async *async, trilha_options options, const trilha_async_options *own,
+                                    trilha_error *error) {
+  trilha *handle = NULL;
+  if (own->keys.data != NULL && options.keyring != NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring source or keys, not both");
+  options.diagnostics = trilha_async_diagnostics(async);
+  const trilha_status status = trilha_handle_open(&options, own->keys, own->lookup, own->lookup_user, &handle, error);
+  if (status != TRILHA_OK) return status;
+  const trilha_reprocessor parts = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
+  return trilha_async_start_threads(async, handle, &parts, handle->service, error);
+}
+
+/* `log` NULL: without an event log. */
+static trilha_status open_all(const trilha_options *log, const trilha_async_options *async_options,
+                              trilha_async **ret_async, trilha_error *error) {
+  const trilha_diagnostics sink = log == NULL ? (trilha_diagnostics){0} : log->diagnostics;
+  trilha_async_options own;
+  trilha_async *async = NULL;
+  if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
+  if (!trilha_exit_enter_call()) return refuse_at_exit(error);
+  trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
+  if (status == TRILHA_OK) status = trilha_async_new(&own, &sink, &async, error);
+  if (status == TRILHA_OK)
+    status = log == NULL ? trilha_async_start_threads(async, NULL, NULL, NULL, error)
+                         : start_with_log(async, *log, &own, error);
+  if (status == TRILHA_OK) {
+    trilha_exit_hook *hook = trilha_async_exit_hook(async);
+    *hook = (trilha_exit_hook){.cancel = cancel_at_exit, .stop = stop_at_exit, .user = async};
+    trilha_exit_add(hook);
+    *ret_async = async;
+  } else if (async != NULL) {
+    close_all(async);
+  }
+  trilha_exit_leave_call();
+  return status;
+}
 
 trilha_status trilha_async_open(const trilha_options *options, const trilha_async_options *async_options,
                                 trilha_async **ret_async, trilha_error *error) {
-  trilha_options with_sink = options == NULL ? (trilha_options){0} : *options;
-  trilha_async_options own;
-  trilha_async *async = NULL;
-  trilha *handle = NULL;
-  if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
-  trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
-  if (status == TRILHA_OK && own.keys.data != NULL && with_sink.keyring != NULL)
-    status = trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring source or keys, not both");
-  if (status == TRILHA_OK) status = trilha_async_new(&own, &with_sink.diagnostics, &async, error);
-  if (status != TRILHA_OK) return status;
-  with_sink.diagnostics = trilha_async_diagnostics(async);
-  status = trilha_handle_open(&with_sink, own.keys, own.lookup, own.lookup_user, &handle, error);
-  if (status == TRILHA_OK) {
-    const trilha_reprocessor parts = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
-    status = trilha_async_start_threads(async, handle, &parts, handle->service, error);
-  }
-  if (status == TRILHA_OK)
-    *ret_async = async;
-  else
-    trilha_async_close(async);
-  return status;
+  return open_all(options == NULL ? &(trilha_options){0} : options, async_options, ret_async, error);
 }
 
 trilha_status trilha_async_open_without_log(const trilha_async_options *async_options, trilha_async **ret_async,
                                             trilha_error *error) {
-  trilha_async_options own;
-  trilha_async *async = NULL;
-  if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
-  trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
-  if (status == TRILHA_OK) status = trilha_async_new(&own, &(trilha_diagnostics){0}, &async, error);
-  if (status == TRILHA_OK) status = trilha_async_start_threads(async, NULL, NULL, NULL, error);
-  if (status == TRILHA_OK)
-    *ret_async = async;
-  else
-    trilha_async_close(async);
-  return status;
+  return open_all(NULL, async_options, ret_async, error);
 }
 
 void trilha_async_close(trilha_async *take_async) {
   if (trilha_async_check_process(take_async, NULL) != TRILHA_OK) return; /* NULL, or its threads are the parent's */
-  trilha *handle = trilha_async_handle(take_async);
-  trilha_async_stop_threads(take_async);
-  trilha_close(handle);
-  trilha_async_free(take_async);
+  if (trilha_exit_enter_call()) {
+    close_all(take_async);
+    trilha_exit_leave_call();
+  } else {
+    trilha_exit_await(); /* the caller may free its relays next */
+  }
 }
 
 trilha_status trilha_async_call(trilha_async *async, const char *job, const char *arguments, trilha_async_part part,
@@ -61,7 +96,10 @@ trilha_status trilha_async_call(trilha_async *async, const char *job, const char
   if (async != NULL && trilha_async_check_process(async, error) != TRILHA_OK) return TRILHA_USAGE;
   const trilha *handle = trilha_async_handle(async);
   const trilha_job_caller caller = {async, handle == NULL ? NULL : handle->store_url, part, user};
-  return trilha_jobs_run(&caller, job, arguments, ret_json, error);
+  if (!trilha_exit_enter_call()) return refuse_at_exit(error);
+  const trilha_status status = trilha_jobs_run(&caller, job, arguments, ret_json, error);
+  trilha_exit_leave_call();
+  return status;
 }
 
 trilha_status trilha_events_to_json(const trilha_event *events, size_t count, char **ret_json, size_t *ret_size,

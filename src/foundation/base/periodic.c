@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/exit.h"
 #include "base/wait.h"
 #include "os/os.h"
 
@@ -18,7 +19,12 @@ static bool wait_for_next_run(trilha_periodic *task) {
 
 static void *repeat(void *user) {
   trilha_periodic *task = user;
-  while (!task->next.never && wait_for_next_run(task)) task->next = task->run(task->user);
+  while (!task->next.never && wait_for_next_run(task)) {
+    task->next = (trilha_interval){.ms = TRILHA_EXIT_WAIT_MS};
+    if (!trilha_exit_enter()) continue; /* ending the thread would run OpenSSL's destructors */
+    task->next = task->run(task->user);
+    trilha_exit_leave();
+  }
   return NULL;
 }
 

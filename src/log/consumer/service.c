@@ -165,6 +165,13 @@ trilha_status trilha_service_new(const trilha_reprocessor *r, trilha_service **r
   return TRILHA_OK;
 }
 
+void trilha_service_give_leases_back(trilha_service *s) {
+  pthread_mutex_lock(&s->mutex);
+  watched *first = s->first;
+  pthread_mutex_unlock(&s->mutex);
+  for (watched *w = first; w != NULL; w = w->next) give_lease_back(s, w);
+}
+
 void trilha_service_free(trilha_service *s) {
   if (s == NULL) return;
   const bool was_running = trilha_periodic_stop(&s->task);

@@ -14,6 +14,8 @@ typedef struct trilha_service trilha_service;
 
 trilha_status trilha_service_new(const trilha_reprocessor *r, trilha_service **ret_service,
                                  trilha_error *err) TRILHA_MUST_USE;
+/* Only at exit(), when its thread no longer works. */
+void trilha_service_give_leases_back(trilha_service *service);
 /* Ends the thread, after the handler that it may be running, and gives its leases back. */
 void trilha_service_free(trilha_service *service);
 /* A subscription of this colony was made here. */

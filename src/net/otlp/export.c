@@ -251,9 +251,15 @@ static void end_thread(trilha_otlp *o) {
   pthread_join(o->thread, NULL);
 }
 
+void trilha_otlp_finish(trilha_otlp *o) {
+  if (o == NULL || !o->runs) return;
+  end_thread(o);
+  o->runs = false;
+}
+
 void trilha_otlp_stop(trilha_otlp *o) {
   if (o == NULL) return;
-  if (o->runs) end_thread(o);
+  trilha_otlp_finish(o);
   trilha_otlp_settings_done(&o->settings);
   free(o->measured);
   trilha_buffer_done(&o->body);

@@ -260,4 +260,7 @@ void trilha_pg_listener_stop(trilha_pg_pool *pool) {
   if (!runs) return;
   trilha_os_wake(&listener->waker);
   pthread_join(listener->thread, NULL);
+  pthread_mutex_lock(&pool->members_lock);
+  listener->runs = false;
+  pthread_mutex_unlock(&pool->members_lock);
 }

@@ -1,7 +1,7 @@
 /* store/postgres/membership: finds the pool that a store shares, and frees it with its last member.
  *
  * Locks and ownership: see pool.h. The list of pools belongs to the process, because the server limits connections
- * whichever handle holds them. Its lock is never held together with another. A child of fork() starts with an empty
+ * whichever handle holds them. Its lock is held with another only at exit(). A child of fork() starts with an empty
  * list, and never touches an inherited pool: the sockets are its parent's. */
 #include <errno.h>
 #include <stdio.h>
@@ -185,4 +185,10 @@ void trilha_pg_pool_leave(trilha_pg_store *s) {
   trilha_pg_listener_stop(pool);
   trilha_pg_listener_flush(s);
   free_pool(pool);
+}
+
+void trilha_postgres_stop_listeners(void) {
+  pthread_mutex_lock(&pools.lock);
+  for (trilha_pg_pool *pool = pools.first; pool != NULL; pool = pool->next) trilha_pg_listener_stop(pool);
+  pthread_mutex_unlock(&pools.lock);
 }

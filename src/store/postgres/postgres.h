@@ -13,6 +13,8 @@ struct pg_conn; /* PGconn */
  * Errors never show secrets. */
 trilha_status trilha_postgres_open(const trilha_store_options *options, trilha_store **ret_store,
                                    trilha_error *err) TRILHA_MUST_USE;
+/* For exit(): ends the threads that wait for notifications. Handles that stay in use then poll. */
+void trilha_postgres_stop_listeners(void);
 /* The SQL of all migrations, roles and grants, in order; appended to out. */
 trilha_status trilha_postgres_migrations_sql(trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 

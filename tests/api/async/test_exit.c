@@ -1,0 +1,121 @@
+/* tests/api/async/exit: a host that exits with its handle open. The program starts itself as that host. */
+#include <pthread.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "async/loop.h"
+
+enum { EXIT_STATUS = 7, PUBLISHES = 50, ROUNDS = 4 };
+
+static char *program;
+static trilha_async *hosted;
+static _Atomic int stored;
+static bool closes_late;
+
+/* --- the host --- */
+
+/* Runs after OpenSSL's handler, as a runtime's slow teardown does. */
+static void linger(void) {
+  if (closes_late) trilha_async_close(hosted);
+  trilha_clock_sleep_ms(100);
+}
+
+static void *publish_for_ever(void *unused) {
+  for (;;) {
+    (void)loop_try(&(loop){.async = hosted}, "teste.hashed", 1, NULL, NULL);
+    (void)trilha_async_wait(hosted, 1);
+    const trilha_async_item *first = trilha_async_take(hosted, 0);
+    for (const trilha_async_item *item = first; item != NULL; item = item->next)
+      stored += item->kind == TRILHA_ASYNC_PUBLISHED && item->result->status == TRILHA_OK;
+    trilha_async_items_free(first);
+  }
+  return NULL;
+}
+
+static void *check_for_ever(void *unused) {
+  for (;; trilha_clock_sleep_ms(1)) {
+    char *json = NULL;
+    if (trilha_async_call(hosted, "checkHealth", "{\"server\":true}", NULL, NULL, &json, NULL) == TRILHA_OK)
+      trilha_free(json);
+  }
+  return NULL;
+}
+
+static void start(void *(*run)(void *)) {
+  pthread_t thread;
+  if (pthread_create(&thread, NULL, run, NULL) != 0) abort();
+  pthread_detach(thread);
+}
+
+static int host(const char *mode, const char *url, const char *keyring) {
+  const trilha_options options = {
+      .store_url = url, .keyring = keyring, .unsafe_no_fsync = true, .lock_timeout_ms = 10 * PATIENCE_MS};
+  const trilha_text tipo = TRILHA_TEXT("teste.hashed");
+  const trilha_consumer_options consumer = {
+      .colonia = TRILHA_TEXT("d1"), .types = &tipo, .type_count = 1, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  alarm(PATIENCE_MS / 1000);
+  closes_late = strcmp(mode, "closes late") == 0;
+  if (atexit(linger) != 0 || trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
+  if (strcmp(mode, "blocked") == 0) {
+    if (loop_try(&(loop){.async = hosted}, "teste.hashed", 1, NULL, NULL) != TRILHA_OK) return 1;
+    return trilha_async_wait(hosted, 500) ? 1 : EXIT_STATUS;
+  }
+  if (trilha_async_consume(hosted, &consumer, false, 1, NULL, NULL) != TRILHA_OK) return 1;
+  start(publish_for_ever);
+  start(check_for_ever);
+  while (stored < PUBLISHES) trilha_clock_sleep_ms(1);
+  return EXIT_STATUS;
+}
+
+/* --- the tests --- */
+
+static loop *with_hashed_type(void **state) {
+  loop *l = *state;
+  trilha_fixture_register(l->f->handle, "teste.hashed", "1.0.0",
+                          "{\"type\":\"object\",\"properties\":{\"n\":{\"type\":\"integer\",\"x-redacao\":\"manter\"},"
+                          "\"nome\":{\"type\":\"string\",\"x-redacao\":\"hash\"}}}");
+  return l;
+}
+
+static void expect_clean_exit(const loop *l, const char *mode) {
+  char *words[] = {program, (char *)(uintptr_t)mode, l->f->url, l->f->keyring, NULL};
+  pid_t child = 0;
+  int status = 0;
+  assert_int_equal(posix_spawn(&child, program, NULL, NULL, words, environ), 0);
+  assert_int_equal(waitpid(child, &status, 0), child);
+  if (WIFSIGNALED(status)) fail_msg("the host died of signal %d", WTERMSIG(status));
+  assert_int_equal(WEXITSTATUS(status), EXIT_STATUS);
+}
+
+static void a_host_exits_while_its_threads_publish_and_run_jobs(void **state) {
+  const loop *l = with_hashed_type(state);
+  int64_t last = 0;
+  for (int i = 0; i < ROUNDS; i++) expect_clean_exit(l, "busy");
+  CHECKED(trilha_last_sequence(l->f->handle, &last, error));
+  assert_true(last >= (int64_t)ROUNDS * PUBLISHES);
+}
+
+static void a_later_exit_handler_may_close_the_handle(void **state) {
+  expect_clean_exit(with_hashed_type(state), "closes late");
+}
+
+static void an_exit_does_not_wait_for_a_locked_database(void **state) {
+  loop *l = with_hashed_type(state);
+  loop_sql(l, "BEGIN");
+  if (l->f->is_postgres) loop_sql(l, "LOCK TABLE core.event_log IN SHARE MODE");
+  expect_clean_exit(l, "blocked");
+}
+
+int main(int argc, char **argv) {
+  if (argc == 4) return host(argv[1], argv[2], argv[3]);
+  if (trilha_fixture_skips()) return 0;
+  program = argv[0];
+  const struct CMUnitTest tests[] = {
+      LOOP_TEST(a_host_exits_while_its_threads_publish_and_run_jobs),
+      LOOP_TEST(a_later_exit_handler_may_close_the_handle),
+      LOOP_TEST(an_exit_does_not_wait_for_a_locked_database),
+  };
+  return cmocka_run_group_tests_name("async-exit", tests, NULL, NULL);
+}
