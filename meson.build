@@ -80,14 +80,14 @@ subdir('include/trilha')
 subdir('console')
 subdir('src')
 program_code = [dep_cli, dep_trilha_static]
-addon_code = [dep_doctor, dep_typefile, dep_view, dep_trilha_static]
+addon_code = dep_trilha_static # only the public headers are on the addon's include path
 if get_option('shared_core')
   # OpenSSL stays undefined in it, and comes from the process.
   lib_core = shared_library('trilha-core', link_whole : [lib_cli, libs_trilha.get_static_lib()],
     link_args : never_unloaded + [is_mac ? '-Wl,-install_name,@rpath/libtrilha-core.dylib' : '-Wl,-Bsymbolic'], override_options : 'b_lundef=false')
   program_code = declare_dependency(link_with : lib_core, include_directories : [include_public, include_modules],
     compile_args : '-DTRILHA_SHARED_CORE', dependencies : dep_sqlite.partial_dependency(compile_args : true))
-  addon_code = program_code
+  addon_code = declare_dependency(link_with : lib_core, include_directories : include_public)
 endif
 # Here and not in its module, so that it is found as build/trilha.
 exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : program_code,

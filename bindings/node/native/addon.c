@@ -36,6 +36,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "ack", .method = node_ack},
       {.utf8name = "receipt", .method = node_receipt},
       {.utf8name = "setTimeout", .method = node_set_timeout},
+      {.utf8name = "setPassword", .method = node_set_password},
       {.utf8name = "counts", .method = node_counts},
       {.utf8name = "endRetries", .method = node_end_retries},
       {.utf8name = "shutdown", .method = node_shutdown},

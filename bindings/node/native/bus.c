@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "addon.h"
-#include "consumer/consumer.h"
 #include "trilha/kafka.h"
 #include "trilha/timeout.h"
 
@@ -33,7 +32,7 @@ static trilha_status publish_with(node_session *session, trilha_publication *pub
       .correlacao_id = node_text(more, "parentCorrelationId"),
       .traceparent = node_text(more, "parentTraceparent"),
   };
-  if (more->error.status != TRILHA_OK) return trilha_error_copy(error, &more->error);
+  if (more->error.status != TRILHA_OK) return node_check(more, error);
   bool has_parent = node_text(more, "parentDepth").data != NULL;
   return trilha_async_publish(session->async, publication, has_parent ? &parent : NULL, token, error);
 }
@@ -64,10 +63,7 @@ napi_value node_publish(napi_env env, napi_callback_info info) {
   } else {
     status = trilha_async_publish(session->async, &publication, NULL, token, &error);
   }
-  if (session->scratch.capacity > SCRATCH_KEPT_BYTES) {
-    trilha_buffer_done(&session->scratch);
-    trilha_buffer_init(&session->scratch, 0);
-  }
+  if (session->scratch.capacity > SCRATCH_KEPT_BYTES) node_bytes_done(&session->scratch);
   return outcome(env, status, &error);
 }
 
@@ -84,7 +80,7 @@ static napi_value register_handler(napi_env env, napi_callback_info info, regist
   int64_t id = 0;
   trilha_status status = node_arguments_init(&arguments, env, argv[2]) == TRILHA_OK
                              ? add(session->async, &arguments, node_id(env, argv[1]), &id, &error)
-                             : trilha_error_copy(&error, &arguments.error);
+                             : node_check(&arguments, &error);
   node_arguments_done(&arguments);
   return status == TRILHA_OK ? node_number_value(env, (double)id) : outcome(env, status, &error);
 }
@@ -116,11 +112,11 @@ napi_value node_subscribe(napi_env env, napi_callback_info info) {
 
 trilha_guarantee node_guarantee(node_arguments *arguments) {
   trilha_text name = node_text(arguments, "guarantee");
-  if (trilha_text_is(name, "atomic")) return TRILHA_GUARANTEE_ATOMIC;
-  if (trilha_text_is(name, "best effort")) return TRILHA_GUARANTEE_BEST_EFFORT;
-  if (name.data != NULL && !trilha_text_is(name, "durable"))
-    trilha_error_set(&arguments->error, TRILHA_USAGE, "GUARANTEE_INVALID",
-                     "guarantee must be 'atomic', 'durable' or 'best effort'");
+  if (node_text_is(name, "atomic")) return TRILHA_GUARANTEE_ATOMIC;
+  if (node_text_is(name, "best effort")) return TRILHA_GUARANTEE_BEST_EFFORT;
+  if (name.data != NULL && !node_text_is(name, "durable"))
+    node_fail(&arguments->error, TRILHA_USAGE, "GUARANTEE_INVALID",
+              "guarantee must be 'atomic', 'durable' or 'best effort'");
   return TRILHA_GUARANTEE_DURABLE;
 }
 
@@ -141,9 +137,9 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   const trilha_handler_options more = handler_options(arguments);
   const bool require_full = node_flag(arguments, "requireFullPayload");
   trilha_text from = node_text(arguments, "from");
-  if (trilha_text_is(from, "start")) {
+  if (node_text_is(from, "start")) {
     options.from = TRILHA_FROM_START;
-  } else if (from.data != NULL && !trilha_text_is(from, "now")) {
+  } else if (from.data != NULL && !node_text_is(from, "now")) {
     options.from = TRILHA_FROM_SEQUENCE;
     options.from_sequence = node_integer(arguments, "from");
   } else if (from.data == NULL && node_text(arguments, "startupSequence").data != NULL) {
@@ -152,7 +148,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   }
   trilha_text *types = node_list(arguments, "tipos", &options.type_count);
   options.types = types;
-  trilha_status status = trilha_error_copy(error, &arguments->error);
+  trilha_status status = node_check(arguments, error);
   for (size_t i = 0; status == TRILHA_OK && require_full && i < options.type_count; i++)
     status = trilha_require_full_payload(trilha_async_handle(async), options.colonia, types[i], error);
   if (status == TRILHA_OK)
@@ -235,7 +231,9 @@ napi_value node_ack(napi_env env, napi_callback_info info) {
                                         .message = node_text(&arguments, "message"),
                                         .stack = node_text(&arguments, "stack"),
                                         .code = node_text(&arguments, "code"),
-                                        .permanent = node_flag(&arguments, "permanent")};
+                                        .permanent = node_flag(&arguments, "permanent"),
+                                        .retry_after_ms = node_integer(&arguments, "retryAfterMs"),
+                                        .outcome = (trilha_async_outcome)node_unsigned(&arguments, "outcome")};
   napi_value accepted = acknowledge(env, session, argv[1], &failure);
   node_arguments_done(&arguments);
   return accepted;
@@ -251,7 +249,7 @@ napi_value node_receipt(napi_env env, napi_callback_info info) {
   trilha_status status = trilha_async_receipt(session->async, node_id(env, argv[1]), &receipt, &error);
   if (status != TRILHA_OK) return outcome(env, status, &error);
   napi_create_array(env, &pair);
-  napi_set_element(env, pair, 0, node_text_value(env, TRILHA_TEXT(TRILHA_ASYNC_CONFIRM_SQL)));
+  napi_set_element(env, pair, 0, node_text_value(env, trilha_text_of(TRILHA_ASYNC_CONFIRM_SQL)));
   napi_set_element(env, pair, 1, node_text_value(env, trilha_text_of(receipt)));
   trilha_free(receipt);
   return pair;
@@ -260,7 +258,7 @@ napi_value node_receipt(napi_env env, napi_callback_info info) {
 static trilha_status set_timeout(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
                                  trilha_error *error) {
   unsigned timeout_ms = node_unsigned(arguments, "handlerTimeoutMs");
-  if (arguments->error.status != TRILHA_OK) return trilha_error_copy(error, &arguments->error);
+  if (arguments->error.status != TRILHA_OK) return node_check(arguments, error);
   return trilha_set_handler_timeout(trilha_async_handle(async), node_text(arguments, "colonia"), timeout_ms, error);
 }
 

@@ -50,12 +50,11 @@ static trilha_status convert_delivery(conversion *c, const trilha_async_item *it
 
 static trilha_status diagnostic_value(napi_env env, const trilha_diagnostic *diagnostic, napi_value *ret_value,
                                       trilha_error *error) {
-  TRILHA_BUFFER_SCOPED json;
-  trilha_buffer_init(&json, 0);
-  node_write_diagnostic(&json, diagnostic);
-  trilha_status status = trilha_buffer_check(&json, error);
-  if (status == TRILHA_OK) *ret_value = node_text_value(env, trilha_buffer_text(&json));
-  return status;
+  char *json = trilha_diagnostic_to_json(diagnostic);
+  if (json == NULL) return node_no_memory(error);
+  *ret_value = node_text_value(env, trilha_text_of(json));
+  trilha_free(json);
+  return TRILHA_OK;
 }
 
 /* Sets the arguments that apply to the item's kind. */

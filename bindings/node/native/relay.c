@@ -3,9 +3,6 @@
 #include <stdlib.h>
 
 #include "addon.h"
-#include "trilha/breaker.h"
-#include "trilha/delayed.h"
-#include "view/log.h"
 
 struct node_relay {
   node_relay *next;
@@ -36,10 +33,13 @@ static trilha_status make_transports(trilha_async *async, node_relay *relay, siz
   trilha_text to_bus = node_text(arguments, "busDestination");
   trilha_guarantee guarantee = node_guarantee(arguments);
   const char *because = node_string(arguments, "because");
-  trilha_status status = trilha_error_copy(error, &arguments->error);
+  trilha_status status = node_check(arguments, error);
   if (status == TRILHA_OK && count + (to_bus.data != NULL) > TRILHA_OUTBOX_DESTINATIONS_MAX)
-    status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "a relay has at most %d destinations",
-                              TRILHA_OUTBOX_DESTINATIONS_MAX);
+    status = node_fail(error, TRILHA_USAGE, "ARGUMENT_INVALID", "a relay has at most %d destinations",
+                       TRILHA_OUTBOX_DESTINATIONS_MAX);
+  if (status == TRILHA_OK && to_bus.data != NULL && trilha_async_handle(async) == NULL)
+    status =
+        node_fail(error, TRILHA_USAGE, "LOG_NOT_OPEN", "busDestination needs the event log: remove eventLog: false");
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     relay->transports[i] =
         (trilha_transport){.destination = destinations[i], .guarantee = guarantee, .because = because};
@@ -59,7 +59,7 @@ static trilha_status limit_in_flight(node_relay *relay, trilha_text destination,
   char name[128];
   snprintf(name, sizeof name, "maxInFlight.%.*s", (int)destination.size, destination.data);
   const unsigned lanes = node_unsigned(&relay->arguments, name);
-  const trilha_status status = trilha_error_copy(error, &relay->arguments.error);
+  const trilha_status status = node_check(&relay->arguments, error);
   return status == TRILHA_OK ? trilha_relay_set_max_in_flight(relay->relay, destination, lanes, error) : status;
 }
 
@@ -96,7 +96,7 @@ napi_value node_relay_start(napi_env env, napi_callback_info info) {
   node_session *session = node_session_of(env, info, argv, 3, true);
   if (session == NULL) return NULL;
   node_relay *relay = calloc(1, sizeof *relay);
-  if (relay == NULL) return node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
+  if (relay == NULL) return node_text_value(env, trilha_text_of(NODE_NO_MEMORY_JSON));
   relay->token = node_id(env, argv[1]);
   trilha_error error = {0};
   int64_t id = 0;
@@ -134,116 +134,4 @@ void node_relay_ended(node_session *session, uint64_t token) {
 
 void node_relays_free(node_session *session) {
   while (session->relays != NULL) node_relay_ended(session, session->relays->token);
-}
-
-/* Returns null if the bus would accept this message as an event, and otherwise the error with its payload errors. */
-trilha_status node_job_check_message(node_job *job, trilha_error *error) {
-  node_arguments *message = &job->arguments;
-  const trilha_publication publication = {.tipo = node_text(message, "message_type"),
-                                          .origem = node_text(message, "origin"),
-                                          .payload = node_text(message, "payload"),
-                                          .event_id = node_text(message, "message_id"),
-                                          .versao_schema = node_text(message, "version"),
-                                          .timestamp = node_text(message, "occurred_at"),
-                                          .correlacao_id = node_text(message, "correlation_id"),
-                                          .tenant_id = node_text(message, "tenant_id"),
-                                          .company_id = node_text(message, "company_id"),
-                                          .aggregate_type = node_text(message, "aggregate_type"),
-                                          .aggregate_key = node_text(message, "aggregate_key"),
-                                          .aggregate_sequence = 1,
-                                          .causation_id = node_text(message, "causation_id"),
-                                          .traceparent = node_text(message, "traceparent")};
-  if (message->error.status != TRILHA_OK) return trilha_error_copy(error, &message->error);
-  trilha_publish_result result = {0};
-  trilha_error refusal = {0};
-  if (trilha_publish_check(job->handle, &publication, &result, &refusal) != TRILHA_OK)
-    node_write_error(&job->out, &refusal, &result);
-  trilha_publish_result_done(&result);
-  return TRILHA_OK;
-}
-
-/* The argument "routes" alternates between a type pattern and its destination. */
-trilha_status node_job_install_outbox(node_job *job, trilha_error *error) {
-  const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
-  size_t count;
-  trilha_text *routes = node_list(&job->arguments, "routes", &count);
-  trilha_outbox *outbox = NULL;
-  trilha_status status = trilha_error_copy(error, &job->arguments.error);
-  if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_install(outbox, false, NULL, NULL, error);
-  for (size_t i = 0; status == TRILHA_OK && i + 1 < count; i += 2)
-    status = trilha_outbox_route_add(outbox, routes[i], routes[i + 1], error);
-  trilha_outbox_close(outbox);
-  free(routes);
-  return status;
-}
-
-static trilha_status add_known(void *out, const trilha_outbox_breaker *breaker) {
-  trilha_view_item(out, breaker->destination);
-  return TRILHA_OK;
-}
-
-static trilha_status add_route(void *out, trilha_text type_pattern, trilha_text destination) {
-  trilha_view_item(out, type_pattern);
-  trilha_view_item(out, destination);
-  return TRILHA_OK;
-}
-
-static trilha_status add_served(void *out, const trilha_outbox_worker *worker) {
-  if (!trilha_text_is(worker->status, "silent")) trilha_view_item(out, worker->destinations);
-  return TRILHA_OK;
-}
-
-static trilha_status add_busy(void *out, const trilha_outbox_standing *standing) {
-  if (standing->ready + standing->waiting + standing->leased + standing->held > 0)
-    trilha_view_item(out, standing->destination);
-  return TRILHA_OK;
-}
-
-static trilha_status add_destination(void *out, const trilha_outbox_standing *standing) {
-  trilha_view_item(out, standing->destination);
-  return TRILHA_OK;
-}
-
-/* A delayed message that is due may go to any destination. It is counted first, because it moves into a lane. */
-static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha_error *error) {
-  trilha_delayed_counts delayed = {.size = sizeof delayed};
-  const trilha_status status = trilha_outbox_delayed_count(outbox, &delayed, error);
-  return status == TRILHA_OK
-             ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error)
-             : status;
-}
-
-trilha_status node_job_advance_outbox(node_job *job, trilha_error *error) {
-  const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
-  const int64_t ms = node_integer(&job->arguments, "ms");
-  trilha_outbox *outbox = NULL;
-  trilha_status status = trilha_error_copy(error, &job->arguments.error);
-  if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_delayed_advance(outbox, ms, error);
-  trilha_outbox_close(outbox);
-  return status;
-}
-
-/* Lists destinations: the "known" ones, the "busy" ones, the "served" ones as one text for each live worker, or those
- * of the "routes", each after its pattern. */
-trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
-  const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
-  const trilha_text which = node_text(&job->arguments, "which");
-  trilha_outbox *outbox = NULL;
-  trilha_status status = trilha_error_copy(error, &job->arguments.error);
-  if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
-  if (status != TRILHA_OK) return status;
-  trilha_buffer_add_char(&job->out, '[');
-  if (trilha_text_is(which, "routes"))
-    status = trilha_outbox_routes(outbox, add_route, &job->out, error);
-  else if (trilha_text_is(which, "known")) /* a relay's role may not call trilha_outbox_destinations() */
-    status = trilha_outbox_breakers(outbox, add_known, &job->out, error);
-  else if (trilha_text_is(which, "served"))
-    status = trilha_outbox_workers(outbox, add_served, &job->out, error);
-  else
-    status = list_busy(outbox, &job->out, error);
-  trilha_buffer_add_char(&job->out, ']');
-  trilha_outbox_close(outbox);
-  return status;
 }

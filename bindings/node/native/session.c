@@ -1,17 +1,16 @@
-/* The lifetime of a bus, and its two descriptors in Node's event loop.
+/* The lifetime of a bus, and its two watchers in Node's event loop.
  *
  * Locks and ownership: addon.h says what the threads of jobs share, and what the lock guards. The JavaScript thread
- * creates, releases and frees a session. Only node_session_stop_threads() also runs on another thread, at exit. */
-#include <errno.h>
+ * creates, releases and frees a session. process.exit() skips that, and the library stops its own threads. */
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "addon.h"
-#include "os/os.h"
 
 /* Node exports libuv 1, whose ABI is stable, but the Node-API headers do not declare it. */
-enum { UV_POLL_TYPE = 8, UV_READABLE_EVENT = 1 };
+enum { UV_ASYNC_TYPE = 1, UV_POLL_TYPE = 8, UV_READABLE_EVENT = 1 };
 size_t uv_handle_size(int type);
+int uv_async_init(struct uv_loop_s *loop, node_watcher *watcher, void (*callback)(node_watcher *));
+int uv_async_send(node_watcher *watcher);
 int uv_poll_init(struct uv_loop_s *loop, node_watcher *watcher, int fd);
 int uv_poll_start(node_watcher *watcher, int events, void (*callback)(node_watcher *, int status, int events));
 void uv_close(node_watcher *watcher, void (*callback)(node_watcher *));
@@ -41,7 +40,7 @@ static void on_watcher_closed(node_watcher *watcher) {
   free_if_unused(session);
 }
 
-static void on_readable(node_watcher *watcher, int status, int events) {
+static void on_woken(node_watcher *watcher) {
   node_session *session = uv_handle_get_data(watcher);
   napi_env env = session->env;
   napi_handle_scope scope;
@@ -57,16 +56,21 @@ static void on_readable(node_watcher *watcher, int status, int events) {
   napi_close_handle_scope(env, scope);
 }
 
+static void on_readable(node_watcher *watcher, int status, int events) {
+  on_woken(watcher);
+}
+
+/* With -1 it watches for node_session_wake(). */
 static node_watcher *watch(node_session *session, int fd) {
   struct uv_loop_s *loop = NULL;
-  node_watcher *watcher = calloc(1, uv_handle_size(UV_POLL_TYPE));
+  node_watcher *watcher = calloc(1, uv_handle_size(fd < 0 ? UV_ASYNC_TYPE : UV_POLL_TYPE));
   if (watcher == NULL || napi_get_uv_event_loop(session->env, &loop) != napi_ok ||
-      uv_poll_init(loop, watcher, fd) != 0) {
+      (fd < 0 ? uv_async_init(loop, watcher, on_woken) : uv_poll_init(loop, watcher, fd)) != 0) {
     free(watcher);
     return NULL;
   }
   uv_handle_set_data(watcher, session);
-  (void)uv_poll_start(watcher, UV_READABLE_EVENT, on_readable); /* fails only for a descriptor that is watched twice */
+  if (fd >= 0) (void)uv_poll_start(watcher, UV_READABLE_EVENT, on_readable); /* fails only if it is watched twice */
   uv_unref(watcher); /* JavaScript keeps the process alive while there is work */
   session->open_watchers++;
   return watcher;
@@ -77,7 +81,11 @@ void node_session_unwatch_items(node_session *session) {
   session->items_watcher = NULL;
 }
 
-void node_session_stop_threads(node_session *session) {
+void node_session_wake(node_session *session) {
+  (void)uv_async_send(session->messages_watcher);
+}
+
+static void stop_threads(node_session *session) {
   if (session->async != NULL) trilha_async_shutdown(session->async, 0);
   pthread_mutex_lock(&session->lock);
   while (session->jobs > 0) pthread_cond_wait(&session->job_ended, &session->lock);
@@ -91,14 +99,14 @@ void node_session_stop_threads(node_session *session) {
 static void release(node_session *session) {
   if (session->released) return;
   session->released = true;
-  node_exit_hook_cancel(session->exit_hook);
+  node_password_mute(session);
   node_session_unwatch_items(session);
-  uv_close(session->messages_watcher, on_watcher_closed);
-  node_session_stop_threads(session);
+  stop_threads(session);
   node_relays_free(session);
+  node_password_free(session);
+  uv_close(session->messages_watcher, on_watcher_closed);
   node_messages_discard(session);
-  trilha_os_waker_close(&session->messages_waker);
-  trilha_buffer_done(&session->scratch);
+  node_bytes_done(&session->scratch);
   napi_delete_reference(session->env, session->on_readable);
 }
 
@@ -110,30 +118,24 @@ napi_value node_create(napi_env env, napi_callback_info info) {
   size_t count = 1;
   napi_value callback, handle = NULL;
   if (napi_get_cb_info(env, info, &count, &callback, NULL, NULL) != napi_ok) return NULL;
-  trilha_error error = {0};
   node_session *session = calloc(1, sizeof *session);
-  if (session == NULL) return node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
+  if (session == NULL) return node_text_value(env, trilha_text_of(NODE_NO_MEMORY_JSON));
   session->env = env;
-  session->messages_waker = trilha_os_waker_open();
-  if (session->messages_waker.fd >= 0) session->messages_watcher = watch(session, session->messages_waker.fd);
+  session->messages_watcher = watch(session, -1);
   if (session->messages_watcher == NULL) {
-    trilha_error_set_errno(&error, TRILHA_IO, "THREAD_FAILED", errno, "cannot create the bus's wake-up descriptor");
-    trilha_os_waker_close(&session->messages_waker);
     free(session);
-    return node_error_value(env, &error, NULL);
+    return node_text_value(env, trilha_text_of(NODE_NO_MEMORY_JSON));
   }
-  trilha_buffer_init(&session->scratch, 0);
   pthread_mutex_init(&session->lock, NULL);
   pthread_cond_init(&session->job_ended, NULL);
-  session->exit_hook = node_exit_hook_add(session);
-  if (napi_create_reference(env, callback, 1, &session->on_readable) == napi_ok && session->exit_hook != NULL &&
+  if (napi_create_reference(env, callback, 1, &session->on_readable) == napi_ok &&
       napi_add_async_cleanup_hook(env, on_environment_end, session, &session->cleanup) == napi_ok &&
       napi_create_object(env, &handle) == napi_ok &&
       napi_wrap(env, handle, session, on_collected, NULL, NULL) == napi_ok)
     return handle;
   session->collected = true;
   release(session);
-  return node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
+  return node_text_value(env, trilha_text_of(NODE_NO_MEMORY_JSON));
 }
 
 node_session *node_session_of(napi_env env, napi_callback_info info, napi_value *argv, size_t count, bool open) {
@@ -150,7 +152,7 @@ napi_value node_watch(napi_env env, napi_callback_info info) {
   node_session *session = node_session_of(env, info, argv, 1, true);
   if (session == NULL || session->items_watcher != NULL) return NULL;
   session->items_watcher = watch(session, trilha_async_fd(session->async));
-  return session->items_watcher != NULL ? NULL : node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
+  return session->items_watcher != NULL ? NULL : node_text_value(env, trilha_text_of(NODE_NO_MEMORY_JSON));
 }
 
 napi_value node_release(napi_env env, napi_callback_info info) {

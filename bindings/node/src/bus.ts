@@ -414,6 +414,11 @@ export class EventBus {
     return eraseSubject(this.#session, options);
   }
 
+  /** @internal The last sequence number, or 0n without an event log. */
+  async logPosition(): Promise<bigint> {
+    return this.#session.hasLog ? await this.obterMaiorSequence() : 0n;
+  }
+
   /** Returns 0n for an empty log. */
   async obterMaiorSequence(): Promise<bigint> {
     return BigInt((await this.#session.job('lastSequence')) as string);
@@ -572,12 +577,20 @@ export class EventBus {
     return worker;
   }
 
+  /** Without an event log, the outboxes are the store. */
+  async #probeStore(): Promise<Pick<Health, 'pendingDeadLetters'>> {
+    const session = this.#session;
+    if (session.hasLog) return { pendingDeadLetters: (await this.obterEstatisticasDLQ()).total_pendentes };
+    await Promise.all(session.outboxes.map((outbox) => session.job('listOutbox', { ...outbox, which: 'known' })));
+    return {};
+  }
+
   /** Reports 'down' when the store does not answer in time, a consumer or relay has failed, or the bus is closing. */
   async health(timeoutMs = 2000): Promise<Health> {
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
       const [statistics, results] = await Promise.all([
-        within(timeoutMs, this.obterEstatisticasDLQ()),
+        within(timeoutMs, this.#probeStore()),
         (this.#checks ??= new Checks(this.#session)).results(timeoutMs / 2),
       ]);
       if (statistics === undefined)
@@ -586,7 +599,7 @@ export class EventBus {
       const counts: Omit<Health, 'status'> = {
         pendingPublishes: publishes,
         pendingDeliveries: deliveries,
-        pendingDeadLetters: statistics.total_pendentes,
+        ...statistics,
         ...results,
       };
       if (retrying > 0) counts.retrying = retrying;

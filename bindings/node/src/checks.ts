@@ -48,15 +48,15 @@ export class Checks {
   }
 
   async results(timeoutMs: number): Promise<Pick<Health, 'findings' | 'warnings' | 'deadMessages'>> {
-    const { store, outboxes } = this.#session;
+    const { store, outboxes, hasLog } = this.#session;
     const run = async (subject: string, options: object, validMs = 0): Promise<Finding[]> =>
       (await within(timeoutMs, this.#shared(options, validMs))) ?? [{ ...UNFINISHED, subject }];
-    const runs = [run('log', {}), run('log', { store }, DATABASE_VALID_MS)];
-    const databases = new Set([store]);
+    const runs = hasLog ? [run('log', {}), run('log', { server: true }, DATABASE_VALID_MS)] : [];
+    const databases = new Set(hasLog ? [store] : []);
     for (const outbox of outboxes) {
       const subject = `outbox ${outbox.schema ?? 'default'}`;
       runs.push(run(subject, outbox));
-      if (!databases.has(outbox.url)) runs.push(run(subject, { ...outbox, store: outbox.url }, DATABASE_VALID_MS));
+      if (!databases.has(outbox.url)) runs.push(run(subject, { ...outbox, server: true }, DATABASE_VALID_MS));
       databases.add(outbox.url);
     }
     // health() has the count of the log's dead letters.

@@ -2,7 +2,7 @@
 import { type ConcurrencyOptions, checkConcurrency } from './concurrency.js';
 import type { Delivery } from './delivery.js';
 import type { Handler } from './running-delivery.js';
-import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
+import { type StoredEvent, reviveEvent } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { checkMilliseconds } from './options.js';
@@ -76,7 +76,6 @@ export const STARTUP_SEQUENCE = Symbol('startup sequence');
 const HANDLER_NAME_MAX = 255;
 const POLL_MAX_MS = 250;
 const SLOW_START_MS = 5000;
-const DUE_PAGE = 20;
 const TOMBSTONE_TYPE = 'trilha.titular_apagado';
 
 /** @internal */
@@ -158,26 +157,16 @@ export class RunningConsumer extends RunningWorker {
     this.#session.warnOnce('consumer.duplicated', message, { colonia });
   }
 
-  /** Undefined while a type has no cursor, or the consumer group no partition. With `orStandingBy`, it is enough that
-   * the group has positions while the colony runs elsewhere: a rolling deploy stops the old release only after the new one is ready. */
-  async #cursors(orStandingBy = false): Promise<ConsumerState[] | undefined> {
-    const { colonia, tipos } = this.#options;
-    const all = reviveRows<ConsumerState>(await this.#session.job('listConsumers', { colonia }));
-    if (this.#fromKafka) {
-      const partitions = all.filter((row) => row.feed === 'kafka' && row.grupo === (this.#options.grupo ?? ''));
-      const running =
-        orStandingBy && partitions.length > 0 ? all.filter((row) => row.state !== 'subscription') : partitions;
-      return running.some((row) => row.holder !== null || row.state === 'paused') ? partitions : undefined;
-    }
-    const own = all.filter((row) => row.state !== 'subscription' && tipos.includes(row.tipo));
-    return tipos.every((tipo) => own.some((row) => row.tipo === tipo)) ? own : undefined;
+  async #is(job: 'consumerStarted' | 'consumerCaughtUp'): Promise<boolean> {
+    const { colonia, grupo, tipos, concurrency } = this.#options;
+    return (await this.#session.job(job, { colonia, grupo, tipos, concurrency })) as boolean;
   }
 
   /** Resolves when the cursors exist, so that no event published afterwards is missed. */
   async started(): Promise<void> {
     let waited = 0;
     for (let pause = 1; !this.ended && !this.#session.closing; pause = Math.min(pause * 2, POLL_MAX_MS)) {
-      if ((await this.#cursors(true)) !== undefined) break;
+      if (await this.#is('consumerStarted')) break;
       if (waited < SLOW_START_MS && (waited += pause) >= SLOW_START_MS) this.#warnOfSlowStart();
       await sleep(pause);
     }
@@ -206,33 +195,8 @@ export class RunningConsumer extends RunningWorker {
     }
   }
 
-  /** Deliveries that run one at a time end in order, so the first and the last event are enough to look at. */
-  async #onlyDeadLettersFollow(cursors: ConsumerState[]): Promise<boolean> {
-    const { colonia, concurrency } = this.#options;
-    const limite = (concurrency ?? 1) > 1 ? DUE_PAGE : 1;
-    for (const { tipo, last_sequence, holder, state } of cursors) {
-      // The next holder of the lease repeats the pending ones.
-      const startsAgain = holder === null && state !== 'paused';
-      for (let deslocamento = 0, total = 1; deslocamento < total;) {
-        const filter = { tipo, sequence_inicio: last_sequence + 1n, limite, deslocamento };
-        const page = (await this.#session.job('queryEvents', filter)) as ResultadoPaginado<{ event_id: string }>;
-        total = page.total;
-        deslocamento = Math.max(deslocamento + limite, limite === 1 && !startsAgain ? total - 1 : 0);
-        for (const { event_id } of page.linhas) {
-          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as { status: string }[];
-          // Also true when the event has no dead letter.
-          if (letters.every(({ status }) => startsAgain && status === 'pendente')) return false;
-        }
-      }
-    }
-    return true;
-  }
-
-  /** Whether every event of its types has been delivered. A cursor stays behind an event that failed. */
-  async caughtUp(): Promise<boolean> {
-    if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
-    const cursors = await this.#cursors();
-    if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
-    return cursors !== undefined && this.#session.counts().resuming === 0 && this.#onlyDeadLettersFollow(cursors);
+  /** Whether every event of its types has been delivered. */
+  caughtUp(): Promise<boolean> {
+    return this.#is('consumerCaughtUp');
   }
 }

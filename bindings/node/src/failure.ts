@@ -1,4 +1,5 @@
 // Turns what a handler threw into the texts of its dead letter.
+import { DeliveryError, OUTCOMES } from './delivery-error.js';
 import type { Arguments } from './native.js';
 
 type Members = Record<string, unknown>;
@@ -50,6 +51,13 @@ function describe(thrown: unknown): Arguments {
   if (stacks.length > 0) failure.push('stack', stacks.join('\n'));
   if (typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,46}$/.test(code)) failure.push('code', code);
   if (permanent === true) failure.push('permanent', 'true');
+  if (thrown instanceof DeliveryError)
+    failure.push(
+      'outcome',
+      String(Math.max(OUTCOMES.indexOf(thrown.outcome), 0)),
+      'retryAfterMs',
+      String(thrown.retryAfterMs),
+    );
   return failure;
 }
 

@@ -61,3 +61,5 @@ export type {
 export type { Worker } from './worker.js';
 export type { HealthFinding, HealthWarning } from './checks.js';
 export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './dead-messages.js';
+export { DeliveryError, type DeliveryErrorOptions } from './delivery-error.js';
+export type { PasswordProvider } from './password.js';

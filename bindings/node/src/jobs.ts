@@ -1,6 +1,6 @@
 // Calls that block in C. Each runs on a thread of its own, so their number is limited here.
 import { parseError } from './errors.js';
-import { type Addon, type Handle, MessageKind, check, toArguments } from './native.js';
+import { type Addon, type Handle, MessageKind, check, toArguments, toJobJson } from './native.js';
 
 /** Lets a number of holders in at once, in order of arrival. */
 class Semaphore {
@@ -64,7 +64,7 @@ export class Jobs {
   }
 
   async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
-    const flat = ['job', job, ...toArguments(options)];
+    const flat = ['job', job, ...(job === 'open' ? toArguments(options) : ['json', toJobJson(options)])];
     const threads = REDELIVERIES.includes(job)
       ? this.#redeliveries
       : job === 'checkHealth'

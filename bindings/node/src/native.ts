@@ -13,6 +13,7 @@ export const enum MessageKind {
   Result,
   Failure,
   Part,
+  PasswordWanted,
 }
 export const enum ItemKind {
   Published = 1,
@@ -72,6 +73,7 @@ export interface Addon {
   forward(handle: Handle, token: number, options: Arguments): number | Failure;
   kafkaFeeds(handle: Handle, token: number, options: Arguments): number | Failure;
   setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
+  setPassword(handle: Handle, request: number, answer: Arguments): Failure | undefined;
   wakeRelay(handle: Handle, token: number): void;
   stop(handle: Handle, id: number): Failure | undefined;
   begin(handle: Handle, delivery: number, timeoutMs: number): number | undefined;
@@ -107,6 +109,21 @@ export function toArguments(options: object): Arguments {
     else flat.push(name, toText(name, value));
   }
   return flat;
+}
+
+const JOB_LISTS = ['credentialProcess', 'files', 'routes', 'sources', 'tipos', 'where'];
+const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'unsafeNoFsync'];
+
+/** The arguments of a job. The library refuses what this package only warns of, so that is corrected here. */
+export function toJobJson(options: object): string {
+  const flat = toArguments(options).map((text) => text.replace(/\p{Surrogate}/gu, '\uFFFD'));
+  const values = Object.create(null) as Record<string, string | boolean | string[]>;
+  for (let at = 0; at < flat.length; at += 2) {
+    const [name, text] = [flat[at], flat[at + 1]];
+    if (JOB_LISTS.includes(name)) ((values[name] ??= []) as string[]).push(text);
+    else values[name] ??= JOB_FLAGS.includes(name) ? text === 'true' : text;
+  }
+  return JSON.stringify(values);
 }
 
 /** The names of an options type. The compiler demands every one. */

@@ -3,7 +3,8 @@ import type { AroundDelivery, HandlerErrorHook } from './delivery.js';
 import type { TypeVersion } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
-import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { type OptionNames, refuseUnknownOptions, toJobJson } from './native.js';
+import type { PasswordProvider } from './password.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
@@ -60,6 +61,10 @@ export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
 export interface BusOptions {
   /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. A member that is present but undefined is refused. */
   store?: string;
+  /** The PostgreSQL password, or a function that returns the current one. It also serves outboxes with the store's login. */
+  password?: string | PasswordProvider;
+  /** False: the application has only outboxes, and `store` is their default database. Calls on the log fail with LOG_NOT_OPEN. */
+  eventLog?: boolean;
   /** Where the redaction keys are: 'file:PATH', 'env:NAME' or 'credential:NAME'. A `hash` rule needs keys. */
   keyring?: string;
   /** The keyring's text, lines of 'kid:base64', in place of `keyring`. */
@@ -120,6 +125,8 @@ export const TEST_SETTINGS = Symbol('test settings');
 
 const BUS_OPTIONS: OptionNames<BusOptions> = {
   store: true,
+  password: true,
+  eventLog: true,
   keyring: true,
   keys: true,
   types: true,
@@ -145,6 +152,9 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   unsafeNoFsync: true,
 };
 
+/** @internal */
+export const DEFAULT_STORE = 'sqlite:trilha.db';
+
 /** @internal In the order of trilha_level. */
 export const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'];
 
@@ -167,7 +177,11 @@ export function openArguments(options: BusOptions): object {
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
   for (const name of ['logger', 'aroundDelivery', 'onHandlerError'] as const)
     if (typeof (options[name] ?? Function) !== 'function') throw invalidArgument(`${name} must be a function`);
-  if (typeof (options.consumers ?? true) !== 'boolean') throw invalidArgument('consumers must be true or false');
+  for (const name of ['consumers', 'eventLog'] as const)
+    if (typeof (options[name] ?? true) !== 'boolean') throw invalidArgument(`${name} must be true or false`);
+  for (const name of ['types', 'kafka', 'archive'] as const)
+    if (options.eventLog === false && options[name])
+      throw invalidArgument(`${name} needs the event log: remove it, or eventLog: false`);
   if (options.store === '' || (hasUnsetStore(options) && process.env.NODE_ENV === 'production')) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",
@@ -180,10 +194,14 @@ export function openArguments(options: BusOptions): object {
     options.keys === undefined && String(options.keyring).startsWith('env:')
       ? process.env[String(options.keyring).slice('env:'.length)]
       : undefined;
+  const { store, lockTimeoutMs, unsafeNoFsync } = options;
+  const migrates = String([options.migrate].flat()[0]) === 'true' && options.eventLog !== false;
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(OTEL|TRILHA)_/.test(name))),
     ...options,
     ...(fromVariable ? { keyring: undefined, keys: fromVariable } : {}),
+    migration: migrates ? toJobJson({ store: store ?? DEFAULT_STORE, lockTimeoutMs, unsafeNoFsync }) : undefined,
+    password: undefined,
     types: undefined,
     kafka: undefined,
     archive: undefined,

@@ -34,7 +34,7 @@ export interface OutboxEnvelope<P = Payload> {
   payload: P;
 }
 
-/** A failure is retried with backoff. An error with `permanent: true` makes the message a dead letter at once. */
+/** A failure is retried with backoff. An error with `permanent: true` makes the message a dead letter at once; see also DeliveryError. */
 export type OutboxHandler = (envelope: OutboxEnvelope, delivery: Delivery) => unknown;
 
 export interface OutboxLocation {

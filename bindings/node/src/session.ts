@@ -16,6 +16,7 @@ import {
   type Handle,
   ItemKind,
   type ItemSink,
+  MessageKind,
   type OptionNames,
   check,
   loadAddon,
@@ -23,6 +24,7 @@ import {
 } from './native.js';
 import {
   type BusOptions,
+  DEFAULT_STORE,
   type Diagnostic,
   LOG_LEVELS,
   TEST_SETTINGS,
@@ -32,6 +34,7 @@ import {
   hasUnsetStore,
   openArguments,
 } from './options.js';
+import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
 import { RunningDelivery, type Subject } from './running-delivery.js';
@@ -136,6 +139,7 @@ export class Session implements Acknowledger {
   readonly shutdownTimeoutMs: number;
   readonly handlerTimeoutMs: number;
   readonly runsConsumers: boolean;
+  readonly hasLog: boolean;
   readonly user: string;
   readonly failures: FailureReporter;
   readonly aroundDelivery: AroundDelivery | undefined;
@@ -146,6 +150,8 @@ export class Session implements Acknowledger {
   readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };
   readonly #releaseStore: (() => void) | undefined;
   readonly #store: string;
+  /** Undefined once the bus is released. */
+  #password: BusOptions['password'];
   readonly #kafka: string | undefined;
   readonly #addon: Addon = loadAddon();
   readonly #handle: Handle;
@@ -171,15 +177,17 @@ export class Session implements Acknowledger {
     this.runsConsumers = options.consumers ?? true;
     this.user = options.user ?? 'unknown';
     this.failures = new FailureReporter((diagnostic) => this.#logInOrder(diagnostic), options.onHandlerError);
-    this.#store = options.store ?? 'sqlite:trilha.db';
+    this.#store = options.store ?? DEFAULT_STORE;
     this.aroundDelivery = options.aroundDelivery ?? undefined;
     this.test = (options as { [TEST_SETTINGS]?: TestSettings })[TEST_SETTINGS] ?? {};
-    this.#kafka = kafkaSettings(options.kafka);
+    this.hasLog = options.eventLog ?? true;
+    this.#password = options.password ?? undefined;
+    this.#kafka = this.hasLog ? kafkaSettings(options.kafka) : undefined;
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
     this.#handle = check(
       this.#addon.create((items) => {
-        if (!items) return this.#addon.takeMessages(this.#handle, this.#jobs.receive);
+        if (!items) return this.#addon.takeMessages(this.#handle, this.#receiveMessage);
         this.#addon.takeItems(this.#handle, this.#receive);
       }),
     );
@@ -193,12 +201,17 @@ export class Session implements Acknowledger {
     const session = new Session(options);
     session.#keepAlive();
     try {
+      if (session.#password !== undefined) session.#setPassword(0, await passwordOf(session.#password, false));
       await session.#jobs.run('open', opening, (diagnostic) => session.log(diagnostic as Diagnostic));
       check(session.#addon.watch(session.#handle));
     } catch (error) {
       session.#release();
       if (error instanceof TrilhaError && ['STORE_NOT_INITIALIZED', 'STORE_OUTDATED'].includes(error.code)) {
-        throw new TrilhaError({ ...error, message: `${error.message}; or open the bus with { migrate: true }` });
+        const orNone = error.code === 'STORE_OUTDATED' ? '' : ', or with { eventLog: false } if you use only an outbox';
+        throw new TrilhaError({
+          ...error,
+          message: `${error.message}; or open the bus with { migrate: true }${orNone}`,
+        });
       }
       throw error;
     }
@@ -206,8 +219,12 @@ export class Session implements Acknowledger {
     session.warnOfIgnoredValues('openBus', options);
     const file = sqliteFileOf(session.#store);
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
-    if (file !== undefined) session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
-    if (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
+    if (file !== undefined && session.hasLog)
+      session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
+    if (
+      session.hasLog &&
+      (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
+    )
       session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
       session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
@@ -218,6 +235,27 @@ export class Session implements Acknowledger {
       throw error;
     }
     return session;
+  }
+
+  readonly #receiveMessage = (kind: MessageKind, token: number, json: string): void => {
+    if (kind !== MessageKind.PasswordWanted) return this.#jobs.receive(kind, token, json);
+    if (this.#password === undefined) return;
+    passwordOf(this.#password, json === 'true')
+      .then((password) => this.#setPassword(token, password))
+      .catch(({ code, message }: TrilhaError) => {
+        this.log({
+          level: 'warn',
+          name: 'bus.password_failed',
+          message: `${message}; the last password is used`,
+          fields: { code },
+        });
+        this.#setPassword(token, undefined);
+      });
+  };
+
+  #setPassword(request: number, password: string | undefined): void {
+    if (this.#password !== undefined)
+      check(this.#addon.setPassword(this.#handle, request, toArguments({ url: this.#store, password })));
   }
 
   /** A getter, so that printing the session shows no password. */
@@ -259,6 +297,7 @@ export class Session implements Acknowledger {
 
   #release(): void {
     clearInterval(this.#keepAliveTimer);
+    this.#password = undefined;
     this.#addon.release(this.#handle);
     this.#releaseStore?.();
   }
@@ -440,7 +479,7 @@ export class Session implements Acknowledger {
   }
 
   setHandlerTimeout(colonia: string | undefined, handlerTimeoutMs: number): void {
-    check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
+    if (this.hasLog) check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
   }
 
   /** Gives each subscriber that waits to retry its last attempt now. */

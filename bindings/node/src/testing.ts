@@ -61,13 +61,13 @@ async function busyDestinations(bus: EventBus): Promise<string[]> {
 export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
   needRelay(bus);
   for (const deadline = now() + timeoutMs; ; await sleep(OUTBOX_POLL_MS)) {
-    const last = await bus.obterMaiorSequence();
+    const last = await bus.logPosition();
     let busy = await busyDestinations(bus);
     if (busy.length === 0) {
       await bus.waitForDeliveries(Math.max(0, Math.ceil(deadline - now())));
       busy = await busyDestinations(bus);
       // A message that a handler enqueued may have been delivered since, and have published an event.
-      if (busy.length === 0 && bus.session.quiet && last === (await bus.obterMaiorSequence())) return;
+      if (busy.length === 0 && bus.session.quiet && last === (await bus.logPosition())) return;
     }
     if (now() >= deadline) {
       const what = busy.length > 0 ? `messages for ${busy.join(', ')} are unfinished` : 'handlers still publish';

@@ -44,7 +44,7 @@ export class EventBusService
     service.#budgetMs = session.shutdownTimeoutMs;
     service.bootstrapping = true;
     try {
-      service.#firstSequence = await service.obterMaiorSequence().then(
+      service.#firstSequence = await service.logPosition().then(
         (last) => last + 1n,
         (error: TrilhaError) => {
           if (error.kind !== 'denied') throw error;
