@@ -17,6 +17,11 @@ static const check installation_checks[] = {
     {NULL, NULL},
 };
 
+static const check checks_without_log[] = {
+    {"service", trilha_doctor_service},
+    {NULL, NULL},
+};
+
 static const check log_checks[] = {
     {"service", trilha_doctor_service},
     {"partitions", trilha_doctor_partitions},
@@ -97,7 +102,7 @@ void trilha_doctor_each_outbox(const trilha_doctor_options *options,
 }
 
 bool trilha_doctor_expects_log(const trilha_doctor_options *options) {
-  if (options->only_source != NULL) return false;
+  if (options->only_source != NULL || options->declared.without_log) return false;
   const size_t sources = options->declared.outbox_count;
   discovery found = {.options = options};
   trilha_error error = {0};
@@ -219,6 +224,8 @@ void trilha_doctor_run(const trilha_doctor_options *options) {
     check_log(&w);
   else if (options->only_source != NULL && options->declared.names_store)
     try_instances(&w);
+  else if (options->declared.without_log)
+    run_checks(&w.d, checks_without_log);
   if (!options->without_outboxes) trilha_doctor_each_outbox(options, check_outbox, &w);
   w.d.subject = "installation";
   if (!w.log_unreachable && options->only_source == NULL) trilha_doctor_connections(&w.d);

@@ -107,6 +107,7 @@ typedef struct trilha_doctor_declared {
   size_t pool_count;
   bool serves;       /* the file is meant for the service, so one instance counts even if none runs */
   bool names_store;  /* the log's store is not the default */
+  bool without_log;  /* the installation has no event log */
   const char *kafka; /* the settings as JSON */
   const char *key_database, *erasure_ledger;
   bool archives;              /* the service does */
@@ -165,7 +166,8 @@ void trilha_doctor_run_unaudited(const trilha_doctor_options *options, const cha
 /* Visits the declared outboxes, or without any those in the store. */
 void trilha_doctor_each_outbox(const trilha_doctor_options *options,
                                void (*visit)(void *user, const trilha_doctor_outbox *outbox), void *user);
-/* False only if the store answers, has outboxes or the configuration has sources, and no event log was installed. */
+/* False if that is declared, or if the store answers, has outboxes or the configuration has sources, and no event log
+ * was installed. */
 bool trilha_doctor_expects_log(const trilha_doctor_options *options);
 
 /* Appends a blank and `word`, quoted for a POSIX shell where it needs that. */

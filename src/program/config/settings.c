@@ -9,6 +9,7 @@ const trilha_setting_row trilha_settings[TRILHA_SETTING_COUNT] = {
     [TRILHA_SETTING_DEAD_LETTERS_ALERT_AT] = {"dead_letters.alert_at", "TRILHA_DEAD_LETTERS_ALERT_AT"},
     [TRILHA_SETTING_DEAD_LETTERS_RESOLVED_DAYS] = {"dead_letters.resolved_days", "TRILHA_DEAD_LETTERS_RESOLVED_DAYS"},
     [TRILHA_SETTING_SERVE_MIGRATE] = {"serve.migrate", "TRILHA_SERVE_MIGRATE"},
+    [TRILHA_SETTING_SERVE_EVENT_LOG] = {"serve.event_log", "TRILHA_SERVE_EVENT_LOG"},
     [TRILHA_SETTING_SERVE_ONLY] = {"serve.only", "TRILHA_SERVE_ONLY"},
     [TRILHA_SETTING_SERVE_SKIP] = {"serve.skip", "TRILHA_SERVE_SKIP"},
     [TRILHA_SETTING_ALERTS_COMMAND] = {"serve.alerts.command", "TRILHA_SERVE_ALERTS_COMMAND"},

@@ -331,7 +331,7 @@ void trilha_metrics_write(trilha_serve *serve, trilha_buffer *out) {
   seconds(out, (uint64_t)serve->started_us);
   trilha_buffer_add_char(out, '\n');
   trilha_health_write_metrics(serve->monitor, out);
-  write_store(serve, out);
+  if (serve->handle != NULL) write_store(serve, out);
   trilha_outboxes_write_metrics(serve->outboxes, out);
   if (serve->extra.write_metrics != NULL) serve->extra.write_metrics(serve->extra.user, out);
   if (serve->without_api) return;

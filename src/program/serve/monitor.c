@@ -52,6 +52,7 @@ trilha_status trilha_round_init(trilha_round *round, trilha_monitor *m, trilha_e
   pthread_rwlock_unlock(&gate->lock);
   if (status == TRILHA_OK) status = trilha_declaration_init(&round->declaration, round->config, err);
   round->options->log = m->serve->handle;
+  round->options->declared.without_log = m->serve->handle == NULL;
   round->options->instances = round->instances;
   round->options->quick = round->options->without_databases = true;
   round->options->visit = trilha_picture_add;
@@ -83,6 +84,7 @@ trilha_interval trilha_monitor_interval(int64_t took_ns) {
 
 static bool read_others(trilha_monitor *m) {
   trilha_instances *others = NULL;
+  if (m->serve->handle == NULL) return true; /* instances meet only in the event log */
   if (trilha_instances_read(m->serve->handle, m->serve->extra.instance, &others, NULL) != TRILHA_OK) return false;
   pthread_mutex_lock(&m->mutex);
   trilha_buffer_clear(&m->others);
@@ -104,7 +106,8 @@ static trilha_interval check_log(void *user) {
   trilha_picture log = {0}, database = {0};
   trilha_round round;
   const int64_t began_ns = trilha_clock_monotonic_ns();
-  const bool has_others = read_others(m), with_database = trilha_monitor_database_due(m, m->database_ns);
+  const bool has_others = read_others(m),
+             with_database = m->serve->handle != NULL && trilha_monitor_database_due(m, m->database_ns);
   if (trilha_round_init(&round, m, NULL) == TRILHA_OK) {
     if (!has_others) round.options->instances = NULL; /* the run then reports why they cannot be read */
     round.options->without_outboxes = true;

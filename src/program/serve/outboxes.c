@@ -100,7 +100,8 @@ static trilha_doctor_outbox declared_as(const trilha_round *round, const watched
 static bool shares_database(const trilha_outboxes *all, const trilha_round *round, const watched *w) {
   for (const watched *earlier = all->sources; earlier < w; earlier++)
     if (strcmp(earlier->url, w->url) == 0) return true;
-  return round->options->store_url != NULL && strcmp(round->options->store_url, w->url) == 0;
+  return round->options->log != NULL && round->options->store_url != NULL &&
+         strcmp(round->options->store_url, w->url) == 0;
 }
 
 static void check_database(trilha_outboxes *all, trilha_round *round, watched *w, bool reachable) {
@@ -312,6 +313,7 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     bool up = is_up(w);
     standing.known = standing.known && up;
     if (!up) continue;
+    standing.any_up = true;
     standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
     standing.head_age_us = largest_of(w, "head_age_us", NULL, standing.head_age_us);
     standing.at_quota += sum_of(w, "tenants_at_quota");

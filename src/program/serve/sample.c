@@ -151,11 +151,12 @@ trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_
   sample->handle = handle;
   sample->colonies = calloc(TRILHA_SERVE_COLONIES_MAX, sizeof *sample->colonies);
   if (sample->colonies == NULL) return trilha_error_no_memory(err);
+  if (handle == NULL) return TRILHA_OK;
   return trilha_periodic_start(&sample->task, 0, "the store cannot be monitored", err);
 }
 
 void trilha_sample_stop(trilha_sample *sample) {
-  if (sample->handle == NULL) return;
+  if (sample->task.run == NULL) return;
   trilha_periodic_done(&sample->task);
   for (size_t i = 0; i < sample->colony_count; i++) free(sample->colonies[i].name);
   free(sample->colonies);

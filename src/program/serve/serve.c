@@ -228,7 +228,7 @@ trilha_status trilha_serve_reload(trilha_serve *serve, trilha_config *config, tr
                               .action = TRILHA_TEXT("trilha.configuration.reloaded"),
                               .user = user};
   trilha_status status = renewal_prepare(serve, config, &fresh, err);
-  if (status == TRILHA_OK) status = trilha_audit_write(serve->handle, &entry, err);
+  if (status == TRILHA_OK && serve->handle != NULL) status = trilha_audit_write(serve->handle, &entry, err);
   if (status == TRILHA_OK) status = trilha_outboxes_replace(serve->outboxes, config, err);
   if (status == TRILHA_OK) {
     renewal_use(serve, &fresh);

@@ -28,13 +28,22 @@ static void write_consumers(const trilha_consumer_states *states, trilha_buffer 
   trilha_view_close_array(out);
 }
 
+/* Without an event log, the outboxes are the store. */
+static bool is_ready(trilha_serve *serve) {
+  const trilha_outboxes_standing outboxes = trilha_outboxes_stand(serve->outboxes);
+  pthread_mutex_lock(&serve->sample.mutex);
+  bool ready = serve->handle == NULL ? outboxes.any_up : trilha_sample_is_ready(&serve->sample);
+  pthread_mutex_unlock(&serve->sample.mutex);
+  return ready && !outboxes.restoring;
+}
+
 void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_sample *sample = &serve->sample;
   char started[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(serve->started_us / 1000000 * 1000000, started);
-  bool restoring = trilha_outboxes_stand(serve->outboxes).restoring;
+  const bool ready = is_ready(serve);
   pthread_mutex_lock(&sample->mutex);
-  bool up = trilha_sample_is_up(sample), ready = trilha_sample_is_ready(sample) && !restoring;
+  bool up = trilha_sample_is_up(sample);
   trilha_buffer_add_char(out, '{');
   trilha_view_string(out, "version", trilha_version());
   trilha_view_string(out, "started", started);
@@ -62,13 +71,6 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_health_write_status(serve->monitor, out);
   if (serve->extra.write_status != NULL) serve->extra.write_status(serve->extra.user, out);
   trilha_buffer_add_string(out, "}\n");
-}
-
-static bool is_ready(trilha_serve *serve) {
-  pthread_mutex_lock(&serve->sample.mutex);
-  bool ready = trilha_sample_is_ready(&serve->sample);
-  pthread_mutex_unlock(&serve->sample.mutex);
-  return ready && !trilha_outboxes_stand(serve->outboxes).restoring;
 }
 
 static void for_the_allowed(trilha_serve *serve, const trilha_http_request *request, trilha_http_answer *answer) {

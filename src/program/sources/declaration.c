@@ -68,6 +68,7 @@ trilha_status trilha_declaration_init(trilha_declaration *declaration, const tri
   trilha_doctor_declared *declared = &declaration->options.declared;
   *declared = (trilha_doctor_declared){
       .names_store = trilha_config_origin(config, TRILHA_SETTING_STORE) != TRILHA_ORIGIN_DEFAULT,
+      .without_log = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_SERVE_EVENT_LOG), "false"),
       .key_database = trilha_config_text(config, TRILHA_SETTING_KEY_DATABASE).data,
       .erasure_ledger = trilha_config_text(config, TRILHA_SETTING_ERASURE_LEDGER).data,
       .is_set = is_set,

@@ -58,7 +58,11 @@ int trilha_cli_reload_service(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *log = NULL;
   trilha_instances *before = NULL, *now = NULL;
   trilha_error error = {0};
-  trilha_status status = trilha_open(&options, &log, &error);
+  const bool without_log = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_SERVE_EVENT_LOG), "false");
+  trilha_status status =
+      without_log ? trilha_error_set(&error, TRILHA_USAGE, "LOG_NOT_OPEN",
+                                     "without an event log the instances cannot be reached: send SIGHUP to each")
+                  : trilha_open(&options, &log, &error);
   if (status == TRILHA_OK) status = trilha_instances_read(log, NULL, &before, &error);
   if (status == TRILHA_OK) status = ask_all(log, before, &error);
   const trilha_deadline until = trilha_deadline_in_ms(TRILHA_INSTANCE_SILENT_MS);

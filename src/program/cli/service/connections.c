@@ -45,7 +45,7 @@ void trilha_count_connections(const trilha_cli *cli, const trilha_config *config
     size_t count = 0;
     const trilha_config_source *sources = trilha_config_outboxes(config, &count);
     ret_budget->serves = plan.declares_parts || plan.configures_api;
-    for (size_t i = 0; i < sizeof logs / sizeof logs[0]; i++)
+    for (size_t i = 0; !plan.without_log && i < sizeof logs / sizeof logs[0]; i++)
       add(ret_budget, trilha_setting_name(logs[i]), trilha_config_text(config, logs[i]), CONNECTIONS_MAX);
     for (size_t i = 0; i < count; i++) {
       char setting[sizeof ret_budget->pools[0].setting];

@@ -1,8 +1,8 @@
 /* cli/service/partition_part: maintains the partitions of a PostgreSQL log. It also runs on a plain log, which may be
  * converted at any time. */
-#include "cli/service/part.h"
 #include "base/diagnostics.h"
 #include "base/store_url.h"
+#include "cli/service/plan.h"
 #include "trilha/partition.h"
 
 enum { INTERVAL_MS = 600000 }; /* well inside the hour by which a month's partition opens early */
@@ -10,7 +10,8 @@ enum { INTERVAL_MS = 600000 }; /* well inside the hour by which a month's partit
 static trilha_status plan_maintenance(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
   const trilha_part_spec spec = {.name = "log", .interval_ms = INTERVAL_MS};
   const trilha_text store = trilha_config_text(config, TRILHA_SETTING_STORE);
-  if (store.data == NULL || trilha_store_url_kind(store) != TRILHA_STORE_KIND_POSTGRES) return TRILHA_OK;
+  if (plan->without_log || store.data == NULL || trilha_store_url_kind(store) != TRILHA_STORE_KIND_POSTGRES)
+    return TRILHA_OK;
   return trilha_plan_add(plan, &spec, error);
 }
 

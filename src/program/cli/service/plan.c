@@ -221,8 +221,20 @@ static bool configures_api(const trilha_config *config) {
   return keys > 0 || allowed > 0 || trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL;
 }
 
+const char *trilha_plan_log_user(const trilha_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++) {
+    const trilha_planned_part *planned = plan->parts[i];
+    const trilha_part_spec *spec = &planned->part.spec;
+    const bool sends_to_log =
+        planned->kind == &trilha_part_kind_worker && trilha_node_member(spec->settings, "log") != NULL;
+    if (sends_to_log || (spec->source == NULL && !planned->kind->is_implicit)) return planned->part.name;
+  }
+  return plan->runs_api ? API : NULL;
+}
+
 trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
   trilha_status status = TRILHA_OK;
+  plan->without_log |= trilha_text_is(trilha_config_text(plan->config, TRILHA_SETTING_SERVE_EVENT_LOG), "false");
   for (size_t i = 0; status == TRILHA_OK && trilha_part_kinds[i] != NULL; i++) {
     plan->kind = trilha_part_kinds[i];
     status = plan->kind->plan(plan, plan->config, error);
@@ -243,7 +255,12 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
   }
   plan->is_partial = kept < plan->count;
   plan->count = kept;
-  return TRILHA_OK;
+  const char *log_user = plan->without_log ? trilha_plan_log_user(plan) : NULL;
+  if (log_user == NULL) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                          "the part %s needs the event log: remove the part, or start the service with a log and "
+                          "without serve.event_log: false",
+                          log_user);
 }
 
 void trilha_plan_done(trilha_plan *plan) {

@@ -30,7 +30,8 @@ struct trilha_plan {
   size_t count;
   bool declares_parts; /* including those that are switched off */
   bool configures_api, runs_api;
-  bool is_partial; /* serve.only or serve.skip removed a part */
+  bool without_log; /* serve.event_log is false, or the caller set it */
+  bool is_partial;  /* serve.only or serve.skip removed a part */
 };
 
 /* kinds.c. Ended by NULL. */
@@ -40,6 +41,8 @@ extern const trilha_part_kind trilha_part_kind_setup, trilha_part_kind_worker, t
 
 /* Set `cli`, `config` and `sink` first. Call trilha_plan_done() afterwards, also on failure. */
 trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
+/* The name of a part that needs the event log, or NULL. */
+const char *trilha_plan_log_user(const trilha_plan *plan);
 void trilha_plan_done(trilha_plan *plan);
 
 /* Calls the kind's `open`, unless the part is open. Call trilha_planned_close() afterwards, also on failure. */

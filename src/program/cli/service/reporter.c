@@ -240,7 +240,7 @@ static trilha_interval check_and_report(void *user) {
   r->outdated = false;
   pthread_mutex_unlock(&r->mutex);
   if (outdated) trilha_serve_check_again(r->server);
-  return (trilha_interval){.ms = report(r), .woken_ms = SPACING_MS};
+  return (trilha_interval){.ms = r->log == NULL ? TRILHA_REPORT_MS : report(r), .woken_ms = SPACING_MS};
 }
 
 trilha_status trilha_reporter_new(trilha_supervisor *supervisor, const char *path, trilha_file_digest loaded,
@@ -271,7 +271,8 @@ trilha_status trilha_reporter_start(trilha_reporter *r, trilha *log, trilha_serv
 void trilha_reporter_stop(trilha_reporter *r) {
   if (r == NULL || !trilha_periodic_stop(&r->task)) return;
   /* A store that fails would only delay the exit. */
-  if (!r->failing) (void)!trilha_instance_report(r->log, trilha_text_of(r->name), (trilha_text){0}, NULL, NULL, NULL);
+  if (r->log != NULL && !r->failing)
+    (void)!trilha_instance_report(r->log, trilha_text_of(r->name), (trilha_text){0}, NULL, NULL, NULL);
 }
 
 void trilha_reporter_free(trilha_reporter *r) {

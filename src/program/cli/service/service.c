@@ -72,6 +72,13 @@ static trilha_status open_log(trilha_service *service, bool is_first_try, trilha
   if (status == TRILHA_OK) status = trilha_cli_use_kafka(service->handle, service->config, &own);
   if (status == TRILHA_OK) status = trilha_archive_apply_settings(service->handle, service->config, NULL, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
+  if (status == TRILHA_NOT_FOUND && service->handle == NULL && !service->needs_log) {
+    /* A store that the file names must exist, because a missing one may be a lost volume. */
+    service->without_log = trilha_config_origin(service->config, TRILHA_SETTING_STORE) == TRILHA_ORIGIN_DEFAULT;
+    if (service->without_log) return TRILHA_OK;
+    return trilha_error_set(error, status, own.code, "%s; or set serve.event_log to false, since no part needs it",
+                            own.text);
+  }
   if (!service->declares_parts || (status != TRILHA_UNAVAILABLE && status != TRILHA_TIMEOUT))
     return trilha_error_copy(error, &own);
   trilha_fields fields = {0};
@@ -88,13 +95,15 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   trilha_status status = trilha_plan_make(&plan, error);
   service->runs_api = plan.runs_api;
   service->declares_parts = plan.declares_parts;
+  service->needs_log = trilha_plan_log_user(&plan) != NULL;
+  service->without_log = plan.without_log;
   if (status == TRILHA_OK) status = trilha_check_start(&plan, take_config, error);
   if (status == TRILHA_OK) status = trilha_supervisor_new(&service->supervisor, error);
   if (status == TRILHA_OK)
     status = trilha_reporter_new(service->supervisor, service->cli->config_path, service->file, &service->diagnostics,
                                  &service->reporter, error);
   if (status == TRILHA_OK) trilha_reporter_watch_files(service->reporter, take_config);
-  if (status == TRILHA_OK) status = open_log(service, true, error);
+  if (status == TRILHA_OK && !service->without_log) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
@@ -105,9 +114,13 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   return status;
 }
 
+static bool awaits_log(const trilha_service *service) {
+  return service->handle == NULL && !service->without_log;
+}
+
 trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) {
-  trilha_status status = service->handle == NULL ? open_log(service, false, error) : TRILHA_OK;
-  if (service->handle == NULL) return status;
+  trilha_status status = awaits_log(service) ? open_log(service, false, error) : TRILHA_OK;
+  if (awaits_log(service)) return status;
   const trilha_serve_options options = {
       .handle = service->handle,
       .config = service->config,
@@ -144,6 +157,7 @@ static void warn_of_fixed_settings(const trilha_service *service, const trilha_p
   static const char *const fixed[] = {"store",
                                       "dead_letters.",
                                       "serve.alerts.",
+                                      "serve.event_log",
                                       "serve.limits.",
                                       "serve.api.address",
                                       "serve.api.port",
@@ -169,7 +183,7 @@ static trilha_status try_archive_settings(const trilha_service *service, const t
   const trilha_options options = {.store_url = trilha_config_text(service->config, TRILHA_SETTING_STORE).data,
                                   .user = service->cli->user};
   trilha *handle = NULL;
-  if (trilha_archive_section(config) == NULL) return TRILHA_OK;
+  if (service->without_log || trilha_archive_section(config) == NULL) return TRILHA_OK;
   trilha_status status = trilha_open(&options, &handle, error);
   if (status == TRILHA_OK) status = trilha_archive_apply_settings(handle, config, NULL, error);
   trilha_close(handle);
@@ -177,6 +191,7 @@ static trilha_status try_archive_settings(const trilha_service *service, const t
 }
 
 static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_error *error) {
+  plan->without_log = service->without_log;
   trilha_status status = trilha_plan_make(plan, error);
   if (status != TRILHA_OK) return status;
   /* The parts would use another log than the API. */
@@ -206,7 +221,7 @@ void trilha_service_reload(trilha_service *service, trilha_config *config, trilh
     trilha_emit(&service->diagnostics, TRILHA_ERROR, "serve.reload_failed", "the old configuration stays", &fields);
   }
   if (status == TRILHA_OK) {
-    if (trilha_archive_apply_settings(service->handle, config, NULL, NULL) != TRILHA_OK)
+    if (!service->without_log && trilha_archive_apply_settings(service->handle, config, NULL, NULL) != TRILHA_OK)
       warn_of_restart(service, "archive");
     warn_of_fixed_settings(service, &plan);
     trilha_reporter_set_partial(service->reporter, plan.is_partial);

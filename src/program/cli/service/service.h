@@ -15,6 +15,7 @@ typedef struct trilha_service {
   trilha *handle;
   trilha_serve *server; /* NULL until trilha_service_listen() has succeeded */
   bool runs_api, declares_parts;
+  bool needs_log, without_log;           /* a part uses the event log; the service has none, and `handle` stays NULL */
   _Atomic int64_t lost_first, lost_last; /* events that parts had published and a failover lost; 0: none */
 } trilha_service;
 
