@@ -46,6 +46,8 @@ if get_option('tests')
     ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['outbox', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['inbox', ['postgresql'], ['node', 'processes']],
+    ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['password', ['postgresql'], ['node']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],
     ['package', ['sqlite'], ['node', 'processes']],

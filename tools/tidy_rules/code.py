@@ -102,6 +102,8 @@ def what_differs_on_macos_comes_through_os(tree):
         if not source.path.startswith("src/foundation/os/"):
             for number, line in enumerate(source.without_preprocessor(), 1):
                 for match in LINUX_ONLY.finditer(line):
+                    if (source.path, match.group(1)) == ("bindings/node/native/job.c", "pthread_create"):
+                        continue  # the addon cannot include os/os.h, and sets the stack's size itself
                     yield source.path, number, f"'{match.group(1)}' is missing or different on macOS: use os/os.h"
 
 
