@@ -3637,6 +3637,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_write(smallint, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_worker_quota_scope(text, boolean)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_watcher_answers(integer[], text[], text[], bigint[])', 'relay', 'EXECUTE', ''),
     ('table', 'outbox_duty', '', 'SELECT', ''),
     ('function', 'outbox_grant(text, text)', '', 'EXECUTE', ''),
     ('function', 'outbox_revoke(text, text)', '', 'EXECUTE', ''),
@@ -4721,6 +4722,37 @@ CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb
         JOIN "billing".outbox_lane l ON l.destination = (SELECT "billing".outbox_destination_number(p_destination)) AND l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
         WHERE NOT (l.state = 'R' AND l.lease_token = 0) AND NOT EXISTS (SELECT FROM "billing".outbox_receipt f
             WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_at >= coalesce(l.failed_at, '-infinity'))) h
+$$;
+CREATE FUNCTION billing.outbox_watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_numbers bigint[]) RETURNS TABLE(question integer, yes boolean, spent_us bigint)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    begun timestamptz;
+    number smallint;
+    tenant text COLLATE "C";
+    earliest timestamptz;
+BEGIN
+    FOREACH question IN ARRAY p_questions LOOP
+        begun := clock_timestamp();
+        IF p_kinds[question] = 'delayed' THEN
+            yes := ("billing".outbox_delayed_next() <= p_numbers[question]) IS TRUE;
+        ELSE
+            SELECT d.destination INTO number FROM "billing".outbox_destination d WHERE d.name = p_names[question];
+            tenant := '';
+            FOR visit IN 0 .. 256 LOOP
+                SELECT l.tenant_id, l.due_at INTO tenant, earliest FROM "billing".outbox_lane l
+                WHERE l.destination = number AND l.state <> 'X' AND l.tenant_id > tenant ORDER BY l.tenant_id, l.due_at LIMIT 1;
+                EXIT WHEN tenant IS NULL OR earliest <= begun;
+            END LOOP;
+            yes := tenant IS NOT NULL OR number IS NULL;
+        END IF;
+        spent_us := date_part('epoch', clock_timestamp() - begun) * 1000000;
+        RETURN NEXT;
+    END LOOP;
+END
 $$;
 CREATE FUNCTION billing.outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql

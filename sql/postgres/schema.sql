@@ -1465,6 +1465,11 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.event_flush_mark(p_sequence bigint, p_stored_at timestamp with time zone) RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT pg_catalog.hashint8extended(p_sequence, (extract(epoch FROM p_stored_at) * 1000000)::int8) & 72057594037927935
+$$;
 CREATE FUNCTION core.event_log_flush() RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -1475,6 +1480,16 @@ BEGIN
         unused := pg_catalog.set_config('synchronous_commit', 'on', true);
     END IF;
     unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+END
+$$;
+CREATE FUNCTION core.event_log_is_flushed() RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM core.newest_event() n CROSS JOIN LATERAL core.events_after(n.sequence_number - 1, 1) e
+        WHERE CASE WHEN isfinite(e.criado_em) THEN core.event_flush_mark(e.sequence_number, e.criado_em) END
+            = pg_sequence_last_value('core.event_log_flushed'));
 END
 $$;
 CREATE FUNCTION core.event_log_jump(p_next bigint) RETURNS void
@@ -1488,6 +1503,16 @@ BEGIN
         ALTER SEQUENCE core.event_log_sequence_number_seq RESTART;
     END IF;
     PERFORM setval('core.event_log_sequence_number_seq', p_next - 1);
+END
+$$;
+CREATE FUNCTION core.event_log_note_flushed(p_sequence bigint, p_stored_at timestamp with time zone) RETURNS bigint
+    LANGUAGE plpgsql STRICT SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF current_setting('transaction_read_only') = 'on' THEN RETURN NULL; END IF;
+    PERFORM set_config('synchronous_commit', 'off', true);
+    RETURN setval('core.event_log_flushed', core.event_flush_mark(p_sequence, p_stored_at));
 END
 $$;
 CREATE FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) RETURNS void
@@ -4438,8 +4463,13 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'resolve_erased_letter()', '', 'EXECUTE', ''),
     ('function', 'dead_letters_remove_texts(jsonb, text)', 'operator', 'EXECUTE', ''),
     ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', ''),
-    ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator,colony', 'EXECUTE', ''),
-    ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', '')),
+    ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', ''),
+    ('function', 'watcher_answers(integer[], text[], text[], text[], bigint[])', 'reader,writer,operator', 'EXECUTE', ''),
+    ('sequence', 'event_log_flushed', '', 'USAGE', ''),
+    ('function', 'event_flush_mark(bigint, timestamptz)', '', 'EXECUTE', ''),
+    ('function', 'event_log_note_flushed(bigint, timestamptz)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_log_is_flushed()', 'reader,writer,operator', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
@@ -4540,6 +4570,31 @@ BEGIN
     END LOOP;
     -- PostgreSQL answers some statements of a role that is not the owner with a warning and no effect.
     RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
+END
+$$;
+CREATE FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[]) RETURNS TABLE(question integer, yes boolean, spent_us bigint)
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+    newest bigint;
+    begun timestamptz;
+BEGIN
+    IF 'events' = ANY (p_kinds) THEN SELECT e.sequence_number INTO newest FROM core.newest_event() e; END IF;
+    FOREACH question IN ARRAY p_questions LOOP
+        begun := clock_timestamp();
+        CASE p_kinds[question]
+        WHEN 'events' THEN
+            yes := (newest < p_numbers[question]) IS TRUE;
+            IF newest > p_numbers[question] THEN yes := EXISTS (SELECT FROM core.events_of_type(p_names[question], p_numbers[question], 1)); END IF;
+        WHEN 'request' THEN
+            yes := EXISTS (SELECT FROM core.reprocess_request r WHERE r.colonia = p_names[question] AND r.grupo = p_groups[question]
+                AND r.status IN ('open', 'taken') AND (r.status = 'open' OR r.token <> p_numbers[question]));
+        WHEN 'pause' THEN yes := EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = p_names[question]);
+        WHEN 'retries' THEN yes := EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.status = 'retrying');
+        END CASE;
+        spent_us := date_part('epoch', clock_timestamp() - begun) * 1000000;
+        RETURN NEXT;
+    END LOOP;
 END
 $$;
 CREATE FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) RETURNS TABLE(tipo text, sequence_number bigint, finished boolean, crashes bigint)
@@ -4789,6 +4844,12 @@ CREATE TABLE core.event_log_conversion (
     copied_to bigint NOT NULL,
     copied bigint DEFAULT 0 NOT NULL
 );
+CREATE SEQUENCE core.event_log_flushed
+    START WITH 0
+    INCREMENT BY 1
+    MINVALUE 0
+    NO MAXVALUE
+    CACHE 1;
 CREATE TABLE core.event_log_partition (
     id integer NOT NULL,
     first_sequence bigint NOT NULL,
@@ -5413,9 +5474,16 @@ REVOKE ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos t
 GRANT ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint, p_after_tipo text, p_after_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint, p_after_tipo text, p_after_sequence bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.event_flush_mark(p_sequence bigint, p_stored_at timestamp with time zone) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.event_log_is_flushed() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.event_log_is_flushed() TO trilha_operator;
+GRANT ALL ON FUNCTION core.event_log_is_flushed() TO trilha_reader;
+GRANT ALL ON FUNCTION core.event_log_is_flushed() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_jump(p_next bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.event_log_note_flushed(p_sequence bigint, p_stored_at timestamp with time zone) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.event_log_note_flushed(p_sequence bigint, p_stored_at timestamp with time zone) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) TO trilha_writer;
 GRANT SELECT ON TABLE core.archived_event TO trilha_operator;
@@ -5710,6 +5778,10 @@ REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[]) TO trilha_operator;
+GRANT ALL ON FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[]) TO trilha_reader;
+GRANT ALL ON FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.window_fence(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint) FROM PUBLIC;

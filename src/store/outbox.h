@@ -261,15 +261,10 @@ typedef struct trilha_outbox_operations {
                                      trilha_arena *arena, trilha_throttled_tenant *tenants, size_t *ret_count,
                                      trilha_error *err);
 
-  /* Hints between processes that something may be due (docs/adr/0028-a-hint-after-the-commit.md). All three are NULL
-   * where a store has none. */
+  /* Notifies the watchers of all processes that something may be due. NULL where a store cannot. */
   trilha_status (*hint)(trilha_outbox_store *store, trilha_error *err);
-  /* A descriptor that becomes readable when one may have come, valid until the next call of the store; -1: none can be
-   * heard now. Never connects. */
-  int (*listen)(trilha_outbox_store *store);
-  /* Whether one came, or may have been missed, since this was asked last. `readable`: that descriptor was. Never waits.
-   */
-  bool (*hinted)(trilha_outbox_store *store, bool readable);
+  /* Attaches the watch to this process's watcher of the database. */
+  void (*watch)(trilha_outbox_store *store, struct trilha_watch *watch);
 
   /* Whether each of `count` grants stands now, all of one credential and destination; credential absent: the login's.
    * The answer's credential is the one that was looked at; `proven`: it is this session's to use. */

@@ -109,6 +109,7 @@ typedef struct trilha_audit_query {
 /* --- the port ----------------------------------------------------------------------------------------- */
 
 struct trilha_restore_operations; /* store/restore.h */
+struct trilha_watch;              /* store/watcher.h */
 
 typedef struct trilha_sequence_range {
   int64_t first, last; /* 0: empty */
@@ -158,6 +159,8 @@ typedef struct trilha_store_operations {
   /* Blocks until an event beyond `after` may exist, the deadline passes (TIMEOUT, err untouched) or `wake` was called.
    * A hint: spurious returns are allowed; the declared worst latency is the adapter's scan interval. */
   trilha_status (*wait)(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);
+  /* Attaches the watch to this process's watcher of the database. */
+  void (*watch)(trilha_store *store, struct trilha_watch *watch);
 
   trilha_status (*registry_revision)(trilha_store *store, trilha_deadline deadline, int64_t *ret_revision,
                                      trilha_error *err);

@@ -2,7 +2,9 @@
 costs_batches = executable('test_costs_batches', 'test_batches.c', 'backlog.c', dependencies : dep_outbox_producer)
 costs_wire = executable('test_costs_wire', 'test_wire.c', dependencies : [dep_outbox_producer, dep_pq, dep_threads, dep_dl],
   export_dynamic : true)
-foreach name, program : {'batches' : costs_batches, 'wire' : costs_wire}
+costs_waiting = executable('test_costs_waiting', 'test_waiting.c', dependencies : [dep_outbox_producer, dep_pq, dep_threads, dep_dl],
+  export_dynamic : true)
+foreach name, program : {'batches' : costs_batches, 'wire' : costs_wire, 'waiting' : costs_waiting}
   test('costs-' + name, program, protocol : 'tap', suite : ['costs', 'plain'], timeout : 300, priority : 1,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=postgresql'] + own_server)
 endforeach

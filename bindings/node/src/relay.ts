@@ -81,7 +81,7 @@ export interface RelayOptions extends OutboxLocation {
   maxBackoffMs?: number;
   /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: as many as fit in a day; 10 if a backoff is set. */
   maxAttempts?: number;
-  /** The longest pause of an idle relay. Default: 1,000, on SQLite 100. */
+  /** The longest pause of an idle relay. Default: 100. */
   pollIntervalMs?: number;
   /** End when nothing is due. */
   once?: boolean;

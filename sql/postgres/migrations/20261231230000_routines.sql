@@ -116,6 +116,39 @@ BEGIN
 END
 $$;
 
+-- source: core/event_flush_mark.sql d50e79852b3a96620ef842aa5dcf0803eb90a666de0c1232fe1d3e2ada0f572d
+
+-- The value of core.event_log_flushed that stands for one stored event. It has 56 bits, so that monitoring never sees a sequence near its limit.
+CREATE OR REPLACE FUNCTION core.event_flush_mark(p_sequence bigint, p_stored_at timestamptz) RETURNS bigint LANGUAGE sql STABLE AS $$
+    SELECT pg_catalog.hashint8extended(p_sequence, (extract(epoch FROM p_stored_at) * 1000000)::int8) & 72057594037927935
+$$;
+
+-- source: core/event_log_is_flushed.sql 0edc27c7ff4dc90bfb3f67031463e67d91b57787d1316136e50f393326673c4e
+
+-- Whether a publisher has recorded that the last event in the caller's snapshot is on disk. Then all events before it are too.
+-- No row locks. Index: event_log_pkey, its right end.
+CREATE OR REPLACE FUNCTION core.event_log_is_flushed() RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM core.newest_event() n CROSS JOIN LATERAL core.events_after(n.sequence_number - 1, 1) e
+        WHERE CASE WHEN isfinite(e.criado_em) THEN core.event_flush_mark(e.sequence_number, e.criado_em) END
+            = pg_sequence_last_value('core.event_log_flushed'));
+END
+$$;
+
+-- source: core/event_log_note_flushed.sql f31daae40c33e87d6fd2783d98a3f1061f1a22ff844679afb8a3ad86b43fe2b0
+
+-- Records that an acknowledged event is on disk, so that consumers need not check the WAL. The caller's transaction then waits for no flush:
+-- losing the mark only costs that check. No row locks.
+CREATE OR REPLACE FUNCTION core.event_log_note_flushed(p_sequence bigint, p_stored_at timestamptz) RETURNS bigint
+    LANGUAGE plpgsql STRICT SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF current_setting('transaction_read_only') = 'on' THEN RETURN NULL; END IF;
+    PERFORM set_config('synchronous_commit', 'off', true);
+    RETURN setval('core.event_log_flushed', core.event_flush_mark(p_sequence, p_stored_at));
+END
+$$;
+
 -- source: core/identity_notice.sql 5b540221d674edc985ba7191672acdc2e1956ea2636dab5e29a189f4535aeede
 
 -- Jumps and records it, if the identity is not the last recorded one. Takes the append lock only then. An announced move is recorded without a jump.
@@ -573,6 +606,35 @@ BEGIN
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.' || p_action, p_user,
         jsonb_strip_nulls(jsonb_build_object('reason', p_reason, 'next_sequence', minimum::text)));
+END
+$$;
+
+-- source: core/watcher_answers.sql f9b46a47fa5da78d2d7cad1e05d595b5fc2ca2f1d669d66257350e90ffe5a735
+
+-- Answers the watcher's questions (src/store/watcher.h) at the positions p_questions of the other arrays. No row locks. The caller has pinned the plans.
+-- Index: the log's by type and number, reprocess_request_unfinished_idx, consumer_pause_pkey, dead_letter_queue_status_colonia_idx.
+CREATE OR REPLACE FUNCTION core.watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_groups text[], p_numbers bigint[])
+    RETURNS TABLE (question integer, yes boolean, spent_us bigint) LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    newest bigint;
+    begun timestamptz;
+BEGIN
+    IF 'events' = ANY (p_kinds) THEN SELECT e.sequence_number INTO newest FROM core.newest_event() e; END IF;
+    FOREACH question IN ARRAY p_questions LOOP
+        begun := clock_timestamp();
+        CASE p_kinds[question]
+        WHEN 'events' THEN
+            yes := (newest < p_numbers[question]) IS TRUE;
+            IF newest > p_numbers[question] THEN yes := EXISTS (SELECT FROM core.events_of_type(p_names[question], p_numbers[question], 1)); END IF;
+        WHEN 'request' THEN
+            yes := EXISTS (SELECT FROM core.reprocess_request r WHERE r.colonia = p_names[question] AND r.grupo = p_groups[question]
+                AND r.status IN ('open', 'taken') AND (r.status = 'open' OR r.token <> p_numbers[question]));
+        WHEN 'pause' THEN yes := EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = p_names[question]);
+        WHEN 'retries' THEN yes := EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.status = 'retrying');
+        END CASE;
+        spent_us := date_part('epoch', clock_timestamp() - begun) * 1000000;
+        RETURN NEXT;
+    END LOOP;
 END
 $$;
 

@@ -78,3 +78,7 @@ FROM {{p}}outbox_breakers() b;
 /* acknowledges nothing */
 SELECT b.item, b.version, b.state, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.throttled_until, b.slow_until, b.read_at
 FROM {{p}}outbox_breakers_read({{p}}outbox_destination_number($1::text), $2::text[]) b;
+
+-- name: watcher_answers
+-- This outbox's part of the watcher's poll, with the parameters of the log's query of this name. No row locks.
+SELECT * FROM {{p}}outbox_watcher_answers(pg_catalog.array_positions($5::text[], '{{p}}'), $1::text[], $2::text[], $4::int8[]);

@@ -180,3 +180,7 @@ FROM core.reprocess_request r WHERE r.request = $1::int8;
 -- name: request_withdraw
 -- Locks the request's rows. Index: reprocess_request_request_idx.
 SELECT core.request_withdraw($1::int8);
+
+-- name: watcher_answers
+-- The log's part of the watcher's poll. Each array has one element for each question; $5 has the prefix of its outbox, or NULL. No row locks.
+SELECT * FROM core.watcher_answers(pg_catalog.array_positions($5::text[], NULL), $1::text[], $2::text[], $3::text[], $4::int8[]);

@@ -31,6 +31,11 @@ CALL core.event_append_one_sealed($1::uuid, $2::text, $3::text, $4::timestamptz,
 SELECT CASE WHEN pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_current_wal_flush_lsn() >= pg_catalog.pg_current_wal_insert_lsn() THEN 0
     ELSE pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_insert_lsn(), '0/0')::int8 END;
 
+-- name: log_position_unless_flushed
+-- No locks. As log_position, but also 0 when a publisher has recorded that the log's last event is on disk.
+SELECT CASE WHEN pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_current_wal_flush_lsn() >= pg_catalog.pg_current_wal_insert_lsn() THEN 0
+    WHEN core.event_log_is_flushed() THEN 0 ELSE pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_insert_lsn(), '0/0')::int8 END;
+
 -- name: log_reached
 -- $1: a position from log_position. No locks. Whether the WAL is on disk up to there.
 SELECT pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_flush_lsn(), '0/0') >= $1::int8;

@@ -161,5 +161,6 @@ LISTEN trilha_event_log;
 -- name: notify
 -- $1: the largest sequence stored. A hint, sent after the commit and never from a producer's transaction. Tells whether somebody
 -- listens; where nobody bears the mark nothing is sent, and the transaction takes no number and no lock of the cluster's.
+-- $2: when that event was stored; NULL if it may not be on disk.
 SELECT CASE WHEN pg_catalog.pg_try_advisory_lock(1953655148, 1) AND pg_catalog.pg_advisory_unlock(1953655148, 1) THEN false
-    ELSE pg_catalog.pg_notify('trilha_event_log', $1::int8::text) IS NOT NULL END;
+    ELSE pg_catalog.num_nulls(core.event_log_note_flushed($1::int8, $2::timestamptz), pg_catalog.pg_notify('trilha_event_log', $1::int8::text)) IS NOT NULL END;

@@ -183,11 +183,11 @@ trilha_status trilha_dead_letter_watch_start(trilha *handle, trilha_text colonia
   trilha_status status = check(handle, callback != NULL && ret_watch != NULL, "callback and ret_watch", error);
   if (status != TRILHA_OK) return status;
   trilha_reprocessor r = reprocessor(handle);
-  return trilha_watch_start(&r, colonia, interval_ms, callback, user, ret_watch, error);
+  return trilha_dead_letter_poll_start(&r, colonia, interval_ms, callback, user, ret_watch, error);
 }
 
 void trilha_dead_letter_watch_stop(trilha_dead_letter_watch *take_watch) {
-  trilha_watch_stop(take_watch);
+  trilha_dead_letter_poll_stop(take_watch);
 }
 
 /* --- time limits -------------------------------------------------------------------------------------- */

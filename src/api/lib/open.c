@@ -4,6 +4,7 @@
 
 #include "archive/archive.h"
 #include "base/error.h"
+#include "base/idle.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
 #include "lifecycle/lifecycle.h"
@@ -148,14 +149,13 @@ trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys
   if (ret_handle == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "trilha_open needs an output pointer for the handle");
-  if (options->create) {
-    trilha_status status = create_if_empty(options, error);
-    if (status != TRILHA_OK) return status;
-  }
+  trilha_status status = trilha_idle_poll_load(error);
+  if (status == TRILHA_OK && options->create) status = create_if_empty(options, error);
+  if (status != TRILHA_OK) return status;
   trilha *handle = calloc(1, sizeof *handle);
   if (handle == NULL) return trilha_error_no_memory(error);
   handle->opened_by = getpid();
-  trilha_status status = keys.data == NULL ? TRILHA_OK : trilha_keyring_from_text(keys, &handle->keyring, error);
+  if (keys.data != NULL) status = trilha_keyring_from_text(keys, &handle->keyring, error);
   if (status == TRILHA_OK) status = assemble(options, lookup, user, handle, error);
   if (status == TRILHA_OK)
     *ret_handle = handle;

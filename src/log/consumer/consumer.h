@@ -106,9 +106,9 @@ trilha_status trilha_redeliver_event(const trilha_reprocessor *r, trilha_text co
                                      trilha_error *err) TRILHA_MUST_USE;
 
 /* As trilha_dead_letter_watch_start() and trilha_dead_letter_watch_stop(). */
-trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
-                                 trilha_dead_letters_callback callback, void *user,
-                                 trilha_dead_letter_watch **ret_watch, trilha_error *err) TRILHA_MUST_USE;
-void trilha_watch_stop(trilha_dead_letter_watch *take_watch);
+trilha_status trilha_dead_letter_poll_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
+                                            trilha_dead_letters_callback callback, void *user,
+                                            trilha_dead_letter_watch **ret_watch, trilha_error *err) TRILHA_MUST_USE;
+void trilha_dead_letter_poll_stop(trilha_dead_letter_watch *take_watch);
 
 #endif

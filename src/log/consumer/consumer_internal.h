@@ -9,6 +9,7 @@
 #include "base/periodic.h"
 #include "base/uuid.h"
 #include "consumer/call.h"
+#include "store/watcher.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
 enum { TRILHA_CURSOR_FLUSH_MS = 100 };  /* after a flushed cursor move, the next ones skip the flush for so long */
@@ -48,6 +49,12 @@ typedef struct trilha_concurrency {
   bool warned;         /* of a payload without the key */
 } trilha_concurrency;
 
+/* The watches of one turn. `events` belongs to the thread that reads the pages. */
+typedef struct trilha_chores {
+  trilha_watch events, requests, pause, retries;
+  trilha_deadline cursors_at; /* their next check */
+} trilha_chores;
+
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
 struct trilha_consumer {
   trilha_bus *bus;
@@ -68,6 +75,7 @@ struct trilha_consumer {
   _Atomic bool paused;               /* an operator paused the colony: the turn ends, and what succeeded is stored */
   bool (*stalled_until)(void *user); /* not NULL: its handlers cannot start, so the turn ends */
   trilha_lease lease;
+  trilha_chores chores;
   trilha_current_call current;
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
@@ -149,13 +157,19 @@ void trilha_consumer_end_retry(trilha_consumer *c);
  * an earlier holder's window. */
 trilha_status trilha_consumer_follow_window(trilha_consumer *c, trilha_error *err);
 
-/* run.c: what a turn on the log does besides delivering, and when each is next due. */
-typedef struct trilha_chores {
-  int64_t requests_every_ms;
-  trilha_deadline requests_at, recover_at, pause_at;
-} trilha_chores;
-trilha_chores trilha_chores_begin(int64_t requests_every_ms);
-trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_chores *chores, trilha_error *err);
+/* chores.c. Call these at the start and the end of a turn. */
+void trilha_consumer_begin_chores(trilha_consumer *c);
+void trilha_consumer_end_chores(trilha_consumer *c);
+/* Each reaches the database only when its watch is due. The last includes the others, for a consumer of the log. */
+trilha_status trilha_consumer_notice_pause(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_notice_requests(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_error *err);
+/* Call it after an empty page. */
+void trilha_consumer_expect_events(trilha_consumer *c, int64_t after);
+/* Call it before each page. After an empty one it waits a moment, and returns false if there is still no news. */
+bool trilha_consumer_await_events(trilha_consumer *c);
+
+/* run.c */
 /* After an empty page: moves the positions to where the store looked, and returns the lowest. */
 int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_to);
 /* CONFLICT (LEASE_LOST). */

@@ -75,12 +75,10 @@ static void read_page(trilha_pager *p) {
 
 static void *serve(void *user) {
   trilha_pager *p = user;
-  trilha_store *store = p->consumer->store;
   for (;;) {
     trilha_os_semaphore_wait(&p->asked);
-    trilha_error ignored = {0}; /* the page reports it */
-    if (!atomic_load(&p->ending) && p->wait_after >= 0)
-      (void)!store->op->wait(store, p->wait_after, trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), &ignored);
+    if (!atomic_load(&p->ending) && p->wait_after >= 0) trilha_consumer_expect_events(p->consumer, p->wait_after);
+    while (!atomic_load(&p->ending) && !trilha_consumer_await_events(p->consumer)) continue;
     if (atomic_load(&p->ending)) return NULL;
     read_page(p);
     atomic_store(&p->state, TRILHA_PAGER_ANSWERED);

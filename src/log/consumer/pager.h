@@ -1,8 +1,8 @@
 /* consumer/pager: reads a window's next page of the log on a thread of its own, so that calls start and end meanwhile.
  * Private header of pager.c and window.c.
  *
- * Locks and ownership: one thread at a time uses the page and the consumer's log mark. The pager's thread has them from
- * trilha_pager_ask() until it stores TRILHA_PAGER_ANSWERED. */
+ * Locks and ownership: one thread at a time uses the page, the consumer's log mark and its watch for events. The
+ * pager's thread has them from trilha_pager_ask() until it stores TRILHA_PAGER_ANSWERED. */
 #ifndef TRILHA_CONSUMER_PAGER_H
 #define TRILHA_CONSUMER_PAGER_H
 
@@ -38,7 +38,7 @@ void trilha_pager_stop(trilha_pager *p);
 
 bool trilha_pager_is_idle(const trilha_pager *p);
 /* Asks an idle pager for up to `rows` events after the consumer's positions. Unless wait_after is negative, it first
- * waits a moment for an event after that one. */
+ * waits for an event after that one. */
 void trilha_pager_ask(trilha_pager *p, size_t rows, int64_t wait_after);
 /* NULL: no page is there. The entries are the caller's, and the page is valid until the next trilha_pager_ask(). */
 const trilha_page *trilha_pager_take(trilha_pager *p);

@@ -6,13 +6,14 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/idle.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/kafka/handover.h"
 #include "consumer/operate.h"
 #include "store/guarantee.h"
 
-enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25, PAUSE_EVERY_MS = 1000 };
+enum { RETRY_MS = 1000, PAUSE_EVERY_MS = 1000 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -97,30 +98,6 @@ trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err)
   return status;
 }
 
-trilha_chores trilha_chores_begin(int64_t requests_every_ms) {
-  return (trilha_chores){.requests_every_ms = requests_every_ms, .pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS)};
-}
-
-/* A consumer that keeps up has a page for each event, and the next event would wait for every look for requests. */
-trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_chores *chores, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
-  if (trilha_deadline_passed(chores->pause_at)) {
-    chores->pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
-    status = trilha_consumer_check_pause(c, err);
-    if (status != TRILHA_OK || trilha_consumer_must_end(c)) return status;
-  }
-  if (trilha_deadline_passed(chores->requests_at)) {
-    chores->requests_at = trilha_deadline_in_ms(chores->requests_every_ms);
-    status = trilha_consumer_serve_requests(c, err);
-  }
-  trilha_deadletter_say_owed_gauge(c->deadletter);
-  if (status != TRILHA_OK || !trilha_deadline_passed(chores->recover_at)) return status;
-  int64_t recovered;
-  chores->recover_at = trilha_deadline_in_ms(RECOVER_EVERY_MS);
-  status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
-  return status == TRILHA_OK ? trilha_consumer_check_cursors(c, err) : status;
-}
-
 int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_to) {
   int64_t least = INT64_MAX;
   for (size_t i = 0; i < c->options.type_count; i++) {
@@ -128,11 +105,6 @@ int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_
     if (c->positions[i].last_sequence < least) least = c->positions[i].last_sequence;
   }
   return least;
-}
-
-static trilha_status wait_for_events(trilha_consumer *c, int64_t after, trilha_error *err) {
-  trilha_status status = c->store->op->wait(c->store, after, trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), err);
-  return status == TRILHA_TIMEOUT ? TRILHA_OK : status;
 }
 
 trilha_status trilha_consumer_lease_lost(trilha_error *err) {
@@ -152,14 +124,13 @@ static bool wait_to_retry(trilha_consumer *c) {
 }
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
-  trilha_chores chores = trilha_chores_begin(c->options.once ? 0 : REQUESTS_EVERY_MS);
   trilha_status status = trilha_consumer_read_positions(c, err);
   if (status == TRILHA_OK) status = trilha_kafka_return_to_log(c, err);
   if (status == TRILHA_OK) status = trilha_consumer_follow_window(c, err);
   while (status == TRILHA_OK && c->concurrency.calls == 1 && !trilha_consumer_must_end(c)) {
-    status = trilha_consumer_do_chores(c, &chores, err);
+    status = trilha_consumer_do_chores(c, err);
     if (trilha_consumer_must_end(c)) break;
-    if (status == TRILHA_OK && wait_to_retry(c)) continue;
+    if (status == TRILHA_OK && (wait_to_retry(c) || !trilha_consumer_await_events(c))) continue;
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
     if (p->count == 0 || p->due[0].closed) trilha_consumer_end_retry(c);
@@ -173,7 +144,7 @@ static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
     c->suspects = (trilha_suspects){0};
     atomic_store(&c->resumed, true);
     if (c->options.once) break;
-    status = wait_for_events(c, lowest, err);
+    trilha_consumer_expect_events(c, lowest);
   }
   return status;
 }
@@ -197,7 +168,7 @@ trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error
     if (!logged)
       trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.paused",
                   "the colony is paused; this consumer waits until `trilha consumers resume`", &fields);
-    if (trilha_consumer_pause(c, PAUSE_EVERY_MS)) return TRILHA_OK;
+    if (trilha_consumer_pause(c, trilha_idle_poll_ms(PAUSE_EVERY_MS))) return TRILHA_OK;
   }
 }
 
@@ -238,7 +209,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
                   &fields);
       said = true;
     }
-    trilha_consumer_pause(c, c->options.lease_ms / 5);
+    trilha_consumer_pause(c, trilha_idle_poll_ms(c->options.lease_ms / 5));
   }
   return TRILHA_OK;
 }
@@ -304,7 +275,9 @@ static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_status status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, &own);
   /* Again for each turn: a failover may have lost the colony's registration. */
   if (status == TRILHA_OK) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
+  trilha_consumer_begin_chores(c);
   if (status == TRILHA_OK) status = c->forwarder != NULL ? trilha_kafka_forward(c, &own) : follow(c, p, &own);
+  trilha_consumer_end_chores(c);
   trilha_error ignored = {0};
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/idle.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 
@@ -15,6 +16,8 @@ typedef struct watched {
   char *colonia;
   trilha_lease lease; /* token 0: none */
   trilha_deadline renew_at;
+  trilha_text name; /* the colony's, for `requests` */
+  trilha_watch requests;
   int64_t shown_sequence; /* the long-running event that the lease names; 0: none */
   int64_t shown_failures; /* of that event, if it is being retried */
 } watched;
@@ -51,6 +54,7 @@ static trilha_status keep_lease(trilha_service *s, watched *w, const trilha_text
       s->r.store->delivery->lease_acquire(s->r.store, &w->lease, types, type_count, LEASE_MS, holder, soon(), err);
   w->renew_at = trilha_deadline_in_ms(RENEW_MS);
   w->shown_sequence = w->shown_failures = 0;
+  trilha_watch_disarm(&w->requests); /* its question names the token */
   return status;
 }
 
@@ -73,6 +77,7 @@ static void give_lease_back(trilha_service *s, watched *w) {
   trilha_error ignored = {0}; /* it ends by itself */
   if (w->lease.token != 0) (void)!s->r.store->delivery->lease_release(s->r.store, &w->lease, soon(), &ignored);
   w->lease.token = 0;
+  trilha_watch_disarm(&w->requests);
 }
 
 static trilha_status serve(trilha_service *s, watched *w, const trilha_text *types, size_t type_count,
@@ -81,7 +86,9 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   int64_t request;
   trilha_status status = keep_lease(s, w, types, type_count, err);
   if (status == TRILHA_OK) status = show_running(s, w, err);
-  if (status == TRILHA_OK) status = op->request_take(s->r.store, &w->lease, soon(), &request, err);
+  if (status != TRILHA_OK || !trilha_watch_is_due(&w->requests)) return status;
+  status = op->request_take(s->r.store, &w->lease, soon(), &request, err);
+  trilha_watch_arm(&w->requests, w->lease.token, w->requests.interval_ms);
   if (status != TRILHA_OK) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
   trilha_reprocess_how how = {.colonia = trilha_text_of(w->colonia),
                               .types = types,
@@ -123,6 +130,22 @@ static trilha_interval work(void *user) {
   return (trilha_interval){.ms = LOOK_MS};
 }
 
+static void wake(void *task) {
+  trilha_periodic_wake(task, true);
+}
+
+static void watch_requests(trilha_service *s, watched *w) {
+  w->name = trilha_text_of(w->colonia);
+  w->requests = (trilha_watch){.kind = TRILHA_QUESTION_REQUEST,
+                               .names = &w->name,
+                               .name_count = 1,
+                               .group = trilha_text_of(s->grupo),
+                               .interval_ms = trilha_idle_poll_ms(LOOK_MS),
+                               .wake = wake,
+                               .user = &s->task};
+  s->r.store->op->watch(s->r.store, &w->requests);
+}
+
 trilha_status trilha_service_watch(trilha_service *s, trilha_text colonia, trilha_error *err) {
   watched *fresh = calloc(1, sizeof *fresh);
   char *name = calloc(colonia.size + 1, 1);
@@ -137,6 +160,7 @@ trilha_status trilha_service_watch(trilha_service *s, trilha_text colonia, trilh
   watched *w = s->first;
   while (w != NULL && strcmp(w->colonia, name) != 0) w = w->next;
   if (w == NULL) {
+    watch_requests(s, fresh);
     fresh->next = s->first;
     s->first = fresh;
     trilha_periodic_wake(&s->task, true);
@@ -178,6 +202,7 @@ void trilha_service_free(trilha_service *s) {
   for (watched *w = s->first, *next; w != NULL; w = next) {
     next = w->next;
     if (was_running) give_lease_back(s, w);
+    trilha_watch_end(&w->requests);
     free(w->colonia);
     free(w);
   }

@@ -370,7 +370,6 @@ static trilha_status end_turn(turn *t, trilha_status status, trilha_error *err) 
 
 static trilha_status follow(turn *t, trilha_error *err) {
   trilha_consumer *c = t->w.consumer;
-  trilha_chores chores = trilha_chores_begin(TRILHA_CHECKPOINT_MS);
   trilha_status status = trilha_pager_start(&t->pager, c, t->w.pool, err);
   if (status != TRILHA_OK) return status;
   t->report_at = trilha_deadline_in_ms(TRILHA_CHECKPOINT_MS);
@@ -381,7 +380,7 @@ static trilha_status follow(turn *t, trilha_error *err) {
   status = trilha_progress_checkpoint(&t->w, true, err);
   while (status == TRILHA_OK && !is_over(t)) {
     if (t->caught_up && t->w.schedule.unfinished == 0) atomic_store(&c->resumed, true);
-    status = trilha_consumer_do_chores(c, &chores, err);
+    status = trilha_consumer_do_chores(c, err);
     if (status == TRILHA_OK) status = trilha_error_copy(err, &t->failure);
     if (status == TRILHA_OK && !is_over(t)) status = step(t, TRILHA_CONSUMER_WAIT_MS, err);
   }

@@ -257,34 +257,23 @@ static void enter(trilha_sending *lane) {
   }
 }
 
-/* Sleeping grows with the idleness, so that a busy relay answers in milliseconds and an idle one costs little. */
-int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms) {
-  int64_t pause = idle_ms / TRILHA_RELAY_IDLE_SHARE;
-  if (pause < 1) pause = 1;
-  return pause < scan_ms ? pause : scan_ms;
-}
-
 /* After a whole round without a lane: a relay that ends when nothing is due looks from the first lanes at once, others
  * when it is time. */
 static void plan_after_nothing(trilha_relay_round *round, int64_t now) {
   const trilha_relay_options *o = &round->worker->relay->options;
   round->dry = !round->floored;
   round->floors.all_first = o->once && round->floored;
-  round->claim_by = trilha_deadline_in_ms(
-      round->floors.all_first ? 0 : trilha_relay_idle_pause_ms((now - round->busy_ns) / 1000000, o->scan_ms));
+  if (!round->floors.all_first) trilha_relay_await_lanes(round, now);
   if (round->floored)
     round->claim_by = trilha_deadline_earlier(round->claim_by, trilha_relay_floors_next(&round->floors));
-  if (!round->gate.any_throttled || o->once) return;
-  /* A round past thousands of throttled tenants takes many claims, and must not keep the database busy. */
-  enum { REST_FACTOR = 4, REST_MS = 1000 };
-  const int64_t rest_ms = REST_FACTOR * ((now - round->barren_ns) / 1000000);
-  if (rest_ms > trilha_deadline_left_ms(round->claim_by, REST_MS))
-    round->claim_by = trilha_deadline_in_ms(rest_ms < REST_MS ? rest_ms : REST_MS);
 }
 
 static void plan_next(trilha_relay_round *round, size_t lanes) {
   int64_t now = trilha_clock_monotonic_ns();
-  if (lanes > 0) round->busy_ns = now;
+  if (lanes > 0) {
+    round->gap_ns = now - round->busy_ns;
+    round->busy_ns = now;
+  }
   round->dry = false;
   round->claim_by = trilha_deadline_in_ms(0);
   if (round->gate.shut)
@@ -306,6 +295,7 @@ static size_t room_in(trilha_relay_round *round) {
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;
     round->dry = true;
+    trilha_watch_arm(&round->watch, 0, scan);
     round->claim_by = trilha_deadline_in_ms(again_ms < 1 ? 1 : again_ms < scan ? again_ms : scan);
   }
   return room < most ? room : most;
@@ -351,6 +341,7 @@ void trilha_relay_claim_soon(trilha_relay_round *round) {
 
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
   if (trilha_relay_window_room(round) == 0 || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
+  trilha_watch_disarm(&round->watch);
   const trilha_lanes lanes = trilha_relay_lanes(round);
   if (lanes.free == 0) return TRILHA_OK;
   trilha_claim asked = trilha_relay_claim_of(round, lanes.free);

@@ -32,11 +32,17 @@ static bool promotes(const trilha_relay_worker *w) {
 trilha_status trilha_relay_promote(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay_promotion *p = &w->promotion;
   if (!promotes(w) || !trilha_deadline_passed(p->by)) return TRILHA_OK;
-  int64_t pause_ms = w->relay->options.scan_ms;
+  const int64_t scan_ms = w->relay->options.scan_ms;
+  int64_t pause_ms = INT32_MAX;
   trilha_error own = {0};
   p->more = false;
+  trilha_watch_disarm(&p->watch);
   const trilha_status status = promote(w, &pause_ms, &own);
-  p->by = trilha_deadline_in_ms(pause_ms);
+  p->by = trilha_deadline_in_ms(status == TRILHA_OK ? pause_ms : scan_ms);
+  if (status == TRILHA_OK) { /* a new message is found before it is due, unless its delay is below scan_ms */
+    trilha_watch_arm(&p->watch, (scan_ms + WAKE_PAUSE_MS) * 1000, scan_ms);
+    p->by = trilha_deadline_earlier(p->by, trilha_watch_recheck(&p->watch));
+  }
   /* An outbox that is not upgraded has no delayed messages. */
   if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) {
     p->failing = false;

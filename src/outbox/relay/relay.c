@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "base/idle.h"
 #include "base/uuid.h"
 #include "os/os.h"
 #include "relay/relay_internal.h"
@@ -172,8 +173,9 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
                                 trilha_relay **ret_relay, trilha_error *err) {
   trilha_relay_options filled = *options;
   const bool counts_attempts = options->attempts_max != 0 || options->backoff_ms != 0 || options->backoff_max_ms != 0;
-  fill_in(&filled, scan_ms);
-  trilha_status status = check_counts(&filled, err);
+  trilha_status status = trilha_idle_poll_load(err);
+  fill_in(&filled, (unsigned)trilha_idle_poll_ms(scan_ms));
+  if (status == TRILHA_OK) status = check_counts(&filled, err);
   if (status == TRILHA_OK) status = check_guarantees(&filled, err);
   if (status == TRILHA_OK) status = check_windows(&filled, counts_attempts, err);
   if (status != TRILHA_OK) return status;
@@ -181,6 +183,7 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   if (r == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&r->lock, NULL);
   r->open = open;
+  r->poll_ms = options->scan_ms != 0 ? options->scan_ms : trilha_idle_poll_ms(TRILHA_RELAY_POLL_MS);
   r->lanes_grow = options->lanes == 0;
   r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;

@@ -10,6 +10,7 @@
 #include "os/os.h"
 #include "policy/policy.h"
 #include "relay/relay.h"
+#include "store/watcher.h"
 
 enum {
   TRILHA_RELAY_SETTLE_AFTER_MS = 10,  /* a lane that is done waits at most this long for others to be settled with it */
@@ -18,7 +19,7 @@ enum {
   TRILHA_RELAY_OUTAGE_TOLD_EVERY = 64, /* of those pauses, once it has lasted so many */
   TRILHA_RELAY_AT_ONCE = 8,            /* sends of a transport that does not say how many it bears */
   TRILHA_RELAY_FLOOR_LOOKS_MAX = 16, /* every so many looks at a tenant that gives its share begin at its first lane */
-  TRILHA_RELAY_IDLE_SHARE = 8,       /* an idle relay sleeps this part of the time it was idle */
+  TRILHA_RELAY_POLL_MS = 100,        /* between two questions about an idle destination, unless scan_ms is set */
   TRILHA_RELAY_LANES_FIRST = 16, /* in flight, of a relay that is told no number: it takes more while a backlog lasts */
   TRILHA_RELAY_TENANT_LANES = 8, /* of those, of one tenant */
   TRILHA_RELAY_QUICK_MS = 100,   /* lanes that were all settled by then were not too many */
@@ -176,7 +177,9 @@ struct trilha_relay_round {
   trilha_service_answer *answers;
   trilha_relay_floors floors;
   trilha_deadline settle_by, claim_by, renew_by;
+  trilha_watch watch;
   int64_t busy_ns;        /* when something was last due */
+  int64_t gap_ns;         /* from the time before that */
   bool barren;            /* the last claims gave nothing … */
   bool floored;           /* … and looked at one tenant at least from behind its floor */
   bool wrapped;           /* … and came by the end of the list */
@@ -210,8 +213,9 @@ typedef struct trilha_relay_outage { /* of the database */
 
 typedef struct trilha_relay_promotion { /* of delayed messages */
   trilha_deadline by;                   /* the next poll */
-  bool more;                            /* the last one promoted some, so more may be due */
-  bool failing;                         /* which was logged */
+  trilha_watch watch;
+  bool more;    /* the last one promoted some, so more may be due */
+  bool failing; /* which was logged */
 } trilha_relay_promotion;
 
 struct trilha_relay_worker {
@@ -233,6 +237,7 @@ struct trilha_relay_worker {
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_policy policy;
+  int64_t poll_ms;                                        /* the interval of its destinations' watches */
   unsigned max_in_flight[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport; 0: no limit */
   trilha_relay_opener open;
   trilha_transport *transports;
@@ -314,8 +319,15 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
 void trilha_relay_forget_spare(trilha_relay_round *round);
-/* Milliseconds of sleep after `idle_ms` without anything due. */
-int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms);
+
+/* watches.c */
+/* Call it once the worker's store is open. */
+void trilha_relay_watches_begin(trilha_relay_worker *worker);
+void trilha_relay_watches_end(trilha_relay_worker *worker);
+/* Schedules the work of the watches that have fired. */
+void trilha_relay_watches_collect(trilha_relay_worker *worker);
+/* After a whole round of claims without a lane. */
+void trilha_relay_await_lanes(trilha_relay_round *round, int64_t now_ns);
 
 /* throttled.c */
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;

@@ -84,9 +84,12 @@ static bool may_begin(const trilha_relay_round *round) {
   return round->waiting.count > 0 && (round->transport->begin != NULL || round->sending < round->transport->at_once);
 }
 
+static bool is_dry(const trilha_relay_worker *w);
+
 /* When there is something to do without anything arriving. */
 static trilha_deadline next_turn(const trilha_relay_worker *w) {
   trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
+  if (w->outage.with_lanes && is_dry(w)) next = trilha_deadline_earlier(next, w->outage.lanes_due);
   for (size_t i = 0; i < rounds_of(w); i++) {
     const trilha_relay_round *round = &w->rounds[i];
     bool full = trilha_relay_window_room(round) == 0;
@@ -100,34 +103,20 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
   return next;
 }
 
-/* Somebody says that there is something: as after a claim that found some. */
 static void look_now(trilha_relay_worker *w) {
-  int64_t now = trilha_clock_monotonic_ns();
   trilha_relay_promote_soon(w);
   for (size_t i = 0; i < rounds_of(w); i++) {
-    w->rounds[i].claim_by = trilha_deadline_in_ms(0);
-    w->rounds[i].busy_ns = now;
+    trilha_relay_claim_soon(&w->rounds[i]);
     trilha_relay_claim_throttled_soon(&w->rounds[i]);
   }
 }
 
-/* True: `other_fd` (-1: none) became readable. */
-static bool sleep_until(trilha_relay_worker *w, trilha_deadline until, int other_fd) {
-  struct pollfd fds[] = {{.fd = w->waker.fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
+static void sleep_until(trilha_relay_worker *w, trilha_deadline until) {
+  struct pollfd fd = {.fd = w->waker.fd, .events = POLLIN};
   int64_t ms = trilha_deadline_left_ms(until, 3600000);
-  if (ms > 0 && !has_arrived(w) && poll(fds, 2, (int)ms) > 0 && fds[0].revents != 0) trilha_os_waker_clear(&w->waker);
-  if (atomic_exchange(&w->rung, false)) look_now(w);
-  return fds[1].revents != 0;
-}
-
-/* Until the next turn, or a hint of another process. One that came with an answer was read with it, and is asked for
- * first: no descriptor tells of it any more. */
-static void rest(trilha_relay_worker *w) {
-  trilha_outbox_store *store = w->store;
-  bool listens = store->op->listen != NULL && !w->relay->options.once;
-  int fd = listens ? store->op->listen(store) : -1;
-  if (listens && store->op->hinted(store, false)) look_now(w);
-  if (sleep_until(w, next_turn(w), fd) && store->op->hinted(store, true)) look_now(w);
+  if (ms > 0 && !has_arrived(w) && poll(&fd, 1, (int)ms) > 0) trilha_os_waker_clear(&w->waker);
+  if (atomic_exchange(&w->rung, false) && !trilha_watch_notify(&w->promotion.watch)) look_now(w);
+  trilha_relay_watches_collect(w);
 }
 
 /* --- the loop ------------------------------------------------------------------------------------------------------
@@ -168,7 +157,7 @@ static void abandon(trilha_relay_worker *w) {
       close_all(&w->rounds[i].finished);
     }
     if (sum_of(w, true) == 0) return;
-    sleep_until(w, TRILHA_NO_DEADLINE, -1);
+    sleep_until(w, TRILHA_NO_DEADLINE);
   }
 }
 
@@ -191,7 +180,8 @@ static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
   if (trilha_relay_outage_is_told(&w->outage, why->code))
     trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
                 "the outbox's database is unavailable; the relay keeps retrying", &fields);
-  if (!trilha_relay_stops(w->relay)) sleep_until(w, trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS), -1);
+  const trilha_deadline until = trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS);
+  while (!trilha_relay_stops(w->relay) && !trilha_deadline_passed(until)) sleep_until(w, until);
   look_now(w);
 }
 
@@ -206,7 +196,16 @@ void trilha_relay_store_answered(trilha_relay_worker *worker) {
 static trilha_status go_round_in_outage(trilha_relay_worker *w, trilha_error *err) {
   bool overdue = trilha_deadline_passed(w->outage.lanes_due); /* before the claims that find nothing */
   trilha_status status = go_round(w, err);
-  if (status == TRILHA_OK && overdue && is_dry(w)) w->outage.with_lanes = false;
+  if (status == TRILHA_OK && overdue && is_dry(w)) {
+    w->outage.with_lanes = false;
+    trilha_relay_store_answered(w);
+  }
+  return status;
+}
+
+static trilha_status open_store(trilha_relay_worker *w, trilha_error *err) {
+  const trilha_status status = w->relay->open(&w->relay->options.outbox, &w->store, err);
+  if (status == TRILHA_OK) trilha_relay_watches_begin(w);
   return status;
 }
 
@@ -214,7 +213,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay *relay = w->relay;
   while (!trilha_relay_stops(relay) || sum_of(w, false) > 0) {
     trilha_error own = {0};
-    trilha_status status = w->store == NULL ? relay->open(&relay->options.outbox, &w->store, &own) : TRILHA_OK;
+    trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
     if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
@@ -225,7 +224,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     } else if (is_done(w)) {
       return TRILHA_OK;
     } else if (!trilha_relay_stops(relay) || sum_of(w, false) > 0) { /* else the last lane was settled just now */
-      rest(w);
+      sleep_until(w, next_turn(w));
     }
   }
   return TRILHA_OK;
@@ -274,6 +273,7 @@ trilha_status trilha_relay_worker_work(trilha_relay_worker *worker, trilha_error
   worker->thread = pthread_self();
   trilha_status status = make_rounds(worker, err);
   if (status == TRILHA_OK) status = work(worker, err);
+  if (worker->store != NULL) trilha_relay_watches_end(worker);
   for (size_t i = 0; worker->rounds != NULL && i < rounds_of(worker); i++) {
     trilha_relay_senders_done(&worker->rounds[i].senders);
     free_room(&worker->rounds[i]);

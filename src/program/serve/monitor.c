@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/idle.h"
 #include "config/node.h"
 #include "serve/serve_internal.h"
 
@@ -76,6 +77,7 @@ trilha_interval trilha_monitor_interval(int64_t took_ns) {
   trilha_interval next = {.ms = REST * took_ns / NS_PER_MS, .woken_ms = REST_WHEN_WOKEN * took_ns / NS_PER_MS};
   if (next.ms < TRILHA_MONITOR_INTERVAL_MS) next.ms = TRILHA_MONITOR_INTERVAL_MS;
   if (next.ms > TRILHA_MONITOR_INTERVAL_MS_MAX) next.ms = TRILHA_MONITOR_INTERVAL_MS_MAX;
+  next.ms = trilha_idle_poll_ms(next.ms);
   if (next.woken_ms > TRILHA_MONITOR_INTERVAL_MS) next.woken_ms = TRILHA_MONITOR_INTERVAL_MS;
   return next;
 }

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/idle.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
@@ -139,10 +140,11 @@ static trilha_interval look_once(void *user) {
   sample->error = error;
   if (sample->up) keep(sample, &l);
   add_to_history(sample);
+  const bool is_ready = trilha_sample_is_ready(sample);
   pthread_mutex_unlock(&sample->mutex);
   trilha_dead_letter_statistics_free(l.letters);
   trilha_consumer_states_free(l.consumers);
-  return (trilha_interval){.ms = LOOK_MS};
+  return (trilha_interval){.ms = is_ready ? trilha_idle_poll_ms(LOOK_MS) : LOOK_MS};
 }
 
 trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_error *err) {
@@ -166,7 +168,8 @@ void trilha_sample_stop(trilha_sample *sample) {
 }
 
 bool trilha_sample_is_up(const trilha_sample *sample) {
-  return sample->up && trilha_clock_monotonic_ns() - sample->looked_ns < STALE_MS * INT64_C(1000000);
+  return sample->up &&
+         trilha_clock_monotonic_ns() - sample->looked_ns < (STALE_MS + trilha_idle_poll_ms(0)) * INT64_C(1000000);
 }
 
 bool trilha_sample_is_ready(const trilha_sample *sample) {

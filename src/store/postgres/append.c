@@ -436,6 +436,8 @@ trilha_status trilha_pg_append(trilha_store *store, const trilha_event_row *rows
   if (status != TRILHA_OK) return status;
   *ret_registry_revision = done.registry_revision;
   trilha_pg_learn_durable(s, done.largest);
-  trilha_pg_signals_stored(s, done.largest);
+  for (size_t i = 0; i < count; i++)
+    if (results[i].stored && results[i].row.sequence_number == done.largest)
+      trilha_pg_signals_stored(s, done.largest, results[i].row.criado_em_us);
   return TRILHA_OK;
 }

@@ -1,4 +1,5 @@
-/* store/postgres/listener: the thread and the connection on which a pool receives and sends notifications.
+/* store/postgres/listener: the thread and the connection on which a pool receives and sends notifications, and
+ * asks its watcher's questions.
  *
  * It sends NOTIFY for the log after the commit, so that publishing never waits for it (NOTIFY takes a cluster-wide lock
  * at commit), and many commits share one. None is sent while nobody listens: listeners hold a mark (an advisory lock)
@@ -21,13 +22,15 @@ typedef struct session {
   int64_t server_started_us;  /* of the server that it was last connected to */
   int64_t pause_ms;           /* before the next attempt to connect */
   trilha_deadline unfollowed; /* until then nobody listens, as far as we know: nothing is announced */
+  unsigned failed_polls;      /* in a row */
 } session;
 
 typedef struct orders {
   unsigned channels;
-  int64_t to_send, scan_ms;
+  trilha_pg_announcement to_send;
+  int64_t scan_ms;
   bool later; /* something is to be announced, once it is time to check again whether anybody listens */
-  bool announces, stopping;
+  bool announces, watches, stopping;
 } orders;
 
 static void report(const session *g, const trilha_error *loss) {
@@ -49,8 +52,8 @@ static void read_notifications(session *g) {
   for (PGnotify *note = PQnotifies(g->connection.pg); note != NULL; note = PQnotifies(g->connection.pg)) {
     pthread_mutex_lock(&g->pool->members_lock);
     if (strcmp(note->relname, "trilha_outbox") == 0)
-      trilha_pg_signal_outbox(g->pool, note->extra);
-    else
+      trilha_watcher_notify(&g->pool->watcher, note->extra);
+    else if (note->be_pid != g->connection.server.backend_pid) /* its own was signaled with the append */
       trilha_pg_signal_log(g->pool, strtoll(note->extra, NULL, 10));
     pthread_mutex_unlock(&g->pool->members_lock);
     PQfreemem(note);
@@ -131,16 +134,25 @@ static void hang_up(session *g) {
  * Returns whether a larger one has come meanwhile, for which nobody woke the thread. */
 static bool note_sent(trilha_pg_pool *pool, int64_t sequence) {
   pthread_mutex_lock(&pool->members_lock);
-  const bool has_more = pool->listener.to_send > sequence;
-  if (!has_more) pool->listener.to_send = 0;
+  const bool has_more = pool->listener.to_send.sequence > sequence;
+  if (!has_more) pool->listener.to_send.sequence = 0;
   pthread_mutex_unlock(&pool->members_lock);
   return has_more;
 }
 
-static trilha_status announce(session *g, int64_t sequence, trilha_error *err) {
+/* In the unsafe mode, an acknowledged event need not be on disk. */
+static void add_announcement(trilha_pg_parameters *p, const trilha_pg_pool *pool, trilha_pg_announcement event) {
+  trilha_pg_parameters_init(p);
+  trilha_pg_add_i64(p, event.sequence);
+  if (pool->durable)
+    trilha_pg_add_time(p, event.stored_us);
+  else
+    trilha_pg_add_null(p, TRILHA_PG_TIMESTAMPTZ);
+}
+
+static trilha_status announce(session *g, trilha_pg_announcement event, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_i64(&p, sequence);
+  add_announcement(&p, g->pool, event);
   const trilha_pg_step step = {.sql = trilha_sql_postgres_notify, .parameters = &p};
   bool followed = false;
   const trilha_status status = ask(g, &step, &followed, err);
@@ -151,20 +163,41 @@ static trilha_status announce(session *g, int64_t sequence, trilha_error *err) {
 /* Other processes should not wait a scan interval for a short-lived publisher's event. */
 void trilha_pg_listener_flush(trilha_pg_store *s) {
   pthread_mutex_lock(&s->pool->members_lock);
-  const int64_t sequence = s->pool->listener.to_send;
+  const trilha_pg_announcement event = s->pool->listener.to_send;
   pthread_mutex_unlock(&s->pool->members_lock);
-  trilha_pg_connection *c = sequence == 0 ? NULL : trilha_pg_take_idle(s);
+  trilha_pg_connection *c = event.sequence == 0 ? NULL : trilha_pg_take_idle(s);
   if (c == NULL) return;
   TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_i64(&p, sequence);
+  add_announcement(&p, s->pool, event);
   const trilha_pg_step step = {.sql = trilha_sql_postgres_notify, .parameters = &p, .once = true};
   TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_pg_reach reach;
   const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_PG_NOTIFY_CLOSE_MS);
   const bool sent = trilha_pg_run(c, &step, 1, deadline, &result, &reach, NULL) == TRILHA_OK;
   trilha_pg_give_back(s, c);
-  if (sent) (void)note_sent(s->pool, sequence);
+  if (sent) (void)note_sent(s->pool, event.sequence);
+}
+
+/* --- the watcher's polls ------------------------------------------------------------------------------------------ */
+
+/* A migration's locks fail a poll or two, which is not worth a warning. */
+static bool ask_questions(void *user, trilha_question *questions, size_t count) {
+  enum { FAILURES_TO_LOG = 20 };
+  session *g = user;
+  trilha_error error = {0};
+  const bool answered = trilha_pg_ask_questions(&g->connection, questions, count, &error) == TRILHA_OK;
+  g->failed_polls = answered ? 0 : g->failed_polls + 1;
+  if (g->failed_polls != FAILURES_TO_LOG) return answered;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "store", g->pool->display_url);
+  trilha_fields_error(&fields, &error);
+  trilha_emit(&g->pool->diagnostics, TRILHA_WARNING, "postgres.watcher_failing",
+              "the process's shared poll keeps failing, so each consumer and destination polls by itself", &fields);
+  return false;
+}
+
+static trilha_deadline poll_watcher(session *g) {
+  return trilha_watcher_poll(&g->pool->watcher, g->connection.pg != NULL ? ask_questions : NULL, g);
 }
 
 /* --- the thread --------------------------------------------------------------------------------------------------- */
@@ -174,8 +207,9 @@ static orders read_orders(session *g) {
   const bool is_due = trilha_deadline_passed(g->unfollowed);
   pthread_mutex_lock(&g->pool->members_lock);
   orders o = {.scan_ms = INT32_MAX,
-              .later = !is_due && listener->to_send > 0,
-              .announces = listener->to_send > 0 && g->pool->members != NULL,
+              .later = !is_due && listener->to_send.sequence > 0,
+              .announces = listener->to_send.sequence > 0 && g->pool->members != NULL,
+              .watches = trilha_watcher_has_watches(&g->pool->watcher),
               .stopping = listener->stopping};
   for (const trilha_pg_store *s = g->pool->members; s != NULL; s = s->next_member) {
     o.channels |= s->signals.channel;
@@ -187,31 +221,36 @@ static orders read_orders(session *g) {
   return o;
 }
 
-/* `ms` -1: no limit. */
-static void sleep_until_needed(session *g, int ms) {
+/* Polls the watcher, and sleeps until its next poll at the latest. */
+static void sleep_until_needed(session *g, trilha_deadline until) {
+  const bool was_connected = g->connection.pg != NULL;
+  until = trilha_deadline_earlier(until, poll_watcher(g));
+  if (was_connected && g->connection.pg == NULL) return;
+  if (was_connected) read_notifications(g); /* those that came with the answers */
   struct pollfd fds[2] = {{.fd = g->pool->listener.waker.fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
   if (g->connection.pg != NULL) fds[1].fd = PQsocket(g->connection.pg);
-  if (ms < 0 && g->connection.watch.monitor != NULL) ms = TRILHA_PG_MONITOR_TICK_MS; /* it may be retired */
+  const bool may_be_retired = g->connection.watch.monitor != NULL;
+  const int ms = (int)trilha_deadline_left_ms(until, may_be_retired ? TRILHA_PG_MONITOR_TICK_MS : INT32_MAX);
   if (poll(fds, 2, ms) > 0 && fds[0].revents != 0) trilha_os_waker_clear(&g->pool->listener.waker);
 }
 
 /* Call it while disconnected. Wake-ups do not shorten it: a stream of them would hammer a server that is down. */
 static void pause_for(session *g, int64_t ms) {
   const trilha_deadline until = trilha_deadline_in_ms(ms);
-  while (!read_orders(g).stopping && !trilha_deadline_passed(until))
-    sleep_until_needed(g, (int)trilha_deadline_left_ms(until, INT32_MAX));
+  while (!read_orders(g).stopping && !trilha_deadline_passed(until)) sleep_until_needed(g, until);
 }
 
 static void serve(session *g, const orders *o) {
   trilha_error error = {0};
+  if (g->connection.pg == NULL) (void)poll_watcher(g); /* notifications must not wait for the connection */
   trilha_status status = attend(g, o->channels, &error);
   if (status == TRILHA_OK && g->pause_ms != 0) report(g, NULL);
   if (status == TRILHA_OK) g->pause_ms = 0;
-  if (status == TRILHA_OK && o->to_send > 0) status = announce(g, o->to_send, &error);
+  if (status == TRILHA_OK && o->to_send.sequence > 0) status = announce(g, o->to_send, &error);
   if (status == TRILHA_OK) {
     read_notifications(g);
-    if (o->to_send > 0 && note_sent(g->pool, o->to_send)) return;
-    sleep_until_needed(g, o->later ? (int)trilha_deadline_left_ms(g->unfollowed, TRILHA_PG_UNFOLLOWED_MS) : -1);
+    const bool has_more = o->to_send.sequence > 0 && note_sent(g->pool, o->to_send.sequence);
+    sleep_until_needed(g, has_more ? trilha_deadline_in_ms(0) : o->later ? g->unfollowed : TRILHA_NO_DEADLINE);
     return;
   }
   if (g->pause_ms == 0) report(g, &error);
@@ -226,13 +265,13 @@ static void *run(void *user) {
   /* A process that publishes one event and ends needs no second connection: trilha_pg_listener_flush() does it. */
   if (read_orders(&g).channels == 0) pause_for(&g, TRILHA_PG_SIGNALS_DELAY_MS);
   for (orders o = read_orders(&g); !o.stopping; o = read_orders(&g)) {
-    const bool is_needed = (o.channels != 0 || o.announces) && !atomic_load(&g.pool->starved);
+    const bool is_needed = (o.channels != 0 || o.announces || o.watches) && !atomic_load(&g.pool->starved);
     /* The mark would make every publisher send notifications that nobody waits for. */
     if (!is_needed || (g.channels & ~o.channels & TRILHA_PG_LOG_CHANNEL) != 0) hang_up(&g);
     if (is_needed)
       serve(&g, &o);
     else
-      sleep_until_needed(&g, -1);
+      sleep_until_needed(&g, TRILHA_NO_DEADLINE);
   }
   trilha_pg_disconnect(&g.connection);
   return NULL;

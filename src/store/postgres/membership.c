@@ -59,6 +59,7 @@ static void free_pool(trilha_pg_pool *take_pool) {
   for (size_t i = 0; i < TRILHA_PG_POOL_SIZE; i++) trilha_pg_disconnect(&pool->slots[i].connection);
   trilha_pg_target_done(&pool->target);
   trilha_os_waker_close(&pool->listener.waker);
+  trilha_watcher_done(&pool->watcher);
   pthread_mutex_destroy(&pool->lock);
   pthread_mutex_destroy(&pool->members_lock);
   free(pool->display_url);
@@ -82,6 +83,10 @@ static trilha_status set_target(trilha_pg_pool *pool, const trilha_store_options
   return trilha_pg_monitor_new(target, pool->display_url, &pool->diagnostics, err);
 }
 
+static void wake_listener(void *pool) {
+  trilha_pg_listener_recheck(pool);
+}
+
 static trilha_status new_pool(const trilha_store_options *options, bool shared, trilha_pg_pool **ret_pool,
                               trilha_error *err) {
   trilha_pg_pool *pool = calloc(1, sizeof *pool);
@@ -89,6 +94,7 @@ static trilha_status new_pool(const trilha_store_options *options, bool shared, 
   pthread_mutex_init(&pool->lock, NULL);
   pthread_mutex_init(&pool->members_lock, NULL);
   pool->diagnostics = (trilha_diagnostics){emit_to_members, pool};
+  trilha_watcher_init(&pool->watcher, wake_listener, pool);
   pool->pid = getpid();
   pool->durable = !options->unsafe_no_fsync;
   pool->references = 1;

@@ -16,7 +16,6 @@ static void close_store(trilha_store *store) {
   trilha_pg_store *s = trilha_pg_of(store);
   if (s->pool != NULL && s->pool->pid != getpid()) return; /* a child would end its parent's sessions */
   if (s->pool != NULL) trilha_pg_pool_leave(s);
-  trilha_os_waker_close(&s->signals.waker);
   pthread_cond_destroy(&s->signals.grown);
   pthread_mutex_destroy(&s->lock);
   free(s);
@@ -43,6 +42,7 @@ static const trilha_store_operations operations = {
     .last_event = trilha_pg_last_event,
     .lost_events = trilha_pg_lost_events,
     .wait = trilha_pg_wait,
+    .watch = trilha_pg_attach_watch,
     .registry_revision = trilha_pg_registry_revision,
     .types_list = trilha_pg_types_list,
     .type_read = trilha_pg_type_read,
@@ -68,7 +68,6 @@ static trilha_pg_store *new_store(const trilha_store_options *o, const char *sch
   if (s == NULL) return trilha_error_no_memory(err), NULL;
   pthread_mutex_init(&s->lock, NULL);
   trilha_cond_init(&s->signals.grown);
-  s->signals.waker = TRILHA_OS_NO_WAKER;
   s->port.op = &operations;
   s->port.delivery = &trilha_postgres_delivery;
   snprintf(s->schema, sizeof s->schema, "%s", schema);

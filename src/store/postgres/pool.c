@@ -264,7 +264,6 @@ static trilha_status prepare_for(trilha_pg_store *s, trilha_pg_slot *slot, trilh
   if (status == TRILHA_OK && (is_new || reads(slot->use))) /* an append checks afterwards */
     status = trilha_pg_check_losses(s, c, is_new, deadline, err);
   if (status == TRILHA_OK) *known = c->generation;
-  atomic_store(&s->behind_pooler, c->pooled);
   return status;
 }
 

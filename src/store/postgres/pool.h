@@ -10,6 +10,7 @@
 
 #include "os/os.h"
 #include "postgres_internal.h"
+#include "store/watcher.h"
 
 typedef struct trilha_pg_slot {
   trilha_pg_connection connection; /* first */
@@ -22,12 +23,18 @@ typedef struct trilha_pg_slot {
   uint64_t epoch;          /* the pool's, when it was last taken */
 } trilha_pg_slot;
 
+/* An acknowledged event. */
+typedef struct trilha_pg_announcement {
+  int64_t sequence; /* 0: none */
+  int64_t stored_us;
+} trilha_pg_announcement;
+
 typedef struct trilha_pg_listener {
   trilha_os_waker waker; /* none: the pool is not shared, and has no listener */
   pthread_t thread;
   bool runs, stopping;
-  unsigned channels; /* that it listens on now */
-  int64_t to_send;   /* largest sequence to announce; 0: none */
+  unsigned channels;              /* that it listens on now */
+  trilha_pg_announcement to_send; /* the newest */
 } trilha_pg_listener;
 
 struct trilha_pg_pool {
@@ -52,6 +59,7 @@ struct trilha_pg_pool {
   pthread_mutex_t members_lock;
   trilha_pg_store *members;
   trilha_pg_listener listener;
+  trilha_watcher watcher; /* which the listener's thread polls; its lock may be taken under `members_lock` */
   char schemas[TRILHA_PG_VARIANTS_MAX][TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1]; /* the index is a store's `variant` */
 };
 
@@ -70,17 +78,19 @@ trilha_pg_connection *trilha_pg_take_idle(trilha_pg_store *s);
 
 /* listener.c. Starts the thread if necessary, and makes it read its orders again. Call it with `members_lock` held. */
 void trilha_pg_listener_wake(trilha_pg_pool *pool);
-/* Makes a running thread read `starved` again. Takes no lock, and never blocks. */
+/* Makes a running thread read `starved` and poll the watcher again. Takes no lock, and never blocks. */
 void trilha_pg_listener_recheck(trilha_pg_pool *pool);
 /* Ends the thread. Call it without a lock. */
 void trilha_pg_listener_stop(trilha_pg_pool *pool);
 /* Sends the notification that the thread has not sent yet, if a connection is idle. Call it without a lock. */
 void trilha_pg_listener_flush(trilha_pg_store *s);
 
+/* questions.c */
+trilha_status trilha_pg_ask_questions(trilha_pg_connection *c, trilha_question *questions, size_t count,
+                                      trilha_error *err) TRILHA_MUST_USE;
+
 /* signals.c. Call these with `members_lock` held. The log has reached `sequence`. */
 void trilha_pg_signal_log(trilha_pg_pool *pool, int64_t sequence);
-/* The outbox in `schema` may have due messages. */
-void trilha_pg_signal_outbox(trilha_pg_pool *pool, const char *schema);
 /* Notifications may have been missed, so the members on these channels must poll. */
 void trilha_pg_signal_gap(trilha_pg_pool *pool, unsigned channels, bool server_changed);
 

@@ -219,13 +219,11 @@ enum { TRILHA_PG_LOG_CHANNEL = 1, TRILHA_PG_OUTBOX_CHANNEL = 2 };
 typedef struct trilha_pg_signals {
   unsigned channel; /* that it waits on; 0: none yet */
   bool announces;   /* it has appended */
-  bool pending;     /* its next wait must not sleep */
-  /* The log: */
+  /* For `wait`: */
+  bool pending; /* the next one must not sleep */
   pthread_cond_t grown;
   int64_t newest; /* largest sequence announced */
   uint64_t gaps;  /* raised when notifications may have been missed */
-  /* An outbox: */
-  trilha_os_waker waker; /* readable while `pending`; opened on first use */
 } trilha_pg_signals;
 
 /* The newest event that a store has acknowledged. */
@@ -250,7 +248,6 @@ typedef struct trilha_pg_store {
   int64_t profile; /* not 0; equal for stores whose writers give a session the same settings */
   unsigned reader_count;
   uint64_t generations[TRILHA_PG_POOL_SIZE]; /* of each connection at its last use; for the thread that holds it */
-  atomic_bool behind_pooler;                 /* in transaction mode, at its last call */
   int64_t lock_timeout_ms, migration_wait_ms, scan_interval_ms;
   bool durable;
   trilha_diagnostics diagnostics;
@@ -429,10 +426,9 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
                                      trilha_error *err) TRILHA_MUST_USE;
 
 /* signals.c: hints that events were stored, between threads and (LISTEN/NOTIFY) between processes. */
-void trilha_pg_signals_stored(trilha_pg_store *s, int64_t sequence);
-/* For an outbox's store: its operations `listen` and `hinted`. */
-int trilha_pg_signals_descriptor(trilha_pg_store *s);
-bool trilha_pg_signals_take(trilha_pg_store *s);
+void trilha_pg_signals_stored(trilha_pg_store *s, int64_t sequence, int64_t stored_us);
+/* The operation `watch`, also for an outbox's store. */
+void trilha_pg_attach_watch(trilha_store *store, struct trilha_watch *watch);
 /* The log went back: forgets the largest announced sequence, which would end every wait at once. */
 void trilha_pg_signals_rewind(trilha_pg_store *s);
 trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);

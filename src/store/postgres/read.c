@@ -21,6 +21,13 @@ static void add_settings(trilha_pg_parameters *p, trilha_deadline deadline, int6
   trilha_pg_add_text(p, trilha_text_of(trilha_pg_plan_mode(anew)));
 }
 
+/* A consumer reads right after a notification, whose own commit leaves the end of the WAL unflushed. */
+static const char *position_query(const trilha_pg_step *queries, size_t count) {
+  for (size_t i = 0; i < count; i++)
+    if (queries[i].sql == trilha_sql_postgres_events_due) return trilha_sql_postgres_log_position_unless_flushed;
+  return trilha_sql_postgres_log_position;
+}
+
 static trilha_status read_on(trilha_pg_store *s, trilha_pg_connection *c, const trilha_pg_step *queries, size_t count,
                              trilha_deadline deadline, PGresult **ret_results, trilha_error *err) {
   enum { BEFORE = 2, AFTER = 3 }; /* begin, settings; the archive's boundary, the WAL position, commit */
@@ -34,7 +41,7 @@ static trilha_status read_on(trilha_pg_store *s, trilha_pg_connection *c, const 
   memcpy(steps + BEFORE, queries, count * sizeof *queries);
   size_t all = BEFORE + count;
   if (s->archive_watch != NULL) steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_archive_boundary};
-  if (!c->without_positions) steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_log_position};
+  if (!c->without_positions) steps[all++] = (trilha_pg_step){.sql = position_query(queries, count)};
   steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
   PGresult *results[TRILHA_PG_STEPS_MAX] = {NULL};
   trilha_pg_reach reach;

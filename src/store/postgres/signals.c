@@ -3,16 +3,13 @@
  *
  * Locks and ownership: see pool.h. All state here is under the pool's `members_lock`. */
 
+#include <unistd.h>
+
 #include "base/wait.h"
-#include "os/os.h"
 #include "pool.h"
 
-static void mark_outbox(trilha_pg_signals *g) {
-  if (!g->pending) trilha_os_wake(&g->waker);
-  g->pending = true;
-}
-
 void trilha_pg_signal_log(trilha_pg_pool *pool, int64_t sequence) {
+  trilha_watcher_notify(&pool->watcher, NULL);
   for (trilha_pg_store *s = pool->members; s != NULL; s = s->next_member) {
     if (sequence <= s->signals.newest) continue;
     s->signals.newest = sequence;
@@ -20,18 +17,13 @@ void trilha_pg_signal_log(trilha_pg_pool *pool, int64_t sequence) {
   }
 }
 
-void trilha_pg_signal_outbox(trilha_pg_pool *pool, const char *schema) {
-  for (trilha_pg_store *s = pool->members; s != NULL; s = s->next_member)
-    if (s->signals.channel == TRILHA_PG_OUTBOX_CHANNEL && trilha_text_is(trilha_text_of(schema), s->schema))
-      mark_outbox(&s->signals);
-}
-
 /* A promoted standby may lack the newest events: their numbers would wake every waiter at once, again and again. */
 void trilha_pg_signal_gap(trilha_pg_pool *pool, unsigned channels, bool server_changed) {
+  if (channels & TRILHA_PG_LOG_CHANNEL) trilha_watcher_notify(&pool->watcher, NULL);
   for (trilha_pg_store *s = pool->members; s != NULL; s = s->next_member) {
     trilha_pg_signals *g = &s->signals;
     if (server_changed) g->newest = 0;
-    if ((g->channel & channels) == TRILHA_PG_OUTBOX_CHANNEL) mark_outbox(g);
+    if ((g->channel & channels) == TRILHA_PG_OUTBOX_CHANNEL) trilha_watcher_notify(&pool->watcher, s->schema);
     if ((g->channel & channels) != TRILHA_PG_LOG_CHANNEL) continue;
     g->pending = true;
     g->gaps++;
@@ -41,14 +33,14 @@ void trilha_pg_signal_gap(trilha_pg_pool *pool, unsigned channels, bool server_c
 
 /* --- the log ------------------------------------------------------------------------------------------------------ */
 
-void trilha_pg_signals_stored(trilha_pg_store *s, int64_t sequence) {
-  if (sequence <= 0) return;
+void trilha_pg_signals_stored(trilha_pg_store *s, int64_t sequence, int64_t stored_us) {
   trilha_pg_pool *pool = s->pool;
   pthread_mutex_lock(&pool->members_lock);
   trilha_pg_signal_log(pool, sequence);
-  const bool first = pool->listener.to_send == 0 || !s->signals.announces;
+  const bool first = pool->listener.to_send.sequence == 0 || !s->signals.announces;
   s->signals.announces = true;
-  if (sequence > pool->listener.to_send) pool->listener.to_send = sequence;
+  if (sequence > pool->listener.to_send.sequence)
+    pool->listener.to_send = (trilha_pg_announcement){sequence, stored_us};
   if (first) trilha_pg_listener_wake(pool);
   pthread_mutex_unlock(&pool->members_lock);
 }
@@ -85,26 +77,17 @@ trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline
   return woken || !whole ? TRILHA_OK : TRILHA_TIMEOUT;
 }
 
-/* --- an outbox ---------------------------------------------------------------------------------------------------- */
+/* --- watches ------------------------------------------------------------------------------------------------------ */
 
-int trilha_pg_signals_descriptor(trilha_pg_store *s) {
-  trilha_pg_signals *g = &s->signals;
-  if (atomic_load(&s->behind_pooler)) return -1;
+/* Without the listener's thread the watch stays a timer. */
+void trilha_pg_attach_watch(trilha_store *store, trilha_watch *watch) {
+  trilha_pg_store *s = trilha_pg_of(store);
+  const char *outbox = *s->schema == '\0' ? NULL : s->schema;
+  if (s->pool->pid != getpid()) return;
   pthread_mutex_lock(&s->pool->members_lock);
-  if (g->waker.fd < 0) {
-    g->waker = trilha_os_waker_open(); /* without it the scan interval holds */
-    if (g->waker.fd >= 0 && subscribe(s, TRILHA_PG_OUTBOX_CHANNEL)) mark_outbox(g);
-  }
-  const int fd = g->waker.fd;
+  if (outbox != NULL) s->signals.channel = TRILHA_PG_OUTBOX_CHANNEL;
+  if (watch->kind == TRILHA_QUESTION_EVENTS) s->signals.channel = TRILHA_PG_LOG_CHANNEL;
+  trilha_pg_listener_wake(s->pool);
+  if (s->pool->listener.runs) trilha_watcher_attach(&s->pool->watcher, watch, outbox);
   pthread_mutex_unlock(&s->pool->members_lock);
-  return fd;
-}
-
-bool trilha_pg_signals_take(trilha_pg_store *s) {
-  pthread_mutex_lock(&s->pool->members_lock);
-  const bool pending = s->signals.pending;
-  if (pending) trilha_os_waker_clear(&s->signals.waker);
-  s->signals.pending = false;
-  pthread_mutex_unlock(&s->pool->members_lock);
-  return pending;
 }

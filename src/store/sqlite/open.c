@@ -218,6 +218,7 @@ static void close_store(trilha_store *store) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   /* In a child after fork() nothing may be touched: SQLite would release locks and files that are the parent's. */
   if (s->pid != getpid()) return;
+  trilha_sqlite_leave_watcher(s);
   TRILHA_ASSERT(!s->writing && s->idle_count == s->readers_open);
   for (unsigned i = 0; i < s->idle_count; i++) trilha_sqlite_disconnect(s->idle[i]);
   trilha_sqlite_disconnect(s->writer);
@@ -246,6 +247,7 @@ static const trilha_store_operations operations = {
     .events_after = trilha_sqlite_events_after,
     .last_event = trilha_sqlite_last_event,
     .wait = trilha_sqlite_wait,
+    .watch = trilha_sqlite_watch,
     .registry_revision = trilha_sqlite_registry_revision,
     .types_list = trilha_sqlite_types_list,
     .type_read = trilha_sqlite_type_read,
@@ -277,6 +279,21 @@ static trilha_sqlite_store *new_store(const trilha_store_options *o) {
   pthread_mutex_init(&s->mutex, NULL);
   pthread_mutex_init(&s->lock_mutex, NULL);
   return s;
+}
+
+trilha_sqlite_store *trilha_sqlite_open_again(trilha_sqlite_store *s) {
+  trilha_sqlite_store *again = new_store(&(trilha_store_options){0});
+  if (again == NULL) return NULL;
+  pthread_mutex_lock(&s->mutex);
+  again->device = s->device; /* opening a file that replaced it would remove the WAL */
+  again->inode = s->inode;
+  pthread_mutex_unlock(&s->mutex);
+  again->of_outbox = s->of_outbox;
+  again->path = strdup(s->path);
+  again->display_url = strdup(s->display_url);
+  if (again->path != NULL && again->display_url != NULL) return again;
+  close_store(&again->base);
+  return NULL;
 }
 
 static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_error *err) {

@@ -247,6 +247,8 @@ typedef struct trilha_sqlite_store {
   pthread_mutex_t lock_mutex; /* guards the opening of `lock` */
   trilha_writers_lock *lock;
 
+  struct trilha_sqlite_watcher *watcher; /* see watcher.c; NULL until its first watch */
+
   /* Of the thread whose turn it is. */
   trilha_sqlite_connection *writer;
   int64_t restart_tried_ns;
@@ -274,6 +276,13 @@ trilha_status trilha_sqlite_check_file(trilha_sqlite_store *s, trilha_error *err
 trilha_status trilha_sqlite_not_initialized(const trilha_sqlite_store *s, trilha_error *err);
 /* The lock file, opened or created at first use; owned by the store. */
 trilha_status trilha_sqlite_lock_file(trilha_sqlite_store *s, trilha_writers_lock **ret_lock, trilha_error *err);
+
+/* Another store on the same file, without checks or diagnostics. NULL: no memory. */
+trilha_sqlite_store *trilha_sqlite_open_again(trilha_sqlite_store *s);
+
+/* watcher.c */
+void trilha_sqlite_watch(trilha_store *store, struct trilha_watch *watch);
+void trilha_sqlite_leave_watcher(trilha_sqlite_store *s);
 
 /* queue.c: threads of this handle, first come first served. TIMEOUT when the deadline passes first. */
 trilha_status trilha_sqlite_turn_take(trilha_sqlite_store *s, trilha_deadline deadline, trilha_error *err);

@@ -1,10 +1,10 @@
 /* relay: a worker's session on PostgreSQL: the hints that it hears, and the settings that it brings along. */
-#include <poll.h>
 #include <stdatomic.h>
 
 #include "relay/destination.h"
 #include "store/outbox.h"
 #include "store/postgres/postgres.h"
+#include "support/wake_ups.h"
 
 enum { HOUR_MS = 3600000 };
 
@@ -27,6 +27,8 @@ static void await_looks(atomic_int *looks, int wanted) {
   assert_int_equal(atomic_load(looks), wanted);
 }
 
+static wake_ups *listener(const trilha_producer *p);
+
 static void a_hint_from_c_or_sql_ends_a_sleep_of_an_hour(void **state) {
   static atomic_int looks;
   trilha_producer p = trilha_producer_open(*state, true);
@@ -43,14 +45,16 @@ static void a_hint_from_c_or_sql_ends_a_sleep_of_an_hour(void **state) {
   trilha_relay *relay = NULL;
   pthread_t thread;
   CHECKED(trilha_relay_new(&options, &relay, error));
+  wake_ups *listening = listener(&p);
   assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
-  await_looks(&looks, 2); /* when it begins, and once it listens */
+  await_looks(&looks, 1); /* when it begins */
+  wake_ups_close(listening);
   CHECKED(trilha_outbox_wake(outbox, error));
-  await_looks(&looks, 3);
+  await_looks(&looks, 2);
   trilha_producer_run(&p, "NOTIFY trilha_outbox, 'billing'");
-  await_looks(&looks, 4);
+  await_looks(&looks, 3);
   trilha_relay_wake(relay);
-  await_looks(&looks, 5);
+  await_looks(&looks, 4);
   trilha_relay_stop(relay);
   pthread_join(thread, NULL);
   trilha_relay_free(relay);
@@ -61,56 +65,55 @@ static void a_hint_from_c_or_sql_ends_a_sleep_of_an_hour(void **state) {
 /* --- what a store hears ------------------------------------------------------------------------------------------- */
 
 /* Waits for the next one. */
-static bool hears_hint(trilha_outbox_store *store) {
-  struct pollfd fd = {.fd = store->op->listen(store), .events = POLLIN};
-  assert_int_equal(poll(&fd, 1, PATIENCE_MS), 1);
-  return store->op->hinted(store, true);
+static bool hears_hint(wake_ups *store) {
+  return wake_ups_next(store, PATIENCE_MS);
 }
 
-static trilha_outbox_store *listener_on(const trilha_producer *p, const char *schema) {
+static wake_ups *listener_on(const trilha_producer *p, const char *schema) {
   const trilha_store_options options = {.url = trilha_text_of(p->f->url)};
   trilha_outbox_store *store = NULL;
   CHECKED(trilha_postgres_outbox_open(&options, schema, &store, error));
-  assert_true(hears_hint(store)); /* what was committed just before was announced to nobody */
-  assert_false(store->op->hinted(store, false));
-  return store;
+  return wake_ups_of(store);
 }
 
-static trilha_outbox_store *listener(const trilha_producer *p) {
-  return listener_on(p, "billing");
+static wake_ups *listener(const trilha_producer *p) {
+  wake_ups *store = listener_on(p, "billing");
+  assert_true(hears_hint(store)); /* what was committed just before was announced to nobody */
+  assert_false(wake_ups_next(store, 0));
+  return store;
 }
 
 static void neither_an_enqueue_nor_another_outbox_gives_a_hint(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox_store *store = listener(&p), *shipping = listener_on(&p, "shipping");
+  wake_ups *store = listener(&p), *shipping = listener_on(&p, "shipping");
   trilha_producer_say(&p, "acme", "1");
   trilha_producer_run(&p, "NOTIFY trilha_outbox, 'shipping'");
   assert_true(hears_hint(shipping)); /* notifications keep their order */
-  assert_false(store->op->hinted(store, false));
-  shipping->op->close(shipping);
-  store->op->close(store);
+  assert_false(wake_ups_next(store, 0));
+  wake_ups_close(shipping);
+  wake_ups_close(store);
   trilha_producer_close(&p);
 }
 
 static void a_store_hears_its_own_hint(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox_store *store = listener(&p);
-  CHECKED(store->op->hint(store, error));
+  wake_ups *store = listener(&p);
+  CHECKED(store->store->op->hint(store->store, error));
   assert_true(hears_hint(store));
-  store->op->close(store);
+  wake_ups_close(store);
   trilha_producer_close(&p);
 }
 
 static void B19_a_session_that_was_ended_is_followed_by_one_that_listens(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox_store *store = listener(&p);
+  wake_ups *store = listener(&p);
   trilha_producer_run(&p,
                       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() "
                       "AND query LIKE '%LISTEN trilha_outbox%' AND pid <> pg_backend_pid()");
   assert_true(hears_hint(store)); /* once it listens again */
   trilha_producer_run(&p, "NOTIFY trilha_outbox, 'billing'");
   assert_true(hears_hint(store));
-  store->op->close(store);
+  wake_ups_close(store);
   trilha_producer_close(&p);
 }
 
@@ -121,7 +124,7 @@ static void whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint(void **st
       "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'fim', NULL, true) FROM {p}outbox_message",
       "SELECT {p}outbox_path_take('velho.*', false, 'ana', 'parado')"};
   trilha_producer p = trilha_producer_open(*state, true);
-  trilha_outbox_store *store = listener(&p);
+  wake_ups *store = listener(&p);
   trilha_producer_say(&p, "acme", "1");
   trilha_producer_run(&p,
                       "INSERT INTO {p}outbox_path (type_pattern, holder, user_name, reason) VALUES ('velho.*', 'cron', "
@@ -131,7 +134,7 @@ static void whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint(void **st
     trilha_producer_run(&p, repairs[i]);
     assert_true(hears_hint(store));
   }
-  store->op->close(store);
+  wake_ups_close(store);
   trilha_producer_close(&p);
 }
 

@@ -415,7 +415,7 @@ static void a_hint_that_met_a_broken_connection_is_sent_on_the_next(void **state
   fixture_await_hint(f, 0);
   int64_t told = fixture_hint(f);
   relay_set(w.relay, RELAY_CUT_REQUEST);
-  trilha_pg_signals_stored(trilha_pg_of(w.store), 2);
+  trilha_pg_signals_stored(trilha_pg_of(w.store), 2, 0);
   fixture_await_hint(f, told);
   assert_false(relay_is_set(w.relay));
   close_wire(&w);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "postgres_fixture.h"
 #include "store/postgres/postgres_internal.h"
+#include "store/watcher.h"
 
 typedef struct pooled {
   char folder[64];
@@ -131,9 +132,14 @@ static void claim_and_listen(const char *url) {
   PGconn *producer = fixture_session(url);
   fixture_run(producer, "SELECT billing.outbox_enqueue('t', 'a', 'k', 'x.y', '1.0.0', '{}', 'o', gen_random_uuid())");
   PQfinish(producer);
+  trilha_watch watch = {
+      .kind = TRILHA_QUESTION_LANES, .names = &claim.destination, .name_count = 1, .interval_ms = 100};
+  outbox->op->watch(outbox, &watch);
+  trilha_watch_arm(&watch, 0, 500);
+  assert_true(trilha_watch_wait(&watch, FIXTURE_PATIENCE_MS) && trilha_watch_has_fired(&watch));
+  trilha_watch_end(&watch);
   assert_int_equal(outbox->op->claim(outbox, &claim, &arena, &lease, &count, &after, NULL), TRILHA_OK);
   assert_int_equal(count, 1);
-  assert_int_equal(outbox->op->listen(outbox), -1);
   assert_int_equal(outbox->op->hint(outbox, NULL), TRILHA_OK);
   outbox->op->close(outbox);
 }

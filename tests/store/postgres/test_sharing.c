@@ -10,6 +10,7 @@
 #include "postgres_fixture.h"
 #include "store/delivery.h"
 #include "store/postgres/postgres_internal.h"
+#include "support/wake_ups.h"
 
 enum { LONG_MS = 600000, LONGER_MS = 700000, CROWD = 20, TWO_CROWDS = 40, POOL = TRILHA_PG_POOL_SIZE };
 
@@ -488,10 +489,8 @@ static void another_url_role_environment_or_durability_never_shares(void **state
   "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND mode = 'ShareLock' AND database = (SELECT oid FROM " \
   "pg_database WHERE datname = current_database())"
 
-static void await_wake_up(trilha_outbox_store *outbox) {
-  struct pollfd fd = {.fd = outbox->op->listen(outbox), .events = POLLIN};
-  assert_int_equal(poll(&fd, 1, FIXTURE_PATIENCE_MS), 1);
-  assert_true(outbox->op->hinted(outbox, true));
+static void await_wake_up(wake_ups *outbox) {
+  assert_true(wake_ups_next(outbox, FIXTURE_PATIENCE_MS));
 }
 
 static void await_log(trilha_store *log, int64_t after) {
@@ -501,13 +500,13 @@ static void await_log(trilha_store *log, int64_t after) {
 /* A store is woken once when it begins to listen and after each reconnection, for what it may have missed. */
 static void no_wake_up_is_lost_when_stores_come_and_go_or_the_listener_reconnects(void **state) {
   fixture *f = *state;
-  trilha_outbox_store *billing = open_outbox(f->url, "billing"), *stock = open_outbox(f->url, "stock");
+  wake_ups *billing = wake_ups_of(open_outbox(f->url, "billing"));
   await_wake_up(billing);
-  await_wake_up(stock);
+  wake_ups *stock = wake_ups_of(open_outbox(f->url, "stock"));
   fixture_run(f->sql, "NOTIFY trilha_outbox, 'billing'");
   await_wake_up(billing);
-  assert_false(stock->op->hinted(stock, false));
-  billing->op->close(billing);
+  assert_false(wake_ups_next(stock, 0));
+  wake_ups_close(billing);
   trilha_store *first = open_log(f->url), *second = open_log(f->url);
   await_log(first, 0);
   await_log(second, 0);
@@ -525,7 +524,7 @@ static void no_wake_up_is_lost_when_stores_come_and_go_or_the_listener_reconnect
   await_wake_up(stock);
   fixture_run(f->sql, "NOTIFY trilha_outbox, 'stock'");
   await_wake_up(stock);
-  stock->op->close(stock);
+  wake_ups_close(stock);
 }
 
 /* After an outage the listener may be the first to reconnect. */
@@ -537,13 +536,14 @@ static void the_listener_gives_up_the_only_connection_that_the_server_allows(voi
   make_role(f, 1, url);
   fixture_run(f->sql, "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO r_%s", f->database);
   outbox = open_outbox(url, "billing");
-  await_wake_up(outbox);
+  wake_ups *heard = wake_ups_of(outbox);
+  await_wake_up(heard);
   const trilha_deadline deadline = patiently();
   while (claim(outbox) < 0 && !trilha_deadline_passed(deadline)) trilha_clock_sleep_ms(10);
   fixture_run(f->sql, "ALTER ROLE r_%s CONNECTION LIMIT -1", f->database);
   assert_false(trilha_deadline_passed(deadline));
-  await_wake_up(outbox);
-  outbox->op->close(outbox);
+  await_wake_up(heard);
+  wake_ups_close(heard);
   drop_role(f);
 }
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/idle.h"
 #include "base/uuid.h"
 #include "bus/import.h"
 #include "consumer/kafka/forward_holds.h"
@@ -195,14 +196,12 @@ static trilha_status exchange(forwarder *w, int wait_ms, trilha_error *err) {
 
 /* --- a pass ----------------------------------------------------------------------------------------------------- */
 
-static trilha_status wait_for_events(forwarder *w, trilha_error *err) {
-  const trilha_consumer *c = w->consumer;
+static void expect_events(const forwarder *w) {
+  trilha_consumer *c = w->consumer;
   int64_t lowest = INT64_MAX;
   for (size_t i = 0; i < c->options.type_count; i++)
     if (!w->held[i] && c->positions[i].last_sequence < lowest) lowest = c->positions[i].last_sequence;
-  const trilha_status status =
-      c->store->op->wait(c->store, lowest, trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), err);
-  return status == TRILHA_TIMEOUT ? TRILHA_OK : status;
+  trilha_consumer_expect_events(c, lowest);
 }
 
 static bool all_are_held(const forwarder *w) {
@@ -219,8 +218,9 @@ static trilha_status copy_log(forwarder *w, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
     const bool ending = all_are_held(w) || must_retry(w), was_empty = w->link.runs == 0;
-    bool busy = false, idle = false;
-    if (!ending) status = feed(w, &busy, &idle, err);
+    const bool reads = !ending && trilha_consumer_await_events(c);
+    bool busy = false, idle = !ending && !reads;
+    if (reads) status = feed(w, &busy, &idle, err);
     const bool done = was_empty && (idle || ending);
     if (status == TRILHA_OK) status = exchange(w, busy || done ? 0 : ACK_WAIT_MS, err);
     for (size_t i = 0; done && idle && i < w->settings->topic_count; i++) release_topic(w, &w->topics[i]);
@@ -232,11 +232,11 @@ static trilha_status copy_log(forwarder *w, trilha_error *err) {
     if (status == TRILHA_OK && trilha_deadline_passed(check_at)) {
       trilha_kafka_holds_store(&w->holds, w->settings, c->store);
       status = trilha_consumer_check_cursors(c, err);
-      if (status == TRILHA_OK) status = trilha_consumer_check_pause(c, err);
-      check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
+      check_at = trilha_deadline_in_ms(trilha_idle_poll_ms(CHECK_EVERY_MS));
     }
+    if (status == TRILHA_OK) status = trilha_consumer_notice_pause(c, err);
     if (last) break;
-    if (status == TRILHA_OK && done) status = wait_for_events(w, err);
+    if (status == TRILHA_OK && done && reads) expect_events(w);
   }
   return status;
 }
@@ -246,6 +246,7 @@ static trilha_status run_pass(forwarder *w, trilha_error *err) {
   w->alone = NULL;
   memset(w->held, 0, sizeof w->held);
   memset(w->topics, 0, sizeof w->topics);
+  trilha_watch_disarm(&w->consumer->chores.events); /* a pass may begin at earlier positions */
   trilha_kafka_log_reader_init(&w->reader, w->consumer);
   const trilha_status status = copy_log(w, err);
   trilha_kafka_log_reader_done(&w->reader);

@@ -10,7 +10,6 @@ enum {
   POLL_MS = 100,
   FULL_POLL_MS = 500,
   SETTLE_MS = 5, /* how long a new record may wait while calls run */
-  REQUESTS_MS = 200,
   REPORT_MS = 1000,
   MAINTAIN_MS = 60000,
   CHECKS_MS = 100,
@@ -185,7 +184,7 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
 /* --- periodic work ---------------------------------------------------------------------------------------------- */
 
 typedef struct timers {
-  trilha_deadline requests, report, topics, maintain;
+  trilha_deadline report, topics, maintain;
 } timers;
 
 static bool is_due(trilha_deadline *at, int64_t every_ms) {
@@ -204,7 +203,7 @@ static void check_partitions(trilha_kafka_feed *f) {
   }
 }
 
-/* Stores the lag, and the positions that moved only over records that are not this consumer's. Notices a pause. */
+/* Stores the lag, and the positions that moved only over records that are not this consumer's. */
 static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
   trilha_status status = trilha_kafka_watch(f, err);
   if (status == TRILHA_OK) check_partitions(f);
@@ -217,15 +216,14 @@ static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
     if (status == TRILHA_OK) status = trilha_kafka_entries_trim(f, a, err);
   }
   if (status == TRILHA_OK) trilha_kafka_commit(f, false);
-  if (status == TRILHA_OK) status = trilha_kafka_window_report(f, err);
-  return status == TRILHA_OK ? trilha_consumer_check_pause(f->consumer, err) : status;
+  return status == TRILHA_OK ? trilha_kafka_window_report(f, err) : status;
 }
 
 static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_error *err) {
   trilha_consumer *c = f->consumer;
-  trilha_status status = TRILHA_OK;
   int64_t recovered = 0, purged = 0;
-  if (is_due(&t->requests, REQUESTS_MS)) status = trilha_consumer_serve_requests(c, err);
+  trilha_status status = trilha_consumer_notice_requests(c, err);
+  if (status == TRILHA_OK) status = trilha_consumer_notice_pause(c, err);
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status == TRILHA_OK && is_due(&t->report, REPORT_MS)) status = report(f, err);
   if (status == TRILHA_OK && is_due(&t->topics, (int64_t)c->options.lease_ms * TOPICS_EVERY_LEASES))
@@ -346,7 +344,9 @@ trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err) {
     trilha_periodic heartbeat;
     trilha_periodic_init(&heartbeat, renew, c);
     status = trilha_periodic_start(&heartbeat, c->options.lease_ms / 3, TRILHA_NO_HEARTBEAT, err);
+    trilha_consumer_begin_chores(c);
     if (status == TRILHA_OK) status = follow(c->feed, err);
+    trilha_consumer_end_chores(c);
     trilha_periodic_done(&heartbeat);
     trilha_kafka_release_lease(c);
   }

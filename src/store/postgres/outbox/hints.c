@@ -10,10 +10,6 @@ trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *er
   return trilha_pg_outbox_call(o, trilha_sql_postgres_outbox_hint, &p, &r, err);
 }
 
-int trilha_pg_outbox_listen(trilha_outbox_store *store) {
-  return trilha_pg_signals_descriptor(trilha_pg_outbox_of(store)->s);
-}
-
-bool trilha_pg_outbox_hinted(trilha_outbox_store *store, bool readable) {
-  return trilha_pg_signals_take(trilha_pg_outbox_of(store)->s);
+void trilha_pg_outbox_watch(trilha_outbox_store *store, struct trilha_watch *watch) {
+  trilha_pg_attach_watch(&trilha_pg_outbox_of(store)->s->port, watch);
 }

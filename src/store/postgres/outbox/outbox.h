@@ -73,8 +73,7 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
 
 /* outbox_hints.c */
 trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *err);
-int trilha_pg_outbox_listen(trilha_outbox_store *store);
-bool trilha_pg_outbox_hinted(trilha_outbox_store *store, bool readable);
+void trilha_pg_outbox_watch(trilha_outbox_store *store, struct trilha_watch *watch);
 
 /* outbox_install.c */
 trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run, trilha_migration_report report,

@@ -16,6 +16,8 @@ static inline trilha_sqlite_outbox *trilha_sqlite_outbox_of(trilha_outbox_store 
   return (trilha_sqlite_outbox *)(void *)store;
 }
 
+void trilha_sqlite_outbox_watch(trilha_outbox_store *store, struct trilha_watch *watch);
+
 /* `schema` NULL: no prefix. */
 void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]);
 /* A statement of sqlite_outbox_queries for one prefix; the caller finalizes it. */

@@ -1,5 +1,5 @@
-/* consumer/watch: calls a colony back when it has pending dead letters. It polls the store, so it also sees the rows
- * that other processes write. Its thread owns the watch's state and runs the callback, with no lock held. */
+/* consumer/dead_letter_watch: calls a colony back when it has pending dead letters. It polls the store, so it also sees
+ * the rows that other processes write. Its thread owns the watch's state and runs the callback, with no lock held. */
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -41,9 +41,9 @@ static trilha_interval poll_once(void *user) {
   return w->interval;
 }
 
-trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
-                                 trilha_dead_letters_callback callback, void *user,
-                                 trilha_dead_letter_watch **ret_watch, trilha_error *err) {
+trilha_status trilha_dead_letter_poll_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
+                                            trilha_dead_letters_callback callback, void *user,
+                                            trilha_dead_letter_watch **ret_watch, trilha_error *err) {
   trilha_status status = trilha_bus_check_name(colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, err);
   if (status != TRILHA_OK) return status;
   trilha_dead_letter_watch *w = calloc(1, sizeof *w + colonia.size + 1);
@@ -59,11 +59,11 @@ trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text coloni
   if (status == TRILHA_OK)
     *ret_watch = w;
   else
-    trilha_watch_stop(w);
+    trilha_dead_letter_poll_stop(w);
   return status;
 }
 
-void trilha_watch_stop(trilha_dead_letter_watch *take_watch) {
+void trilha_dead_letter_poll_stop(trilha_dead_letter_watch *take_watch) {
   if (take_watch == NULL) return;
   trilha_periodic_done(&take_watch->task);
   free(take_watch);
