@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "conformance/publishing.h"
 #include "support/failing_heap.h"
+#include "trilha/async.h"
 #include "trilha/delivery.h"
 
 /* No call needs more; a loop that never ends is a fault of its own. */
@@ -507,6 +508,14 @@ static trilha_status create(bench *b, trilha_error *err) {
   return status;
 }
 
+static trilha_status run_job(bench *b, trilha_error *err) {
+  char arguments[1024], *json = NULL;
+  (void)snprintf(arguments, sizeof arguments, "{\"store\":\"%s\",\"unsafeNoFsync\":true}", b->fixture->url);
+  const trilha_status status = trilha_async_call(NULL, "migrate", arguments, NULL, NULL, &json, err);
+  trilha_free(json);
+  return status;
+}
+
 static trilha_status print_migrations(bench *b, trilha_error *err) {
   char *sql = NULL;
   trilha_status status = trilha_migrations_sql(b->fixture->is_postgres ? "postgresql" : "sqlite", &sql, err);
@@ -551,6 +560,7 @@ static const call calls[] = {
     {.name = "list types", .make = list_types},
     {.name = "open", .make = open_another},
     {.name = "migrate", .make = migrate},
+    {.name = "job", .make = run_job},
     {.name = "create", .make = create, .step = 17},
     {.name = "print migrations", .make = print_migrations},
 };
