@@ -1,4 +1,4 @@
-"""A root file system that has only Node, the libraries that Node needs, and Trilha's two archives."""
+"""A root file system that has only Node, the libraries that Node needs, and Trilha's archives."""
 import json
 import os
 import pathlib
@@ -47,8 +47,9 @@ class Root:
         if self.emulated:
             shutil.copy("/usr/bin/qemu-aarch64-static", path / "qemu")
             self.add_libsql()
-        [program] = dist.glob(f"trilha-*[0-9]-{target.name}.tar.gz")
-        run("tar", "-xf", program, "-C", path / "opt")
+        for name in ("trilha", "libtrilha"):
+            [packed] = dist.glob(f"{name}-*[0-9]-{target.name}.tar.gz")
+            run("tar", "-xf", packed, "-C", path / "opt")
         run("tar", "-xf", dist / "trilha-node.tgz", "--strip-components=1", "-C", path / PACKAGE[1:])
         shutil.copytree(ROOT / "bindings/node/dist/test", path / PACKAGE[1:] / "dist/test")
         shutil.copytree(ROOT / "examples/types", path / "app/examples/types")

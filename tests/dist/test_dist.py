@@ -1,4 +1,4 @@
-# dist: the self-contained package and program, on each Linux target, in a root that has nothing else.
+# dist: the self-contained package, program and library, on each Linux target, in a root that has nothing else.
 """test_dist.py FOLDER [TARGET...], after `make dist`. It needs an x86-64 host, user namespaces and TRILHA_TEST_POSTGRES_URL."""
 import contextlib
 import functools
@@ -11,11 +11,13 @@ import re
 import secrets
 import shutil
 import socket
+import sqlite3
 import ssl
 import sys
 import tempfile
 import threading
 import time
+import urllib.parse
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
@@ -24,7 +26,7 @@ import postgres
 import tap
 from roots import NODE, PACKAGE, PROGRAM, TIMEOUT_S, Root, run
 
-from dist_steps.toolchain import TARGETS  # isort: skip
+from dist_steps.toolchain import ROOT, TARGETS, programs  # isort: skip
 
 DIST = pathlib.Path(sys.argv[1]).resolve()
 SERVER = os.environ["TRILHA_TEST_POSTGRES_URL"]
@@ -47,7 +49,7 @@ def stores():
 
 def no_file_needs_more_than_the_oldest_c_library(root):
     files = [path for path in (root.path / PACKAGE[1:] / "prebuilds" / root.target.name).iterdir() if path.suffix != ".txt"]
-    for path in files:
+    for path in (*files, *root.path.glob("opt/libtrilha/lib/*")):
         described = run("readelf", "--dynamic", "--version-info", "--wide", path)
         assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", described)), default=0) <= 28 and "GLIBC_ABI" not in described, path
         assert set(re.findall(r"R(?:UN)?PATH\).*\[(.*)\]", described)) <= {"$ORIGIN"}, path
@@ -119,7 +121,7 @@ def free_port():
 def receiver(root):
     """An HTTPS server whose certificate the root trusts, where Debian's and Alpine's ca-certificates put theirs. Returns its port and its requests."""
     key, certificate, bodies = root.path / "tmp/receiver.key", root.path / "etc/ssl/cert.pem", queue.Queue()
-    certificate.parent.mkdir()
+    certificate.parent.mkdir(exist_ok=True)
     run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=receiver",
         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate)
 
@@ -171,6 +173,46 @@ def the_service_shows_its_console_and_sends_a_webhook_over_tls(root):
     assert b"<title>Trilha" in page, page
 
 
+def libtrilha_exports_only_its_api_and_imports_no_openssl(root: Root) -> None:
+    def symbols(name: str, which: str) -> set[str]:
+        return {line.split()[-1].partition("@")[0] for line in run("nm", "--dynamic", which, root.path / "opt" / name).splitlines()} - {"_init", "_fini"}
+    api = (ROOT / "src/api/lib/exports.txt").read_text().split()
+    wanted = {name for name in api if not name.endswith(("_postgres", "_sqlite", "_advance_in"))}
+    exported = symbols("libtrilha/lib/libtrilha.so", "--defined-only")
+    assert exported == wanted, sorted(exported ^ wanted)[:20]
+    for name in ("openssl", "pq", "curl"):
+        assert not symbols("libtrilha/lib/libtrilha.so", "--undefined-only") & symbols(f"trilha/libtrilha-{name}.so", "--defined-only"), name
+
+
+def compiled(root: Root, source: str) -> str:
+    """Against the archive's headers and library. Threads get the stack that musl gives by default."""
+    folder, program = root.path / "opt/libtrilha", "/tmp/" + pathlib.Path(source).stem
+    run(programs(root.target)["CC"], ROOT / source, f"-I{folder}/include", f"-L{folder}/lib", "-ltrilha", "-Wl,-rpath,/opt/libtrilha/lib", "-rdynamic",
+        "-Wl,-z,stack-size=131072", "-o", root.path / program[1:])
+    return program
+
+
+def libtrilha_runs_an_example(root: Root) -> None:
+    for store in stores():
+        assert root.run(compiled(root, "examples/event_loop.c"), store) == (ROOT / "examples/expected/event_loop.txt").read_text()
+
+
+def libtrilha_relays_over_tls_in_a_host_with_its_own_libraries(root: Root) -> None:
+    (port, bodies), host, password = receiver(root), compiled(root, "tests/dist/host.c"), urllib.parse.urlsplit(SERVER).password
+    values = """('acme', 'order', '1', 'order.placed', '1.0.0', '{"n":7}', 'shop', 'a8767a61-82e6-4978-b826-563ee88b6727')"""
+    for store in stores():
+        for words in (("install",), ("route", "*", "erp"), ("route", "*", "deep")):
+            root.run(PROGRAM, "outbox", *words, "--schema", "billing", TRILHA_STORE=store)
+        if store.startswith("sqlite:"):
+            with contextlib.closing(sqlite3.connect(root.path / store.removeprefix("sqlite:/"), isolation_level=None)) as db:
+                db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
+                           f"correlation_id) VALUES {values}")
+        else:
+            postgres.query(store, f"SELECT billing.outbox_enqueue{values}")
+        output = root.run(host, store.replace(f":{password}@", "@"), password, f"https://127.0.0.1:{port}/")
+        assert output.strip() == "sent 2" and bodies.get_nowait() == b'{"n":7}', output
+
+
 def test_the_checksums_match_and_the_package_is_small():
     run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
     assert (DIST / "trilha-node.tgz").stat().st_size < 40e6
@@ -183,7 +225,8 @@ for target in (name for name in chosen if TARGETS[name].mac):
 for target in [name for name in chosen if not TARGETS[name].mac] + ["linux-x64 on Debian 13"] * ("linux-x64" in chosen):
     for check in (no_file_needs_more_than_the_oldest_c_library, yaml_patterns_host_names_and_sealed_fields_work, the_program_publishes_archives_and_replays,
                   the_service_shows_its_console_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
-                  the_package_finds_its_program, the_self_tests_pass):
+                  the_package_finds_its_program, the_self_tests_pass, libtrilha_exports_only_its_api_and_imports_no_openssl,
+                  libtrilha_runs_an_example, libtrilha_relays_over_tls_in_a_host_with_its_own_libraries):
         globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(root_of(target))
 with STACK:
     tap.run(globals())

@@ -1,6 +1,7 @@
 """Builds the bundled libraries for a target. SQLite and utf8proc are linked in; the others are shared libraries beside the addon and the program.
 
-libpq and libcurl name no OpenSSL. They use the one that the process has: Node's, or the program's."""
+libpq and libcurl name no OpenSSL. They use the one that the process has: Node's, or the program's. All three are also kept as static
+libraries, for libtrilha."""
 import concurrent.futures
 import hashlib
 import inspect
@@ -105,6 +106,8 @@ def openssl(b: Build) -> None:
     b.make("build_libs")
     b.headers("include/openssl/*.h", folder="openssl")
     b.shared("libcrypto", [*b.files("libcrypto.a", "libssl.a")])
+    for name in ("crypto", "ssl"):
+        shutil.copy(b.source / f"lib{name}.a", b.lib / f"private-{name}.a")
 
 
 def pq(b: Build) -> None:
@@ -121,7 +124,10 @@ def pq(b: Build) -> None:
              "-DPG_MAJORVERSION_NUM=18", "-Iadditional_include", "-Isource/src/include", "-Isource/src/port", f"-I{b.include}"]
     b.headers("source/src/interfaces/libpq/libpq-[fe][ev]*.h", "source/src/include/postgres_ext.h")
     flags += ["-D_FORTIFY_SOURCE=0"] if b.target.mac else ["-DHAVE_STRCHRNUL", "-DHAVE_DECL_STRCHRNUL"]
-    b.shared("libpq", b.compile(files, *flags, *([] if b.target.libc == "gnu" else ["-DSTRERROR_R_INT"])))
+    objects = b.compile(files, *flags, *([] if b.target.libc == "gnu" else ["-DSTRERROR_R_INT"]))
+    b.shared("libpq", objects)
+    b.run(b.tools["AR"], "qcs", "private-pq.a", *objects)
+    shutil.copy(b.source / "private-pq.a", b.lib)
 
 
 def pcre2(b: Build) -> None:
@@ -170,6 +176,7 @@ def curl(b: Build) -> None:
     # Node 20 has OpenSSL 3.0, which lacks this function. libcurl only traces its result.
     (b.source / "group.c").write_text("const char *SSL_get0_group_name(void *ssl) { return 0; }")
     b.shared("libcurl", [*b.files("built/lib/libcurl.a"), *b.compile(b.files("group.c"), "-fvisibility=hidden")])
+    shutil.copy(b.source / "built/lib/libcurl.a", b.lib / "private-curl.a")
 
 
 def gmp(b: Build) -> None:

@@ -44,12 +44,19 @@ static trilha_status missing(const trilha_late_library *library, const char *why
                           library->file, library->needed_for, library->package, why == NULL ? "no reason given" : why);
 }
 
-/* An object pointer is no function pointer to ISO C; POSIX says that their representations agree. */
+/* The function of a library that is linked in, or NULL. tools/dist replaces this in the self-contained libtrilha. */
+void *trilha_late_linked(const char *name);
+__attribute__((weak)) void *trilha_late_linked(const char *name) {
+  return NULL;
+}
+
+/* A NULL handle: the library is linked in. An object pointer is no function pointer to ISO C; POSIX says that their
+ * representations agree. */
 static trilha_status find_all(const trilha_late_library *library, void *handle, void *functions, trilha_error *err) {
   _Static_assert(sizeof(void *) == sizeof(void (*)(void)), "dlsym() gives functions as object pointers");
   char *slots = functions;
   for (size_t i = 0; i < library->count; i++) {
-    void *address = dlsym(handle, library->names[i]);
+    void *address = handle == NULL ? trilha_late_linked(library->names[i]) : dlsym(handle, library->names[i]);
     if (address == NULL) return missing(library, dlerror(), err);
     memcpy(slots + i * sizeof address, &address, sizeof address);
   }
@@ -77,6 +84,8 @@ static void *open_library(const trilha_late_library *library) {
 }
 
 static trilha_status load(const trilha_late_library *library, void **ret_handle, void *functions, trilha_error *err) {
+  if (!library->passing && trilha_late_linked(library->names[0]) != NULL)
+    return find_all(library, NULL, functions, err);
   void *handle = open_library(library);
   if (handle == NULL) return missing(library, dlerror(), err);
   trilha_status status = find_all(library, handle, functions, err);

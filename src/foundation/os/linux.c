@@ -156,7 +156,18 @@ int trilha_os_reserve(int fd, off_t size) {
 }
 
 int trilha_os_thread_start(pthread_t *ret_thread, void *(*run)(void *), void *user) {
+#ifdef __GLIBC__
   return pthread_create(ret_thread, NULL, run, user);
+#else
+  enum { STACK_BYTES = 8 << 20 }; /* musl gives 128 KiB, unless the host program asks for more */
+  pthread_attr_t attributes;
+  int failed = pthread_attr_init(&attributes);
+  if (failed != 0) return failed;
+  failed = pthread_attr_setstacksize(&attributes, STACK_BYTES);
+  if (failed == 0) failed = pthread_create(ret_thread, &attributes, run, user);
+  pthread_attr_destroy(&attributes);
+  return failed;
+#endif
 }
 
 int trilha_os_spawn(pid_t *ret_pid, char *const *argv, const posix_spawn_file_actions_t *actions,
