@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -205,7 +205,7 @@ node-package: ## build the npm package for this machine and its libraries (build
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
-dist: ## build the self-contained npm package and program for Linux and macOS into build/dist (T=linux-x64: one)
+dist: ## build the self-contained npm package, program and C library into build/dist (T=linux-x64: one)
 	@tools/install-deps build dist
 	@tools/install-tools dist
 	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(T)
@@ -213,6 +213,12 @@ dist: ## build the self-contained npm package and program for Linux and macOS in
 test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu; inspect those for macOS
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
+
+test-dotnet: ## lint, build and test examples/dotnet; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
+	@tools/install-deps core
+	@tools/install-dotnet >/dev/null
+	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example
+	@PATH=$$(tools/install-dotnet):$$PATH tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_example.py $(BUILD)/example/dist
 
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'

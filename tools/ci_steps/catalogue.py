@@ -60,4 +60,4 @@ def long_steps() -> dict[Program, str]:
     for first in range(0, len(targets), 2):
         pair = " ".join(targets[first:first + 2])
         steps[Program(f"fuzz {pair}")] = f"tools/fuzz --seconds ${{FUZZ_SECONDS:-60}} --seed ${{FUZZ_SEED:-1}} {pair}"
-    return steps | {Program("dist"): "make test-dist BUILD=build-ci"}
+    return steps | {Program("dist"): "make test-dist BUILD=build-ci", Program("dotnet"): "make test-dotnet BUILD=build-ci"}
