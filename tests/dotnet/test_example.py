@@ -153,19 +153,22 @@ def test_a_rotated_password_needs_no_restart_over_verified_tls() -> None:
         untrusting = App(site, PasswordFile=str(token))
         untrusting.expect_exit(1)
         assert untrusting.logged("certificate verify failed")
+        site.query(f"ALTER ROLE {site.name} SET log_statement = 'all'")
         site.variables["SSL_CERT_FILE"] = str(certificate)
         app = App(site, PasswordFile=str(token)).ready()
         assert app.request("/inbox", b"{}", signed(b"{}"))[0] == 422  # .NET loads the system's OpenSSL for this
         sessions = f"FROM pg_stat_activity WHERE usename = '{site.name}'"
-        listeners = f"SELECT 1 {sessions} AND query LIKE '%LISTEN trilha_outbox%'"
-        app.until(lambda: site.query(listeners))
+
+        def listens() -> int:
+            return (certificate.parents[1] / "log").read_text().count("LISTEN trilha_outbox")
+        app.until(listens)
         site.query(f"ALTER ROLE {site.name} PASSWORD 'S3CRET1'")
         app.until(lambda: not site.query(f"SELECT pg_terminate_backend(pid, 10000) {sessions}"))
-        messages = site.enqueue([1] * 10)
-        app.until(lambda: app.logged("authentication failed"))
+        messages, before = site.enqueue([1] * 10), listens()
+        app.until(lambda: app.logged("relay.store_away"))
         assert app.request("/health")[0] == 503 and site.lanes() == {("R", "0")}
         token.write_text("S3CRET1\n")
-        app.until(lambda: app.logged(r"Archived (\S+)") == messages and site.query(listeners) and app.request("/health")[0] == 200)
+        app.until(lambda: app.logged(r"Archived (\S+)") == messages and listens() > before and app.request("/health")[0] == 200)
         assert not app.logged("S3CRET")
 
 
