@@ -50,14 +50,19 @@ void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_grou
   round->load += group->count * weight_in(round, group->window);
 }
 
+/* Behind a pool, twice the lanes take twice as long. Without STEADY the window would swing, and leave the pool idle. */
+typedef enum pace { QUICK, STEADY, SLOW } pace;
+
 /* With a distant database no batch meets the fixed limit, although that is where large ones gain most. The first claim
  * alone says nothing about the distance, because it prepares statements. */
-static bool was_quick(const trilha_relay_round *round, const trilha_relay_group *group) {
+static pace pace_of(const trilha_relay_round *round, const trilha_relay_group *group) {
   const int64_t took_ns = trilha_clock_monotonic_ns() - group->begun_ns;
   const int64_t usual_ns = TRILHA_RELAY_QUICK_MS * INT64_C(1000000);
-  if (took_ns > usual_ns * TRILHA_RELAY_WIDE_PATIENCE) return false;
-  return took_ns <= usual_ns || round->wide ||
-         (round->claims > 1 && took_ns <= TRILHA_RELAY_QUICK_CLAIMS * round->fastest_claim_ns);
+  const int64_t distant_ns = round->claims > 1 ? TRILHA_RELAY_QUICK_CLAIMS * round->fastest_claim_ns : 0;
+  const int64_t quick_ns = distant_ns > usual_ns ? distant_ns : usual_ns;
+  if (took_ns > usual_ns * TRILHA_RELAY_WIDE_PATIENCE) return SLOW;
+  if (took_ns <= quick_ns || round->wide) return QUICK;
+  return took_ns <= 2 * quick_ns ? STEADY : SLOW;
 }
 
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {
@@ -65,12 +70,13 @@ void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_gro
   /* Claims are small when lanes finish one by one, so all lanes that finished meanwhile count. Hanging ones do not. */
   const uint64_t used = round->closed - group->closed_before;
   const bool oversized = group->fresh && TRILHA_RELAY_OVERSIZED * used < round->window;
+  const pace batch = pace_of(round, group);
   if (group->overtakes) {
     round->window = TRILHA_RELAY_LANES_FIRST;
     round->small_until = trilha_deadline_in_ms(TRILHA_RELAY_FRESH_MS);
-  } else if (oversized || !was_quick(round, group) || group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM) {
+  } else if (oversized || batch == SLOW || group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM) {
     round->window = round->window / 2 > TRILHA_RELAY_LANES_FIRST ? round->window / 2 : TRILHA_RELAY_LANES_FIRST;
-  } else if (2 * used >= round->window && trilha_deadline_passed(round->small_until)) {
+  } else if (batch == QUICK && 2 * used >= round->window && trilha_deadline_passed(round->small_until)) {
     size_t more = 2 * round->window; /* else there was no more to take: one tenant alone gives half */
     round->window = more < round->worker->relay->options.lanes ? more : round->worker->relay->options.lanes;
   }

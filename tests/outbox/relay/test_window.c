@@ -145,6 +145,15 @@ static void it_grows_with_a_distant_database_but_not_after_one_slow_claim(void *
   assert_int_equal(finish(&p, claim(&p, full, 300), 400), 16);
 }
 
+static void it_stays_when_twice_the_lanes_take_twice_as_long(void **state) {
+  (void)state;
+  paced p;
+  begin(&p, 0, 0);
+  assert_int_equal(settle(&p, 16, 55, false, 1000), 32);
+  assert_int_equal(settle(&p, 32, 110, false, 1000), 32);
+  assert_int_equal(settle(&p, 32, 220, false, 1000), 16);
+}
+
 static void what_is_told_stands(void **state) {
   (void)state;
   paced p;
@@ -282,6 +291,7 @@ int main(void) {
       cmocka_unit_test(finished_lanes_of_other_claims_make_it_grow_and_hanging_ones_do_not),
       cmocka_unit_test(a_tenant_that_hangs_with_a_large_share_leaves_half_of_a_small_window),
       cmocka_unit_test(it_grows_with_a_distant_database_but_not_after_one_slow_claim),
+      cmocka_unit_test(it_stays_when_twice_the_lanes_take_twice_as_long),
       cmocka_unit_test(what_is_told_stands),
       TEST(a_backlog_whose_destination_becomes_slow_comes_once_and_loses_no_lease),
       TEST(a_lane_whose_row_moved_is_settled_all_the_same),
