@@ -9,7 +9,8 @@ import { ENQUEUE, open, range, withDatabase } from './server.mjs';
 
 const POOL = 8;
 const BATCH = 128; // the most messages of one tenant that a default relay leases
-const INBOX_MESSAGES = 3000, RELAY_MESSAGES = 10_000, ENQUEUED_AT_ONCE = 500, TURN_MS_MAX = 2500;
+const INBOX_PER_S = 1000, RELAY_PER_S = 5000; // the backlog for each second of a turn
+const ENQUEUED_AT_ONCE = 500;
 const EFFECT = 'INSERT INTO effect VALUES ($1)', DIGEST = 'a'.repeat(64);
 const packages = () => import('../peers/packages.mjs');
 const payloads = (count) => range(count).map((n) => ({ n, text: 'x'.repeat(250) }));
@@ -67,8 +68,8 @@ const pgBoss = (batchSize) => async ({ worker }, count) => {
   };
 };
 
-/** @type {(db: import('./server.mjs').Database, side: Side, count: number, handler: Handler) => Promise<Turn & {done: number}>} */
-async function drain(db, side, count, handler) {
+/** @type {(db: import('./server.mjs').Database, side: Side, count: number, seconds: number, handler: Handler) => Promise<Turn & {done: number}>} */
+async function drain(db, side, count, seconds, handler) {
   const start = await side(db, count), seen = new Set(), trips = () => db.worker.trips.count + db.application.trips.count;
   await db.sql.query('ANALYZE');
   db.slowDown();
@@ -79,7 +80,7 @@ async function drain(db, side, count, handler) {
     await handler(message, delivery);
     seen.add(message.payload.n);
   });
-  while (seen.size < count && !(performance.now() - begin?.ms > TURN_MS_MAX)) await sleep(2);
+  while (seen.size < count && !(performance.now() - begin?.ms > seconds * 1000)) await sleep(2);
   await stop();
   assert.equal(calls, seen.size, 'a message failed or was repeated');
   return { rate: calls / (performance.now() - begin.ms) * 1000, trips: (trips() - begin.trips) / calls, done: calls };
@@ -113,14 +114,14 @@ const plainInbox = (pool) => async ({ payload }) => {
 const BATCHED = { localQueue: { size: BATCH }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
 
 /** @type {import('./report.mjs').Part} */
-export async function inbox({ stretch, rounds }) {
+export async function inbox({ stretch, rounds, seconds }) {
   const sides = { Trilha: trilha, 'graphile-worker': graphile(), 'batched graphile-worker': graphile(BATCHED) };
   const results = await takeTurns(rounds, sides, (side) => withDatabase(stretch, async (db) => {
     const pool = new (await packages()).pg.Pool({ connectionString: db.application.url, max: POOL });
     await db.sql.query('CREATE TABLE effect (n int PRIMARY KEY)');
     await Promise.all(range(POOL).map(() => pool.query('SELECT')));
     const ours = new Inbox(pool, { schema: 'shop', consumer: 'bench' }).handler((tx, { payload }) => tx.query(EFFECT, [payload.n]));
-    const turn = await drain(db, side, Math.ceil(INBOX_MESSAGES / stretch), side === trilha ? ours : plainInbox(pool));
+    const turn = await drain(db, side, Math.ceil(INBOX_PER_S * seconds / stretch), seconds, side === trilha ? ours : plainInbox(pool));
     assert.equal((await db.sql.query('SELECT FROM effect')).rowCount, turn.done);
     await pool.end();
     return turn;
@@ -130,11 +131,11 @@ export async function inbox({ stretch, rounds }) {
 }
 
 /** @type {import('./report.mjs').Part} */
-export async function relay({ stretch, rounds }) {
+export async function relay({ stretch, rounds, seconds }) {
   const plain = { 'graphile-worker': graphile(), 'pg-boss': pgBoss(POOL) };
   const batched = { 'batched graphile-worker': graphile(BATCHED), 'batched pg-boss': pgBoss(BATCH) };
   const results = await takeTurns(rounds, { Trilha: trilha, ...plain, ...batched },
-    (side) => withDatabase(stretch, (db) => drain(db, side, Math.ceil(RELAY_MESSAGES / stretch), async () => {})));
+    (side) => withDatabase(stretch, (db) => drain(db, side, Math.ceil(RELAY_PER_S * seconds / stretch), seconds, async () => {})));
   compare('relay, beside the better queue', results, Object.keys(plain), ['>=', 2]);
   compare('relay, beside the better batched queue', results, Object.keys(batched), undefined);
 }

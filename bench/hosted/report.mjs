@@ -1,6 +1,6 @@
 // Prints figures in the form that bench/record reads.
 
-/** @typedef {(options: {stretch: number, rounds: number}) => Promise<void>} Part */
+/** @typedef {(options: {stretch: number, rounds: number, seconds: number}) => Promise<void>} Part */
 /** @typedef {['<=' | '>=', number] | undefined} Target */
 
 /** @type {(numbers: number[]) => number} */
