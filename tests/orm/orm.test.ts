@@ -10,7 +10,7 @@ import { inspect, promisify } from 'node:util';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Client, type Pool } from 'pg';
-import { type EventBus, type OutboxEnvelope, type TrilhaError, openBus } from 'trilha';
+import { DeliveryError, type EventBus, type OutboxEnvelope, type TrilhaError, openBus } from 'trilha';
 import { Inbox, Outbox, type OutboxMessage, afterCommit, atomicHandler, sqlStateOf, transaction } from 'trilha/outbox';
 import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
@@ -344,6 +344,22 @@ for (const [name, open] of Object.entries(LIBRARIES))
         await Promise.allSettled(calls);
       }
       assert.deepEqual(await stored(key), [21, 0]);
+    });
+
+    test("a DeliveryError keeps its outcome, and loses the data of the ORM's error that caused it", async () => {
+      const key = randomUUID();
+      const handle = new Inbox(lib.db, { schema: 'shop', consumer: 'outcome' }).handler(async (tx) => {
+        try {
+          await lib.insert(tx, key, 'secret');
+        } catch (cause) {
+          throw new DeliveryError(String(cause), { outcome: 'given back', retryAfterMs: 7, cause });
+        }
+      });
+      await assert.rejects(
+        async () => await handle({ message_id: key, body: '' } as never, undefined as never),
+        (error: DeliveryError) =>
+          error.outcome === 'given back' && error.retryAfterMs === 7 && !inspect(error).includes('secret'),
+      );
     });
 
     test('a relay delivers in order through the inbox, and a redelivery repeats no effect', async () => {

@@ -1,5 +1,6 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
 import { type Delivery, currentDelivery } from '../delivery.js';
+import { DeliveryError } from '../delivery-error.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import type { RunningDelivery } from '../running-delivery.js';
@@ -289,6 +290,8 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
     if (!isDatabaseError(error)) throw error;
     (currentDelivery() as RunningDelivery | undefined)?.reportFailure(error);
     const safe = databaseError("the handler's transaction", error);
+    if (error instanceof DeliveryError)
+      throw new DeliveryError(safe.message, { outcome: error.outcome, retryAfterMs: error.retryAfterMs });
     throw (error as { permanent?: unknown }).permanent === true ? Object.assign(safe, { permanent: true }) : safe;
   }
 }
