@@ -14,6 +14,7 @@
 #include "store/sqlite/outbox/outbox.h"
 
 enum { READ_MS = 1000, HOUR_MS = 3600000 };
+enum { FOLLOW_MS = 100 }; /* one wait for commits; an exiting process waits for its end */
 
 typedef struct trilha_sqlite_watcher {
   struct trilha_sqlite_watcher *next;
@@ -22,6 +23,7 @@ typedef struct trilha_sqlite_watcher {
   trilha_periodic asking, following;
   trilha_writers_lock *commits; /* the reader's; NULL: commits are not followed */
   int64_t newest;               /* of the thread that follows them */
+  uint32_t seen;                /* likewise: their count at its last read */
   unsigned references;
 } watched_file;
 
@@ -82,10 +84,11 @@ static trilha_interval follow_commits(void *user) {
   const int64_t before = f->newest;
   unsigned char id[16];
   bool any = false;
-  if (trilha_watcher_has_watches(&f->watcher))
+  if (seen != f->seen && trilha_watcher_has_watches(&f->watcher))
     (void)!trilha_sqlite_last_event(&f->reader->base, trilha_deadline_in_ms(READ_MS), &f->newest, id, &any, NULL);
+  f->seen = seen;
   if (f->newest != before) trilha_watcher_notify(&f->watcher, NULL);
-  if (!atomic_load(&f->following.stopping)) trilha_writers_lock_wait_commit(f->commits, seen, READ_MS);
+  if (!atomic_load(&f->following.stopping)) trilha_writers_lock_wait_commit(f->commits, seen, FOLLOW_MS);
   return (trilha_interval){0};
 }
 
