@@ -105,7 +105,8 @@ def test_a_run_delivers_what_waits_behind_messages_that_a_program_postpones():
 
 
 def test_a_run_delivers_what_waits_behind_a_probe_that_times_out():
-    with Receiver(lambda peer, number: peer.recv(1) if number == 1 else reply(204)(peer, number)) as receiver:
+    unanswered = []  # keeps the first connection open without blocking the others, which may come at the same time
+    with Receiver(lambda peer, number: unanswered.append(peer.dup()) if number == 1 else reply(204)(peer, number)) as receiver:
         for how in (("--exec", "sh", "-c", "if mkdir tried; then exec sleep 60; fi"), ("--webhook", receiver.url, "--allow-network", "127.0.0.0/8")):
             with Producer() as producer:
                 for key in range(6):
