@@ -1783,7 +1783,8 @@ CREATE FUNCTION core.instance_try_report() RETURNS boolean
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    INSERT INTO core.service_instance (instance, seen_at, report) SELECT 'trial ' || pg_backend_pid(), i.seen_at, i.report FROM core.service_instance i LIMIT 1;
+    INSERT INTO core.service_instance (instance, seen_at, report)
+    VALUES ('trial ' || pg_backend_pid(), now(), coalesce((SELECT i.report FROM core.service_instance i LIMIT 1), '{}'));
     RAISE transaction_rollback;
 EXCEPTION WHEN transaction_rollback THEN
     RETURN true;

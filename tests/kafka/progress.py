@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, unreachable, until
 
 PATIENCE_S = 180
 STALLED_S = 25
@@ -105,13 +105,41 @@ def signalled(number: int) -> None:
         topic.write({"pedido": "A"})
         time.sleep(STALLED_S + 3)
         assert ["no process consumes" in text for text in problems(s)] == [True], problems(s)
+        assert "If its process still exists" in problems(s)[0]
+
+
+def disk_full() -> None:
+    with consuming(consume()) as (s, topic):
+        s.sql("CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
+        for table in ("service_instance", "kafka_position", "consumer_lease"):
+            s.sql(f"CREATE TRIGGER no_space BEFORE INSERT OR UPDATE ON core.{table} FOR EACH ROW EXECUTE FUNCTION public.no_space()")
+        topic.write({"pedido": "A"})
+        wait_for(s, "stock is stalled", "disk is full")
 
 
 def test_records_that_do_not_move_are_a_problem_with_its_evidence() -> None:
     case = functools.partial
     together(case(locked, "core.kafka_position"), case(locked, "core.kafka_inbox", "--concurrency", "4"),
              case(locked, "core.kafka_position, core.kafka_partition"), unreadable, one_member_blocked, rejoining_for_ever,
-             case(signalled, signal.SIGSTOP), case(signalled, signal.SIGKILL))
+             case(signalled, signal.SIGSTOP), case(signalled, signal.SIGKILL), disk_full)
+
+
+def test_unreachable_brokers_are_not_blamed_on_the_consumer_or_the_service() -> None:
+    with consuming(consume(), postgres=False) as (s, topic):
+        s.started[0].terminate()
+        s.started[0].wait()
+        topic.write({"pedido": "A"})
+
+        def fixes() -> dict[str, str]:
+            return {row.get("kind"): row.get("fix") for row in parsed(s.run("doctor", "--json").out)}
+        until(lambda: "consumer_stopped" in fixes(), fixes, PATIENCE_S)
+        s.more = {"serve": {"status": {"port": 0}}}
+        s.configure(brokers=[unreachable()])
+        s.spawn(*consume())
+        s.spawn("serve")
+        until(lambda: fixes().get("part_failed") == "trilha kafka topics", fixes, PATIENCE_S)
+        found = fixes()
+        assert "kafka_unchecked" in found and "consumer_stopped" not in found, found
 
 
 def slow_call_holds_up_a_rebalance() -> None:

@@ -200,12 +200,13 @@ BEGIN
 END
 $$;
 
--- source: core/instance_try_report.sql 7be98dd8c8d2bc205b7493a36bf83842b619eedbaea8a1e39b69f22e96e5e7d3
+-- source: core/instance_try_report.sql f24f37bd6909163d79ab20f1a954dbff14e748e2ff32c7f0e95ce0808317bd0d
 
 -- Writes an instance's report and rolls it back, so that the caller gets the error that keeps the instances from reporting.
 CREATE OR REPLACE FUNCTION core.instance_try_report() RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-    INSERT INTO core.service_instance (instance, seen_at, report) SELECT 'trial ' || pg_backend_pid(), i.seen_at, i.report FROM core.service_instance i LIMIT 1;
+    INSERT INTO core.service_instance (instance, seen_at, report)
+    VALUES ('trial ' || pg_backend_pid(), now(), coalesce((SELECT i.report FROM core.service_instance i LIMIT 1), '{}'));
     RAISE transaction_rollback;
 EXCEPTION WHEN transaction_rollback THEN
     RETURN true;

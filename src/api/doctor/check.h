@@ -20,7 +20,7 @@ typedef struct trilha_doctor {
   trilha_finding_about about;          /* likewise */
   trilha_buffer evidence, evidence_pt; /* likewise */
   size_t reported;                     /* findings of the running check; raise it to report nothing at all */
-  trilha_error write_error;            /* why the log's database takes no writes, if the service's check found that */
+  trilha_error write_error;            /* why the log's database takes no writes, if a check found that */
   trilha_buffer unserved;              /* this outbox's destinations that are stalled or have no worker */
   trilha_buffer hung;                  /* those of them whose worker hangs */
   trilha_consumer_states *partitions;  /* as the brokers just reported them, which the store may not have taken */

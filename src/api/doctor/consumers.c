@@ -4,9 +4,11 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/position_name.h"
+#include "base/store_url.h"
 #include "doctor/check.h"
 #include "trilha/audit.h"
 #include "trilha/browse.h"
+#include "trilha/inspect.h"
 #include "trilha/kafka.h"
 #include "trilha/registry.h"
 #include "trilha/subject.h"
@@ -115,7 +117,7 @@ static bool restarts(const trilha_doctor *d, const trilha_consumer_state *c) {
 static bool partition_is_stalled(const trilha_doctor *d, const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
   const trilha_kafka_health *own = trilha_kafka_health_at(states, i);
-  if (own->due_seconds < STALLED_S || own->check_code != NULL) return false; /* failing brokers are reported */
+  if (own->due_seconds < STALLED_S) return false;
   /* A member of release 0.3.0 records neither its limit nor, on SQLite, its progress. */
   if (c->holder != NULL && trilha_consumer_details_at(states, i)->time_limit_ms < 0) return false;
   const int64_t written_s = trilha_doctor_age_s(trilha_text_of(c->updated_at));
@@ -162,6 +164,8 @@ static condition condition_of(const trilha_doctor *d, const trilha_consumer_stat
   if (details->retry_failures != 0) return RETRYING;
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
+  /* Failing brokers are reported. They cost a running member its partitions, so it would look stopped. */
+  if (health != NULL && health->check_code != NULL) return FINE;
   if (c->holder == NULL && c->lag_events > 0 && (health == NULL || health->members == 0)) return STOPPED;
   if (window_blocks(details) && details->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
   if (is_stalled(d, states, i)) return STALLED;
@@ -205,9 +209,21 @@ static resumed when_resumed(const trilha_doctor *d, const trilha_consumer_state 
   return when;
 }
 
+/* A consumer outside the service has nowhere to report that it cannot store its lease. SQLite's disk has its own check.
+ */
+static void check_disk(trilha_doctor *d) {
+  trilha_error error = {0};
+  const char *url = d->options->store_url;
+  if (url == NULL || trilha_store_url_kind(trilha_text_of(url)) != TRILHA_STORE_KIND_POSTGRES) return;
+  if (d->write_error.status == TRILHA_OK && trilha_inspect_writable(d->log, &error) != TRILHA_OK &&
+      strcmp(error.code, "STORE_FULL") == 0)
+    d->write_error = error;
+}
+
 /* Unless it `runs`, it is reported only if a blocker explains why it has lost its lease. */
 static bool report_stalled(trilha_doctor *d, const trouble *t, const char *types, bool runs) {
   const trilha_stall stall = {.part = part_for(d, t->first), .seconds = t->lag_seconds};
+  if (stall.part == NULL) check_disk(d);
   if (d->write_error.status != TRILHA_OK) d->about.code = trilha_text_of(d->write_error.code);
   if (runs || d->write_error.status != TRILHA_OK)
     trilha_doctor_explain(d, stall);
@@ -244,6 +260,9 @@ static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *st
     trilha_buffer_add_string(&retire, " --type");
     trilha_doctor_add_word(&retire, trilha_text_of(c->tipo));
   }
+  trilha_doctor_evidence(
+      d, "If its process still exists, it hangs or cannot write to the database: read its log first",
+      "Se o processo ainda existe, ele travou ou não consegue gravar no banco: leia antes o log dele");
   trilha_doctor_report(
       d, t->due_seconds >= STALLED_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
       "no process consumes %s for %s. Start the consumer: "

@@ -151,6 +151,7 @@ static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
       return;
     }
     trilha_doctor_fix_by_part(d, part);
+    if (trilha_text_is(d->about.code, "KAFKA_UNAVAILABLE")) trilha_doctor_fix_configured(d, "kafka topics");
     if (d->about.actions == 0) {
       trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                            "the part %s of %s fails with %s. As the owner, grant its login the duty: the part then "

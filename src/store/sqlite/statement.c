@@ -148,7 +148,8 @@ static const meaning *meaning_of(int rc) {
 trilha_status trilha_sqlite_no_outbox(trilha_error *err) {
   return trilha_error_set(
       err, TRILHA_NOT_FOUND, "OUTBOX_NOT_INSTALLED",
-      "the database has no outbox of that name, or only an older version of it: run `trilha outbox install`");
+      "the database has no outbox of that name, or only an older version of it: check the name (--schema), or run "
+      "`trilha outbox install`");
 }
 
 /* SQLITE_ERROR: a statement of ours does not fit the file. */
