@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "async/async.h"
+#include "base/assert.h"
 #include "base/error.h"
 #include "bus/deferred.h"
 #include "bus/retry.h"

@@ -271,6 +271,7 @@ trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, vo
     waiter->socket = fcntl(socket, F_DUPFD_CLOEXEC, 0);
   }
   pthread_mutex_lock(&async->mutex);
+  TRILHA_ASSERT(waiter->users > 0);
   waiter->users--;
   pthread_cond_broadcast(&async->room);
   pthread_mutex_unlock(&async->mutex);

@@ -95,6 +95,7 @@ static void add_head(trilha_async *async, trilha_async_delivery *d) {
 }
 
 static void remove_head(trilha_async *async, const trilha_async_delivery *d) {
+  TRILHA_ASSERT((d->previous_head == NULL ? async->heads : d->previous_head->next_head) == d);
   *(d->previous_head == NULL ? &async->heads : &d->previous_head->next_head) = d->next_head;
   if (d->next_head != NULL) d->next_head->previous_head = d->previous_head;
 }
@@ -125,6 +126,7 @@ static size_t bytes_of(const trilha_async_delivery *d) {
 }
 
 static void register_open(trilha_async *async, trilha_async_delivery *d) {
+  TRILHA_ASSERT(d->node.item.delivery == 0); /* it is offered once */
   d->node.item.delivery = ++async->last_delivery;
   *bucket_place(async, d->node.item.delivery) = d;
   async->deliveries++;
@@ -206,6 +208,8 @@ static void leave_queue(trilha_async *async, trilha_async_delivery *d) {
 
 static void end(trilha_async *async, trilha_async_delivery *head, trilha_async_ending ending,
                 trilha_async_ended *ended) {
+  TRILHA_ASSERT(head->ending == TRILHA_ASYNC_OPEN && ending != TRILHA_ASYNC_OPEN); /* it ends once */
+  TRILHA_ASSERT(head->queue == NULL || head->queue->first == head);                /* in its queue's order */
   head->ending = ending;
   if (head->started_ns != 0) head->took_ns = trilha_clock_monotonic_ns() - head->started_ns;
   *bucket_place(async, head->node.item.delivery) = head->next_in_bucket;
@@ -264,9 +268,12 @@ bool trilha_async_is_late(const trilha_async *async, uint64_t id) {
 
 void trilha_async_retire(trilha_async *async, trilha_async_delivery *take_delivery) {
   const bool was_full = trilha_async_backlog_full(async, 1);
+  TRILHA_ASSERT(take_delivery->ending != TRILHA_ASYNC_OPEN);
+  TRILHA_ASSERT(async->deliveries > 0 && async->delivery_bytes >= bytes_of(take_delivery));
   async->deliveries--;
   async->delivery_bytes -= bytes_of(take_delivery);
   if (take_delivery->queue != NULL) {
+    TRILHA_ASSERT(async->backlog > 0 && async->backlog_bytes >= bytes_of(take_delivery));
     async->backlog--;
     async->backlog_bytes -= bytes_of(take_delivery);
   }

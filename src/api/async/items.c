@@ -49,6 +49,7 @@ bool trilha_async_wait(trilha_async *async, int timeout_ms) {
 
 /* Locked. False: the caller must not see this node. */
 static bool note_taken(trilha_async *async, const trilha_async_node *node) {
+  TRILHA_ASSERT(async->items > 0);
   async->items--;
   if (node->item.kind == TRILHA_ASYNC_PUBLISHED) trilha_async_publish_taken(async, node);
   if (node->item.kind == TRILHA_ASYNC_DIAGNOSTIC) async->diagnostics--;
@@ -73,6 +74,7 @@ const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
     count++;
   }
   if (async->first == NULL) {
+    TRILHA_ASSERT(async->items == 0);
     async->last = NULL;
     /* A signal may arrive after its items were taken, so an empty take clears the descriptor too. */
     if (async->signalled || first == NULL) trilha_os_waker_clear(&async->waker);

@@ -116,6 +116,7 @@ trilha_status trilha_async_publish(trilha_async *async, const trilha_publication
 
 void trilha_async_publish_taken(trilha_async *async, const trilha_async_node *node) {
   const request *r = node->owner;
+  TRILHA_ASSERT(async->publishes.count > async->publishes.uncompleted && async->publishes.bytes >= r->bytes);
   async->publishes.count--;
   async->publishes.bytes -= r->bytes;
 }
@@ -132,6 +133,7 @@ const trilha_async_node *trilha_async_publish_of(trilha_async *async, const tril
 /* --- cancelling: locked ------------------------------------------------------------------------------------------ */
 
 static void complete(trilha_async *async, request *take_request) {
+  TRILHA_ASSERT(async->publishes.uncompleted > async->publishes.queued); /* it has left the queue */
   async->publishes.uncompleted--;
   trilha_async_post(async, &take_request->node);
 }
@@ -188,6 +190,7 @@ static void prepare_queued(const struct trilha_async_writer *writer, staged *s) 
     s->bytes += s->last->bytes;
   } while (q->first != NULL && has_room(s));
   s->last->next = NULL;
+  TRILHA_ASSERT((q->first == NULL) == (q->queued == 0));
   if (q->first == NULL) q->last = NULL;
   pthread_mutex_unlock(&writer->async->mutex);
   for (request *r = from; r != NULL; r = r->next)
@@ -246,6 +249,7 @@ static void commit(const struct trilha_async_writer *writer, const staged *s) {
   trilha_async *async = writer->async;
   trilha_async_publish_queue *q = &async->publishes;
   const int64_t began_ns = trilha_clock_monotonic_ns();
+  TRILHA_ASSERT(!q->committing); /* batches commit one at a time, in call order */
   q->committing = true;
   q->committer = pthread_self();
   q->unannounced = s->first;

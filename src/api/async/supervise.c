@@ -59,6 +59,8 @@ void *trilha_async_supervise(void *user) {
       trilha_async_wait_until(async, &async->supervise, wake_ns);
     }
   }
+  TRILHA_ASSERT(async->heads == NULL && async->backlog == 0 && async->publishes.first == NULL);
+  TRILHA_ASSERT(async->first_dead_letter == NULL);
   async->closed = true;
   trilha_async_post(async, async->closed_node);
   async->closed_node = NULL;
