@@ -133,11 +133,12 @@ static trilha_status ask(trilha_store *store, survey *s, trilha_text colonia, tr
   trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
   trilha_kafka_client admin = {.settings = &c.settings};
   trilha_error of_all = {0};
-  if (trilha_kafka_admin_open(&admin, &of_all) == TRILHA_OK) (void)!trilha_kafka_describe(&admin, topics, &of_all);
+  const bool described = trilha_kafka_admin_open(&admin, &of_all) == TRILHA_OK &&
+                         trilha_kafka_describe(&admin, topics, &of_all) == TRILHA_OK;
   for (size_t i = 0; i < c.settings.topic_count; i++) {
     trilha_error error = of_all;
     if ((s->topics >> i & 1) == 0 && ((c.former >> i & 1) == 0 || topics[i].partitions == 0)) continue;
-    if (error.status != TRILHA_OK || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
+    if (!described || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
       add_failure(s, c.settings.topics[i].name, &error);
   }
   trilha_kafka_client_close(&admin);
