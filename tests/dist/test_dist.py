@@ -67,7 +67,7 @@ def this_machines_node_has_all_of_openssl_that_is_used(root):
     provided = symbols(node, "--defined-only").union(*(symbols(path, "--defined-only") for path in re.findall(r"=> (/\S+)", run("ldd", node))))
     for name in ("trilha.node", "libtrilha-core.so", "libtrilha-pq.so", "libtrilha-curl.so"):
         used = symbols(folder / name, "--undefined-only") & symbols(folder / "libtrilha-openssl.so", "--defined-only")
-        assert used and used <= provided, (name, used - provided)
+        assert bool(used) == (name != "trilha.node") and used <= provided, (name, used - provided)  # the addon calls only the core
 
 
 def the_packages_tests_pass(root):
