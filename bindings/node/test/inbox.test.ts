@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
-import { type Client, Pool } from 'pg';
+import { Client, Pool, type QueryConfig } from 'pg';
 import { Inbox, Outbox, afterCommit, transaction } from 'trilha/outbox';
 import { freshBus, gate, sql, until } from './fixture.js';
 
@@ -130,6 +130,29 @@ test("a client that only has pg's methods gets BEGIN and COMMIT as separate stat
   );
 });
 
+const WRAPPERS: Record<string, (query: QueryConfig) => QueryConfig> = {
+  "copies the query, as OpenTelemetry's does to add a comment": (query) => ({ ...query, text: `${query.text} /**/` }),
+  'passes on only the text and the values': ({ text, values }) => ({ text, values }),
+};
+
+for (const [what, rewrite] of Object.entries(WRAPPERS)) {
+  test(`the accept and the effect commit together under a wrapper that ${what}`, async (t) => {
+    const { inbox, stored } = await scene(t);
+    const original = Client.prototype.query;
+    t.mock.method(Client.prototype, 'query', function (this: Client, query: string | QueryConfig, ...rest: unknown[]) {
+      return Reflect.apply(original, this, [typeof query === 'string' ? query : rewrite(query), ...rest]);
+    });
+    const message = fresh();
+    await assert.rejects(
+      inbox.process(message, () => assert.fail('undone')),
+      /undone/,
+    );
+    assert.deepEqual(await stored(), [0, 0]);
+    await inbox.process(message, insert);
+    assert.deepEqual(await stored(), [1, 1]);
+  });
+}
+
 test('a call that times out while it waits for a connection runs no effect', async (t) => {
   const { bus, pool, inbox } = await scene(t);
   await transaction(pool, (tx) => outbox.enqueue(tx, ORDER));
@@ -149,4 +172,25 @@ test('a call that times out while it waits for a connection runs no effect', asy
   });
   await Promise.all([holder, until(() => code)]);
   assert.equal(code, 'HANDLER_TIMED_OUT');
+});
+
+test("a free connection goes to another tenant or consumer before a slow tenant's backlog", async (t) => {
+  const { store } = await scene(t);
+  const pool = new Pool({ connectionString: store, max: 3 }).on('error', ignore);
+  t.after(() => pool.end());
+  const [first, second, started] = [gate(), gate(), [] as string[]];
+  function call(consumer: string, tenant_id: string, end?: Promise<void>): unknown {
+    const handle = new Inbox(pool, { ...NAMES, consumer }).handler(() => {
+      started.push(`${consumer} ${tenant_id}`);
+      return end;
+    });
+    return handle({ ...fresh(), tenant_id } as never, undefined as never);
+  }
+  const slow = [call('stock', 'a', first.opened), call('stock', 'a', second.opened)];
+  await until(() => started.length === 2);
+  const waiting = [call('stock', 'a'), call('stock', 'a'), call('stock', 'b'), call('mail', 'a')];
+  first.open();
+  await Promise.all(waiting).finally(second.open);
+  await Promise.all(slow);
+  assert.deepEqual(started.slice(2), ['stock b', 'mail a', 'stock a', 'stock a']);
 });

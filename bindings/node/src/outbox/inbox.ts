@@ -150,7 +150,7 @@ export class Inbox<D extends object> {
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     return async (envelope, delivery) => {
-      const { outcome } = await withinPoolShare(this.#db, () => {
+      const { outcome } = await withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
         // Reading the signal of a running delivery would discard its late result.
         if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
         return withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));

@@ -23,6 +23,14 @@ interface PgClient {
   query(query: string | Submittable): unknown;
 }
 
+/**
+ * Whether `query` is the method of `pg` itself, which uses this private name. A wrapper, such as a tracer's, may copy a
+ * query object or pass on only its text and values. The statement would then run without BEGIN, and commit on its own.
+ */
+function isUnwrapped(query: PgClient['query']): boolean {
+  return Function.prototype.toString.call(query).includes('this._pulseQueryQueue(');
+}
+
 /** The values stay parameters, because logs and traces record a statement's text. */
 function queryAfter(client: PgClient, begin: string, sql: string, values: Values): Promise<Row[]> {
   return new Promise((resolve, reject) => {
@@ -52,10 +60,11 @@ export class PgPipeline {
   #client!: PgClient;
   #begin = '';
 
-  /** False for a client that only resembles that of `pg`, such as pg-native's: the caller sends BEGIN itself. */
+  /** False if the client is instrumented, or only resembles that of `pg`, as pg-native's does: the caller sends BEGIN itself. */
   deferBegin(client: object, begin: string): boolean {
-    const { constructor, connection } = client as PgClient;
+    const { constructor, connection, query } = client as PgClient;
     if (typeof constructor?.Query !== 'function' || typeof connection?.parse !== 'function') return false;
+    if (!isUnwrapped(query)) return false;
     this.#client = client as PgClient;
     this.#begin = begin;
     this.#state = 'deferred';

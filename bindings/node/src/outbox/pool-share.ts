@@ -17,9 +17,16 @@ interface PoolOwner extends PgPool {
   _engineConfig?: { adapter?: { adapterName?: string; externalPool?: PgPool | null; config?: { max?: unknown } } };
 }
 
+/** The calls of one tenant at one inbox. */
+interface Queue {
+  running: number;
+  waiting: { arrival: number; start: () => void }[];
+}
+
 interface Share {
   free: number;
-  waiting: (() => void)[];
+  arrivals: number;
+  queues: Map<string, Queue>;
 }
 
 const PG_DEFAULT_SIZE = 10;
@@ -35,19 +42,37 @@ function poolOf(db: PoolOwner): { key: object; size: number } | undefined {
   return { key: adapter, size: Number(adapter.config?.max || PG_DEFAULT_SIZE) };
 }
 
-/** @internal Runs `work`, which takes one connection, in call order. All inboxes on one pool have one share. */
-export async function withinPoolShare<R>(db: object, work: () => Promise<R>): Promise<R> {
+/** The queue with the fewest running calls goes first, so that nobody waits behind a slow tenant's backlog. */
+function startNext(share: Share): void {
+  if (share.free === 0) return;
+  let next: Queue | undefined;
+  for (const queue of share.queues.values()) {
+    if (queue.waiting.length === 0) continue;
+    if (!next || (queue.running - next.running || queue.waiting[0].arrival - next.waiting[0].arrival) < 0) next = queue;
+  }
+  if (next === undefined) return;
+  share.free--;
+  next.running++;
+  next.waiting.shift()?.start();
+}
+
+/** @internal Runs `work`, which takes one connection, in its queue's call order. All inboxes on one pool have one share. */
+export async function withinPoolShare<R>(db: object, queueName: string, work: () => Promise<R>): Promise<R> {
   const pool = poolOf(db);
   if (!pool?.size) return work();
-  const share = shares.get(pool.key) ?? { free: Math.max(1, pool.size - 1), waiting: [] };
+  const share: Share = shares.get(pool.key) ?? { free: Math.max(1, pool.size - 1), arrivals: 0, queues: new Map() };
+  const queue = share.queues.get(queueName) ?? { running: 0, waiting: [] };
   shares.set(pool.key, share);
-  if (share.free > 0) share.free--;
-  else await new Promise<void>((resolve) => share.waiting.push(resolve));
+  share.queues.set(queueName, queue);
+  await new Promise<void>((start) => {
+    queue.waiting.push({ arrival: share.arrivals++, start });
+    startNext(share);
+  });
   try {
     return await work();
   } finally {
-    const next = share.waiting.shift();
-    if (next === undefined) share.free++;
-    else next();
+    share.free++;
+    if (--queue.running === 0 && queue.waiting.length === 0) share.queues.delete(queueName);
+    startNext(share);
   }
 }
