@@ -77,6 +77,8 @@ typedef struct trilha_stall {
  * nothing, and returns false, unless another session blocks Trilha. The second always does, and keeps an error that
  * d->about already has. */
 bool trilha_doctor_explain_by_blocker(trilha_doctor *d, trilha_stall stall);
+/* Sets write_error if the log's disk is full. A consumer or worker outside the service has nowhere to report that. */
+void trilha_doctor_try_disk(trilha_doctor *d);
 void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall);
 /* Adds the open transaction that has locked rows of Trilha's work, as a possible cause. False: there is none. */
 bool trilha_doctor_explain_by_suspect(trilha_doctor *d);

@@ -4,11 +4,9 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/position_name.h"
-#include "base/store_url.h"
 #include "doctor/check.h"
 #include "trilha/audit.h"
 #include "trilha/browse.h"
-#include "trilha/inspect.h"
 #include "trilha/kafka.h"
 #include "trilha/registry.h"
 #include "trilha/subject.h"
@@ -209,21 +207,10 @@ static resumed when_resumed(const trilha_doctor *d, const trilha_consumer_state 
   return when;
 }
 
-/* A consumer outside the service has nowhere to report that it cannot store its lease. SQLite's disk has its own check.
- */
-static void check_disk(trilha_doctor *d) {
-  trilha_error error = {0};
-  const char *url = d->options->store_url;
-  if (url == NULL || trilha_store_url_kind(trilha_text_of(url)) != TRILHA_STORE_KIND_POSTGRES) return;
-  if (d->write_error.status == TRILHA_OK && trilha_inspect_writable(d->log, &error) != TRILHA_OK &&
-      strcmp(error.code, "STORE_FULL") == 0)
-    d->write_error = error;
-}
-
 /* Unless it `runs`, it is reported only if a blocker explains why it has lost its lease. */
 static bool report_stalled(trilha_doctor *d, const trouble *t, const char *types, bool runs) {
   const trilha_stall stall = {.part = part_for(d, t->first), .seconds = t->lag_seconds};
-  if (stall.part == NULL) check_disk(d);
+  if (stall.part == NULL) trilha_doctor_try_disk(d);
   if (d->write_error.status != TRILHA_OK) d->about.code = trilha_text_of(d->write_error.code);
   if (runs || d->write_error.status != TRILHA_OK)
     trilha_doctor_explain(d, stall);

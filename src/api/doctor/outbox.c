@@ -138,7 +138,9 @@ static void report_no_worker(trilha_doctor *d, const stuck *to) {
     trilha_doctor_evidence(d, "Its worker keeps failing. Fix the cause of that error",
                            "Seu worker continua falhando. Corrija a causa desse erro");
   } else {
-    trilha_doctor_evidence(d, "Start a worker", "Inicie um worker");
+    trilha_doctor_evidence(
+        d, "Start a worker. If one runs, it hangs or cannot write: read its log",
+        "Inicie um worker. Se há um em execução, ele travou ou não consegue gravar: leia o log dele");
   }
   trilha_doctor_report(d, to->lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING, "no worker delivers to %s",
                        "nenhum worker entrega para %s", to->name);
@@ -150,6 +152,7 @@ static void report_stuck(const staffing *s, const stuck *to) {
   const trilha_instance_part *part = to->stall.part;
   const bool runs = part != NULL && !part->failing && !trilha_instance_part_ended(part);
   const bool is_silent = to->lanes > 0 && lists(&s->silent, trilha_text_of(to->name));
+  if (part == NULL && to->lanes > 0) trilha_doctor_try_disk(d);
   const bool is_unwritable = d->write_error.status != TRILHA_OK && strcmp(d->where->url, d->options->store_url) == 0;
   if (is_unwritable && to->lanes == 0) return; /* no heartbeat can be stored, and that is reported */
   /* With nothing waiting, the part's own state is enough: one that runs may be slow to write its first heartbeat. */

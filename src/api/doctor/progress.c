@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/store_url.h"
 #include "doctor/check.h"
 #include "doctor_fixes.h"
 #include "trilha/inspect.h"
@@ -169,4 +170,18 @@ void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall) {
   if (!trilha_doctor_advise(d, d->about.code))
     trilha_doctor_evidence(d, "Fix the cause of that error: the work then resumes by itself",
                            "Corrija a causa desse erro: o trabalho então volta sozinho");
+}
+
+/* SQLite's disk has its own check. */
+void trilha_doctor_try_disk(trilha_doctor *d) {
+  trilha_error error = {0};
+  const char *url = d->options->store_url;
+  if (url == NULL || trilha_store_url_kind(trilha_text_of(url)) != TRILHA_STORE_KIND_POSTGRES) return;
+  if (d->write_error.status != TRILHA_OK || (d->where != NULL && strcmp(d->where->url, url) != 0)) return;
+  const trilha_options options = {.store_url = url, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
+  trilha *log = d->log != NULL ? d->log : d->options->log, *own = NULL;
+  if (log == NULL && trilha_open(&options, &own, NULL) != TRILHA_OK) return;
+  if (trilha_inspect_writable(log != NULL ? log : own, &error) != TRILHA_OK && strcmp(error.code, "STORE_FULL") == 0)
+    d->write_error = error;
+  trilha_close(own);
 }

@@ -176,6 +176,18 @@ def test_a_full_disk_is_named_although_nothing_can_be_stored() -> None:
         everywhere(site, instance)
 
 
+@ON_POSTGRES
+def test_a_full_disk_is_named_for_a_worker_outside_the_service() -> None:
+    with running() as (site, instance):
+        instance.stop()
+        site.send(0, 1)
+        assert "no_worker" in kinds(site.doctor())
+        test_postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
+        site.ask("CREATE TRIGGER no_space BEFORE INSERT ON core.service_instance FOR EACH ROW EXECUTE FUNCTION public.no_space()")
+        found = {finding["kind"]: finding["text"] for finding in site.doctor()}
+        assert "no_worker" not in found and "disk is full" in found["delivery_stalled"], found
+
+
 @ON_SQLITE
 def test_a_write_lock_that_is_never_released_is_named() -> None:
     with running() as (site, instance), contextlib.closing(sqlite3.connect(site.folder.path / "app.db", isolation_level=None, timeout=60)) as db:
