@@ -25,7 +25,8 @@ static struct {
 
 static void *stop_threads(void *unused) {
   pthread_mutex_lock(&process.lock);
-  for (const trilha_exit_hook *hook = process.hooks; hook != NULL; hook = hook->next) hook->cancel(hook->user);
+  for (const trilha_exit_hook *hook = process.hooks; hook != NULL; hook = hook->next)
+    if (hook->cancel != NULL) hook->cancel(hook->user);
   pthread_mutex_unlock(&process.lock);
   while (process.busy > 0) trilha_clock_sleep_ms(1);
   /* Nobody can enter, so the list no longer changes. */

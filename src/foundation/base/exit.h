@@ -20,7 +20,7 @@ void trilha_exit_await(void);
 
 typedef struct trilha_exit_hook {
   struct trilha_exit_hook *next;
-  void (*cancel)(void *user); /* makes the entered work return; must not block */
+  void (*cancel)(void *user); /* makes the entered work return; must not block; may be NULL */
   void (*stop)(void *user);   /* joins threads, once that work has left */
   void *user;
 } trilha_exit_hook;

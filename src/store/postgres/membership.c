@@ -1,7 +1,7 @@
 /* store/postgres/membership: finds the pool that a store shares, and frees it with its last member.
  *
  * Locks and ownership: see pool.h. The list of pools belongs to the process, because the server limits connections
- * whichever handle holds them. Its lock is held with another only at exit(). A child of fork() starts with an empty
+ * whichever handle holds them. Its lock is held with another only for exit(). A child of fork() starts with an empty
  * list, and never touches an inherited pool: the sockets are its parent's. */
 #include <errno.h>
 #include <stdio.h>
@@ -10,14 +10,20 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "os/os.h"
 #include "pool.h"
+
+static void stop_at_exit(void *unused) {
+  trilha_postgres_stop_listeners();
+}
 
 static struct {
   pthread_mutex_t lock;
   pthread_once_t fork_handlers_once;
   trilha_pg_pool *first;
-} pools = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_ONCE_INIT, NULL};
+  trilha_exit_hook exit_hook; /* added while there are pools, so that it covers every kind of handle */
+} pools = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_ONCE_INIT, NULL, {.stop = stop_at_exit}};
 
 static void lock_list(void) {
   pthread_mutex_lock(&pools.lock);
@@ -125,7 +131,9 @@ static bool are_interchangeable(const trilha_pg_pool *a, const trilha_pg_pool *b
 static trilha_pg_pool *find_or_add(trilha_pg_pool *take_fresh) {
   const bool any_password = trilha_pg_password_is_replaced(&take_fresh->target);
   pthread_once(&pools.fork_handlers_once, install_fork_handlers);
+  const bool before_exit = trilha_exit_enter_call();
   lock_list();
+  if (before_exit && pools.first == NULL) trilha_exit_add(&pools.exit_hook);
   trilha_pg_pool **link = &pools.first;
   while (*link != NULL && !are_interchangeable(*link, take_fresh, any_password)) link = &(*link)->next;
   if (*link == NULL)
@@ -134,18 +142,22 @@ static trilha_pg_pool *find_or_add(trilha_pg_pool *take_fresh) {
     (*link)->references++;
   trilha_pg_pool *pool = *link;
   unlock_list();
+  if (before_exit) trilha_exit_leave_call();
   if (pool != take_fresh) free_pool(take_fresh);
   return pool;
 }
 
 /* Returns whether it was the last. */
 static bool drop_reference(trilha_pg_pool *pool) {
+  const bool before_exit = trilha_exit_enter();
   lock_list();
   const bool is_last = --pool->references == 0;
   trilha_pg_pool **link = &pools.first;
   while (*link != NULL && *link != pool) link = &(*link)->next;
   if (is_last && *link != NULL) *link = pool->next;
+  if (before_exit && pools.first == NULL) trilha_exit_remove(&pools.exit_hook);
   unlock_list();
+  if (before_exit) trilha_exit_leave();
   return is_last;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "async/loop.h"
+#include "trilha/password.h"
 
 enum { EXIT_STATUS = 7, PUBLISHES = 50, ROUNDS = 4 };
 
@@ -13,6 +14,9 @@ static char *program;
 static trilha_async *hosted;
 static _Atomic int stored;
 static bool closes_late;
+static trilha *blocking;
+static pthread_t main_thread;
+static _Atomic int connects_begun, connects_ended;
 
 /* --- the host --- */
 
@@ -49,6 +53,40 @@ static void start(void *(*run)(void *)) {
   pthread_detach(thread);
 }
 
+static bool connect_slowly(void *unused, bool refused, char *out, size_t size) {
+  *out = '\0';
+  if (pthread_equal(pthread_self(), main_thread)) return false;
+  connects_begun++;
+  trilha_clock_sleep_ms(300);
+  connects_ended++;
+  return false;
+}
+
+/* Runs after OpenSSL's handler, which frees what a connecting thread uses. */
+static void close_when_nothing_connects(void) {
+  if (connects_begun != connects_ended) abort();
+  trilha_close(blocking);
+}
+
+static trilha_status accept_event(void *unused, const trilha_event *event, trilha_delivery *delivery) {
+  return TRILHA_OK;
+}
+
+static int blocking_host(const trilha_options *options, trilha_text tipo) {
+  const trilha_subscription subscription = {
+      .tipo = tipo, .colonia = TRILHA_TEXT("d1"), .handler_nome = TRILHA_TEXT("h"), .handler = accept_event};
+  int64_t id = 0;
+  main_thread = pthread_self();
+  if (atexit(close_when_nothing_connects) != 0 ||
+      trilha_password_provide(options->store_url, connect_slowly, NULL, NULL) != TRILHA_OK ||
+      trilha_open(options, &blocking, NULL) != TRILHA_OK ||
+      trilha_subscribe(blocking, &subscription, &id, NULL) != TRILHA_OK)
+    return 1;
+  while (strncmp(options->store_url, "postgres", strlen("postgres")) == 0 && connects_begun == 0)
+    trilha_clock_sleep_ms(1);
+  return EXIT_STATUS;
+}
+
 static int host(const char *mode, const char *url, const char *keyring) {
   const trilha_options options = {
       .store_url = url, .keyring = keyring, .unsafe_no_fsync = true, .lock_timeout_ms = 10 * PATIENCE_MS};
@@ -56,6 +94,7 @@ static int host(const char *mode, const char *url, const char *keyring) {
   const trilha_consumer_options consumer = {
       .colonia = TRILHA_TEXT("d1"), .types = &tipo, .type_count = 1, .guarantee = TRILHA_GUARANTEE_DURABLE};
   alarm(PATIENCE_MS / 1000);
+  if (strcmp(mode, "blocking API") == 0) return blocking_host(&options, tipo);
   closes_late = strcmp(mode, "closes late") == 0;
   if (atexit(linger) != 0 || trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
   if (strcmp(mode, "blocked") == 0) {
@@ -108,6 +147,10 @@ static void an_exit_does_not_wait_for_a_locked_database(void **state) {
   expect_clean_exit(l, "blocked");
 }
 
+static void an_exit_stops_the_threads_of_a_blocking_handle(void **state) {
+  expect_clean_exit(with_hashed_type(state), "blocking API");
+}
+
 int main(int argc, char **argv) {
   if (argc == 4) return host(argv[1], argv[2], argv[3]);
   if (trilha_fixture_skips()) return 0;
@@ -116,6 +159,7 @@ int main(int argc, char **argv) {
       LOOP_TEST(a_host_exits_while_its_threads_publish_and_run_jobs),
       LOOP_TEST(a_later_exit_handler_may_close_the_handle),
       LOOP_TEST(an_exit_does_not_wait_for_a_locked_database),
+      LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
   };
   return cmocka_run_group_tests_name("async-exit", tests, NULL, NULL);
 }
