@@ -28,6 +28,7 @@ typedef struct watched {
   trilha_outbox *outbox;     /* the thread's own; NULL: not open */
   look last;                 /* under the mutex, as what follows */
   bool up;
+  bool reachable;          /* also if this login may not read the gauges */
   bool hangs;              /* the thread's own: the last check failed, and slowly */
   int64_t looked_ns;       /* 0: never yet */
   trilha_picture database; /* of its server, unless the log or an earlier source has the same */
@@ -143,6 +144,7 @@ static bool look_once(trilha_outboxes *all, trilha_round *round, watched *w) {
   check_database(all, round, w, reachable);
   pthread_mutex_lock(&all->mutex);
   w->up = status == TRILHA_OK;
+  w->reachable = reachable;
   w->looked_ns = trilha_clock_monotonic_ns();
   memcpy(w->code, error.code, sizeof w->code);
   look old = w->last;
@@ -285,8 +287,12 @@ void trilha_outboxes_stop(trilha_outboxes *all) {
 
 /* --- telling ----------------------------------------------------------------------------------------------------- */
 
+static bool is_recent(const watched *w) {
+  return trilha_clock_monotonic_ns() - w->looked_ns < STALE_MS * INT64_C(1000000);
+}
+
 static bool is_up(const watched *w) {
-  return w->up && trilha_clock_monotonic_ns() - w->looked_ns < STALE_MS * INT64_C(1000000);
+  return w->up && is_recent(w);
 }
 
 static int64_t sum_of(const watched *w, const char *name) {
@@ -312,8 +318,8 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     const watched *w = &all->sources[i];
     bool up = is_up(w);
     standing.known = standing.known && up;
+    standing.any_reachable = standing.any_reachable || (w->reachable && is_recent(w));
     if (!up) continue;
-    standing.any_up = true;
     standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
     standing.head_age_us = largest_of(w, "head_age_us", NULL, standing.head_age_us);
     standing.at_quota += sum_of(w, "tenants_at_quota");

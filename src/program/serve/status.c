@@ -32,7 +32,7 @@ static void write_consumers(const trilha_consumer_states *states, trilha_buffer 
 static bool is_ready(trilha_serve *serve) {
   const trilha_outboxes_standing outboxes = trilha_outboxes_stand(serve->outboxes);
   pthread_mutex_lock(&serve->sample.mutex);
-  bool ready = serve->handle == NULL ? outboxes.any_up : trilha_sample_is_ready(&serve->sample);
+  bool ready = serve->handle == NULL ? outboxes.any_reachable : trilha_sample_is_ready(&serve->sample);
   pthread_mutex_unlock(&serve->sample.mutex);
   return ready && !outboxes.restoring;
 }

@@ -1,8 +1,10 @@
 # serve: an installation that has outboxes and no event log.
 import signal
 
-from server import tap
+from server import KIND, tap
 from service import Instance, Site
+
+import postgres  # isort: skip
 
 TO_LOG = "{name: log, types: ['*'], log: {}}"
 LEDGER = "{colony: ledger, types: [invoice.issued], command: [cat]}"
@@ -55,6 +57,48 @@ def test_a_service_whose_only_outbox_is_missing_is_not_ready() -> None:
         service = site.start(TRILHA_SERVE_MIGRATE="false")
         service.until(lambda: service.status("/statusz").json()["health"]["state"] == "broken")
         assert service.status("/readyz").status == 503
+
+
+def configure_relay(site: Site, password: str) -> None:
+    store = f"postgresql://{site.database.name}_relay:{password}@{site.url.partition('@')[2]}"
+    site.folder.write("trilha.yaml", f"serve: {{status: {{port: 0}}}}\nsources: [{{name: billing, store: '{store}', schema: billing}}]\n"
+                      f"destinations: [{site.erp()}]\n")
+
+
+def start_with_the_relay_duty(site: Site) -> Instance:
+    role = f"{site.database.name}_relay"
+    postgres.query(site.url, f"CREATE ROLE {role} LOGIN PASSWORD 'first'")
+    site.callback(postgres.query, site.url, f"DROP OWNED BY {role}; DROP ROLE {role}")
+    for words in (["install"], ["route", "invoice.*", "erp"], ["grant", role, "--duty", "relay"]):
+        site.run("outbox", *words, "--store", site.url, "--schema", "billing")
+    configure_relay(site, "first")
+    service = site.start()
+    site.send(1, 1)
+    service.until(lambda: site.receiver.got)
+    return service
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_login_with_only_the_relay_duty_is_ready() -> None:
+    with Site() as site:
+        service = start_with_the_relay_duty(site)
+        service.until(lambda: service.status("/readyz").status == 200)
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_password_that_the_server_does_not_know_yet_leaves_the_worker_connected() -> None:
+    with Site() as site:
+        service, role = start_with_the_relay_duty(site), f"{site.database.name}_relay"
+        configure_relay(site, "second")
+        service.process.send_signal(signal.SIGHUP)
+        service.until(lambda: service.log("serve.reloaded"))
+        site.send(2, 2)
+        service.until(lambda: 2 in site.receiver.lanes())
+        postgres.query(site.url, f"ALTER ROLE {role} PASSWORD 'second'")
+        postgres.query(site.url, f"SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = '{role}'")
+        site.send(3, 3)
+        service.until(lambda: 3 in site.receiver.lanes())
+        assert [entry["part"] for entry in service.log("serve.part_started")].count("worker/billing/erp") == 1
 
 
 def test_each_part_that_needs_the_log_is_refused_by_name() -> None:

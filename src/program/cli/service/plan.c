@@ -8,6 +8,7 @@
 #include "access/token.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/url_pairs.h"
 #include "cli/core/archive_settings.h"
 #include "cli/core/sealing.h"
 #include "cli/core/telemetry.h"
@@ -124,10 +125,32 @@ static void mix_node(unsigned char digest[TRILHA_SHA256_SIZE], const trilha_conf
   mix(digest, TRILHA_TEXT("end"));
 }
 
+/* A new password reaches a running part by itself, and a restart would close connections that still work. */
+static void mix_store(unsigned char digest[TRILHA_SHA256_SIZE], trilha_text url) {
+  trilha_url_pairs pairs = {0};
+  if (trilha_url_split(url, &pairs, NULL) == TRILHA_OK) {
+    mix(digest, (trilha_text){(const char *)&pairs.dialect, sizeof pairs.dialect});
+    for (trilha_url_pair pair = {0}; trilha_url_next_pair(&pairs, &pair);) {
+      mix(digest, trilha_text_of(pair.name));
+      if (!trilha_url_is_password(pair.name) || *pair.value == '\0') mix(digest, trilha_text_of(pair.value));
+    }
+  } else {
+    mix(digest, url);
+  }
+  trilha_url_pairs_done(&pairs);
+}
+
+static void mix_source(unsigned char digest[TRILHA_SHA256_SIZE], const trilha_part *part) {
+  const trilha_config_node *node = trilha_config_source_node(part->config, part->spec.source);
+  mix_store(digest, part->spec.source->store);
+  for (size_t i = 0; node != NULL && i < node->count; i++)
+    if (strcmp(node->children[i].name, "store") != 0) mix_node(digest, &node->children[i]);
+}
+
 static void take_digest(trilha_planned_part *planned) {
   const trilha_part *part = &planned->part;
   mix_node(planned->digest, part->spec.settings);
-  if (part->spec.source != NULL) mix_node(planned->digest, trilha_config_source_node(part->config, part->spec.source));
+  if (part->spec.source != NULL) mix_source(planned->digest, part);
   if (part->spec.source != NULL && part->spec.source->counts_attempts) mix(planned->digest, TRILHA_TEXT("attempts"));
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
   mix_node(planned->digest, trilha_config_section(part->config, "kafka"));
