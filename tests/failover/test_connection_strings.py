@@ -78,6 +78,13 @@ def test_every_keyword_of_npgsql_is_accepted_in_any_position() -> None:
         expect_working(folder, *(f"{first};{text}" for first in firsts), "ConnectionStrings__Default=" + text, text.replace(";", " ;\r\n  "))
 
 
+def test_npgsql_strings_may_have_empty_values_or_begin_with_a_password_in_lower_case() -> None:
+    with Database() as database, PostgresStore(database.url), Folder() as folder:
+        text = npgsql_string(database)
+        expect_working(folder, f"{text};SSL Mode=;Target Session Attributes=;Channel Binding= ;Check Certificate Revocation=;SSL Negotiation=",
+                       f"password=YQ==;{text}", f"pwd='a;b'; {text}")
+
+
 def test_a_security_keyword_of_npgsql_is_never_ignored() -> None:
     """The test server has neither TLS nor Kerberos, and asks for SCRAM."""
     with Database() as database, PostgresStore(database.url), Folder() as folder:

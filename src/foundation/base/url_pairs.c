@@ -254,24 +254,35 @@ static bool take_dotnet_value(trilha_text *text, trilha_buffer *out) {
   return false;
 }
 
+static bool host_follows_semicolon(trilha_text text) {
+  while (contains(text, ";")) {
+    text = after(text, index_of(text, ";"));
+    const trilha_text name = trimmed(before(text, index_of(text, "=;")));
+    if (name.size == strlen("host") && strncasecmp(name.data, "host", name.size) == 0) return true;
+    if (name.size == strlen("server") && strncasecmp(name.data, "server", name.size) == 0) return true;
+  }
+  return false;
+}
+
 /* Npgsql's if the first name has a space in it or the first value ends with ';'. An '=' before that ';' usually belongs
- * to libpq's next pair. After a capitalised name it belongs to the value, if that is one word or a list of options. */
+ * to libpq's next pair. With a capitalised name or a later ";Host" it belongs to the value, if that is one word or a
+ * list of options. */
 static bool uses_semicolons(trilha_text text) {
   size_t equals = index_of(text, "=");
   if (contains(trimmed(before(text, equals)), " ")) return true;
   trilha_text value = skip(after(text, equals), spaces);
   const size_t end = index_of(value, ";");
   if (end == value.size) return false;
-  const bool capitalised = text.data[0] >= 'A' && text.data[0] <= 'Z';
+  const bool looks_dotnet = (text.data[0] >= 'A' && text.data[0] <= 'Z') || host_follows_semicolon(text);
   if (value.data[0] == '\'') {
     TRILHA_BUFFER_SCOPED first = {0};
     const bool closed = take_dotnet_value(&value, &first);
     if (first.data != NULL) explicit_bzero(first.data, first.size);
     value = skip(value, spaces);
-    return capitalised && closed && value.size > 0 && value.data[0] == ';';
+    return looks_dotnet && closed && value.size > 0 && value.data[0] == ';';
   }
   if (!contains(before(value, end), "=")) return true;
-  return capitalised && (!contains(before(value, end), spaces) || strchr("-\"", value.data[0]) != NULL);
+  return looks_dotnet && (!contains(before(value, end), spaces) || strchr("-\"", value.data[0]) != NULL);
 }
 
 static trilha_status split_pairs(trilha_text text, bool dotnet, trilha_url_pairs *pairs, trilha_error *err) {

@@ -274,11 +274,21 @@ static trilha_status finish_hosts(const mapping *m, trilha_error *err) {
   return TRILHA_OK;
 }
 
+/* To .NET an empty value, as from a template's unset variable, means the default. libpq agrees except for these. */
+static bool is_unset(const mapping *m, trilha_url_pair pair, const char *keyword) {
+  static const char *const switches[] = {"Check Certificate Revocation", "Include Realm", "SSL Negotiation", NULL};
+  if (m->dialect != TRILHA_URL_DIALECT_DOTNET || *pair.value != '\0') return false;
+  for (size_t i = 0; keyword != NULL && i < sizeof choices / sizeof choices[0]; i++)
+    if (strcmp(keyword, choices[i].keyword) == 0) return true;
+  return trilha_url_is_among(pair.name, switches);
+}
+
 static trilha_status map_all(mapping *m, const trilha_url_pairs *pairs, trilha_error *err) {
   bool follows_password = false;
   for (trilha_url_pair pair = {0}; trilha_url_next_pair(pairs, &pair);) {
     const char *name = pair.name, *value = pair.value;
     const char *keyword = libpq_keyword(m, name);
+    if (is_unset(m, pair, keyword)) continue;
     trilha_status status = TRILHA_OK;
     if (keyword != NULL)
       status = map_keyword(m, keyword, value, err);
