@@ -182,6 +182,8 @@ export function openArguments(options: BusOptions): object {
   for (const name of ['types', 'kafka', 'archive'] as const)
     if (options.eventLog === false && options[name])
       throw invalidArgument(`${name} needs the event log: remove it, or eventLog: false`);
+  if (options.password && !('store' in options))
+    throw invalidArgument('password needs store: give the connection string of its login');
   if (options.store === '' || (hasUnsetStore(options) && process.env.NODE_ENV === 'production')) {
     throw invalidArgument(
       "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",

@@ -56,6 +56,23 @@ test('publishes, a consumer and a relay go on after each rotation, and no secret
   assert.doesNotMatch(JSON.stringify(logged) + inspect(bus, { depth: 9 }), /secret '/);
 });
 
+test('a login with only the duty relay can repeat the installation of its outbox, but add no route', async (t) => {
+  const { admin, store, password } = await freshLogin(t);
+  const { username } = new URL(store);
+  const install = { schema: 'shop', routes: { '*': 'mail' } };
+  await (await freshBus(t, { store: admin })).bus.installOutbox(install);
+  await sql(admin, `ALTER ROLE ${username} NOSUPERUSER`);
+  await sql(admin, `SELECT shop.outbox_grant('${username}', 'relay')`);
+  const bus = await openBus({ store, password, eventLog: false });
+  t.after(() => bus.close());
+  await bus.installOutbox(install);
+  await assert.rejects(bus.installOutbox({ ...install, routes: { '*': 'erp' } }), { code: 'STORE_DENIED' });
+});
+
+test('a password without a store is refused, since it would serve no login', async () => {
+  await assert.rejects(openBus({ eventLog: false, password: 'secret' }), /password needs store/);
+});
+
 test('a function with a cache learns that its password was refused', async (t) => {
   const login = await freshLogin(t);
   let cached = 'expired';

@@ -55,6 +55,24 @@ static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+typedef struct wanted_route {
+  trilha_text type_pattern, destination;
+  bool exists;
+} wanted_route;
+
+static trilha_status compare_route(void *user, trilha_text type_pattern, trilha_text destination) {
+  wanted_route *route = user;
+  route->exists |=
+      trilha_text_equal(route->type_pattern, type_pattern) && trilha_text_equal(route->destination, destination);
+  return TRILHA_OK;
+}
+
+/* An application installs at every start, often with a login that may not add routes. */
+static trilha_status ensure_route(trilha_outbox *outbox, wanted_route route, trilha_error *error) {
+  if (trilha_outbox_routes(outbox, compare_route, &route, NULL) == TRILHA_OK && route.exists) return TRILHA_OK;
+  return trilha_outbox_route_add(outbox, route.type_pattern, route.destination, error);
+}
+
 static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
   size_t count;
   const trilha_text *routes = trilha_job_tuples(job, "routes", 2, &count);
@@ -62,7 +80,7 @@ static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
   trilha_status status = open_outbox(job, &outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_install(outbox, false, NULL, NULL, error);
   for (size_t i = 0; status == TRILHA_OK && i + 1 < count; i += 2)
-    status = trilha_outbox_route_add(outbox, routes[i], routes[i + 1], error);
+    status = ensure_route(outbox, (wanted_route){routes[i], routes[i + 1], false}, error);
   trilha_outbox_close(outbox);
   return status;
 }
