@@ -194,3 +194,17 @@ test("a free connection goes to another tenant or consumer before a slow tenant'
   await Promise.all(slow);
   assert.deepEqual(started.slice(2), ['stock b', 'mail a', 'stock a', 'stock a']);
 });
+
+test("an effect's own ROLLBACK fails the call, and its own COMMIT does not", async (t) => {
+  const { pool, inbox, stored } = await scene(t);
+  const endsWith = (ending: string) => inbox.process(fresh(), async (tx) => void (await tx.query(ending)));
+  for (const committed of [1, 2]) {
+    for (const ending of ['ROLLBACK', 'ROLLBACK; BEGIN'])
+      await assert.rejects(endsWith(ending), { code: 'TRANSACTION_ABORTED', message: /rolled back/ });
+    assert.equal((await endsWith('COMMIT')).outcome, 'new');
+    assert.deepEqual(await stored(), [committed, 0]);
+    const client = await pool.connect(); // a wrapped client takes the path of the ORMs
+    client.query = client.query.bind(client);
+    client.release();
+  }
+});

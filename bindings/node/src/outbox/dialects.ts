@@ -18,14 +18,25 @@ interface Dialect {
   /** Returns the number of the last callback that was not rolled back, or 0. */
   addCallback(connection: Connection, number: number): Promise<number>;
   /** Returns the same, and fails in an aborted transaction. `marked`: it had a callback or a failure. */
-  beforeCommit(connection: Connection, marked: boolean, standby?: StandbyWait): Promise<number>;
+  beforeCommit(connection: Connection, marked: boolean, standby?: StandbyWait, xid?: string): Promise<number>;
 }
 
 const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
 const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true) = 'on'";
-/** @internal */
-export const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
+const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
 const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
+
+/** @internal */
+export const LAST_STATEMENT = `${LAST_CALLBACK}, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid`;
+
+/** @internal After an effect's own ROLLBACK, a COMMIT succeeds with nothing to commit. `last` is LAST_STATEMENT's row. */
+export async function refuseRolledBack(connection: Connection, last: Row, xid?: string): Promise<void> {
+  if (!xid || xid === last.xid) return;
+  const [{ status }] = await connection.query('SELECT pg_catalog.pg_xact_status($1::text::xid8) AS status', [xid]);
+  if (status === 'committed') return;
+  const message = "the effect rolled back the inbox's transaction, so nothing was stored: use a savepoint, or throw";
+  throw new TrilhaError({ code: 'TRANSACTION_ABORTED', kind: 'conflict', message });
+}
 
 const postgres: Dialect = {
   async run(connection, open, { postgres: sql }, { values }) {
@@ -39,10 +50,11 @@ const postgres: Dialect = {
   async addCallback(connection, number) {
     return Number((await connection.query(ADD_CALLBACK, [String(number)]))[0].mark);
   },
-  async beforeCommit(connection, _marked, standby) {
-    const [{ mark, way }] = await connection.query(standby ? `${LAST_CALLBACK}, ${standby.column}` : LAST_CALLBACK, []);
-    if (way) await standby?.start(connection, way);
-    return Number(mark);
+  async beforeCommit(connection, _marked, standby, xid) {
+    const [last] = await connection.query(standby ? `${LAST_STATEMENT}, ${standby.column}` : LAST_STATEMENT, []);
+    await refuseRolledBack(connection, last, xid);
+    if (last.way) await standby?.start(connection, last.way);
+    return Number(last.mark);
   },
 };
 

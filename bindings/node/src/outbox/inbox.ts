@@ -10,7 +10,7 @@ import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
 import { inboxStatements } from './statements.js';
-import { type WatchedTransactionOptions, runTransaction, statement, withoutData } from './transaction.js';
+import { type WatchedTransactionOptions, expectCommit, runTransaction, statement, withoutData } from './transaction.js';
 import { warnIgnored, warnProcess } from './warnings.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -131,10 +131,11 @@ export class Inbox<D extends object> {
     effect: () => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
     const values = this.#values(message);
-    const { outcome, result: stored } = await statement('the inbox', tx, this.#sql.accept, { values });
+    const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
+    if (xid) expectCommit(tx, xid);
     const result = await effect();
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);

@@ -83,7 +83,7 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
   return {
     accept: {
       standby: standbyOf(schema),
-      postgres: `SELECT a.outcome, a.result FROM "${schema}".${postgres} a`,
+      postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${postgres} a`,
       sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,
       sqliteCleanup: `DELETE FROM ${answer} RETURNING outcome`,
     },

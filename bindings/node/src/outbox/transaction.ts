@@ -17,7 +17,7 @@ import {
   sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
-import { type Call, LAST_CALLBACK, inDialect } from './dialects.js';
+import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
@@ -39,6 +39,8 @@ interface Watch {
   /** Only in a transaction that Trilha began. */
   standby?: StandbyWait;
   pipeline?: PgPipeline;
+  /** On PostgreSQL, the transaction that has an inbox's new row. */
+  xid?: string;
 }
 
 const OPTIONS: OptionNames<WatchedTransactionOptions> = {
@@ -176,6 +178,12 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   });
 }
 
+/** @internal Makes a transaction of inbox.process() fail if `xid` is rolled back before its end. */
+export function expectCommit(tx: object, xid: string): void {
+  const watch = watches.get(connectionOf(tx).key);
+  if (watch?.pipeline) watch.xid ??= xid;
+}
+
 /** Adds the failure that aborted the transaction. */
 function withCause(error: TrilhaError, { failure }: Watch): TrilhaError {
   const { code, kind, message, sqlstate } = error;
@@ -191,7 +199,7 @@ async function checkBeforeCommit(connection: Connection, watch: Watch): Promise<
   const marked = watch.callbacks.length > 0 || watch.failure !== undefined;
   try {
     return await inDialect('the commit', connection, (dialect) =>
-      dialect.beforeCommit(connection, marked, watch.standby),
+      dialect.beforeCommit(connection, marked, watch.standby, watch.xid),
     );
   } catch (error) {
     throw withCause(error as TrilhaError, watch);
@@ -202,8 +210,11 @@ async function checkBeforeCommit(connection: Connection, watch: Watch): Promise<
 async function checkAndCommit(connection: Connection, watch: Watch, pipeline: PgPipeline): Promise<number> {
   watch.standby?.listen(connection);
   try {
-    return Number((await pipeline.commitAfter(`${LAST_CALLBACK}, ${STANDBY_SETTINGS}`)).mark);
+    const last = await pipeline.commitAfter(`${LAST_STATEMENT}, ${STANDBY_SETTINGS}`);
+    await refuseRolledBack(connection, last, watch.xid);
+    return Number(last.mark);
   } catch (error) {
+    if (error instanceof TrilhaError) throw error;
     const failure = databaseError('the commit', error);
     throw failure.code === 'TRANSACTION_ABORTED' ? withCause(failure, watch) : error;
   }
