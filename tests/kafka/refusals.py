@@ -30,8 +30,8 @@ def delete(topic):
 
 
 def problems(service):
-    """What `status` and `doctor` both report."""
-    found = [[json.dumps(row) for row in rows if row["level"] == "problem"]
+    """What `status` and `doctor` both report. The time of the next try changes between the two."""
+    found = [[json.dumps([row.get(name) for name in ("kind", "code", "cause", "headline")]) for row in rows if row["level"] == "problem"]
              for rows in (json.loads(service.run("status", "--json").out)["findings"],
                           map(json.loads, service.run("doctor", "--json").out.splitlines()))]
     return "\n".join(line for line in found[0] if line in found[1])
