@@ -237,7 +237,7 @@ def test_a_moving_backlog_slow_calls_within_their_limits_and_a_pause_are_no_prob
 
 
 @ON_POSTGRES
-def test_a_new_password_in_the_file_gets_the_advice_to_restart() -> None:
+def test_a_reload_takes_a_new_password_and_another_store_gets_the_advice_to_restart() -> None:
     with Clinic() as site, login(site, "SUPERUSER") as (name, url):
         site.configure(site.erp())
         site.start().stop()
@@ -245,6 +245,8 @@ def test_a_new_password_in_the_file_gets_the_advice_to_restart() -> None:
         instance = site.start()
         test_postgres.query(site.url, f"ALTER ROLE {name} PASSWORD 'other'")
         site.configure(site.erp(), store=url.replace("=secret", "=other"))
+        assert instance.reload()
+        site.configure(site.erp())
         assert not instance.reload()
         assert "restart" in problem(site, instance, "reload_refused", "needs a restart")["fix"]
         instance.stop()
