@@ -82,7 +82,7 @@ def test_npgsql_strings_may_have_empty_values_or_begin_with_a_password_in_lower_
     with Database() as database, PostgresStore(database.url), Folder() as folder:
         text = npgsql_string(database)
         expect_working(folder, f"{text};SSL Mode=;Target Session Attributes=;Channel Binding= ;Check Certificate Revocation=;SSL Negotiation=",
-                       f"password=YQ==;{text}", f"pwd='a;b'; {text}")
+                       f"Password=ab://c;{text}", f"password=YQ==;{text}", f"pwd='a;b'; {text}")
 
 
 def test_a_security_keyword_of_npgsql_is_never_ignored() -> None:

@@ -94,6 +94,7 @@ static trilha_text without_assignment(trilha_text text) {
   trilha_text rest = without_space(from(text, end));
   if (end == 0 || rest.size == 0 || rest.data[0] != '=') return text;
   rest = without_space(from(rest, 1));
+  if (starts_with(text, "password=") || starts_with(text, "pwd=")) return text; /* whatever its value looks like */
   if (starts_with(text, "ConnectionStrings__")) return rest;
   if (starts_with(rest, "file:") && trilha_text_find(rest, ';') != NULL && find_key(text, file_keys) <= text.size)
     return text;
