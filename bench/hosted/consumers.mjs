@@ -4,7 +4,8 @@ import { startPublisher } from './publisher.mjs';
 import { median, report } from './report.mjs';
 import { TYPES, flushes, open, range, withDatabase } from './server.mjs';
 
-const REST_MS = 2000, IDLE_MS = 10_000, EVENTS = 31;
+// Counts begin after a lease's first renewal, which writes more. They last for a whole period of the heartbeats and rechecks.
+const REST_MS = 6500, PERIOD_MS = 15_000, EVENTS = 31;
 
 /** @typedef {{trips: number, flushes: number, ms: number}} Cost */
 
@@ -34,8 +35,8 @@ const withConsumers = (stretch, count, work) => withDatabase(stretch, async ({ w
 export async function idle({ stretch }) {
   const rate = (count) => withConsumers(stretch, count, async (trips) => {
     const before = trips.count;
-    await sleep(IDLE_MS);
-    return (trips.count - before) / IDLE_MS * 1000;
+    await sleep(PERIOD_MS);
+    return (trips.count - before) / PERIOD_MS * 1000;
   });
   const one = await rate(1), all = await rate(TYPES);
   report('a further idle consumer', [(all - one) / (TYPES - 1)], ['<=', 1], `round trips/s: ${one.toFixed(1)} for one, ${all.toFixed(1)} for ${TYPES}`);
@@ -44,9 +45,9 @@ export async function idle({ stretch }) {
 /** Ten events a second. The polls between them count too. @type {import('./report.mjs').Part} */
 export async function others({ stretch }) {
   const cost = (count) => withConsumers(stretch, count, async (trips, deliver) => {
-    const before = trips.count;
-    for (let i = 0; i < EVENTS; i++) await Promise.all([deliver(), sleep(100)]);
-    return (trips.count - before) / EVENTS;
+    const before = trips.count, events = PERIOD_MS / 100;
+    for (let i = 0; i < events; i++) await Promise.all([deliver(), sleep(100)]);
+    return (trips.count - before) / events;
   });
   const alone = await cost(1), beside = await cost(12);
   report('an event beside 11 other consumers', [beside / alone], ['<=', 1.5], `${beside.toFixed(1)} against ${alone.toFixed(1)} round trips`);
