@@ -24,7 +24,7 @@
 enum { CONSUMERS = 12, DESTINATIONS = 10, TIMES = 5, QUIET_MS = 450, PATIENCE_MS = 120000 };
 
 #define COUNTED __attribute__((visibility("default")))
-#define REAL(name, real)         \
+#define REAL(name)               \
   __typeof__(name) *real = NULL; \
   memcpy(&real, &(void *){dlsym(RTLD_NEXT, #name)}, sizeof real)
 
@@ -38,13 +38,13 @@ COUNTED int PQsendQueryPrepared(PGconn *c, const char *name, int count, const ch
                                 const int *formats, int format) {
   flush_checks += strcmp(name, "log_reached") == 0; /* a forced flush comes only after these */
   claims += strncmp(name, "outbox_claim", strlen("outbox_claim")) == 0;
-  REAL(PQsendQueryPrepared, real);
+  REAL(PQsendQueryPrepared);
   return real(c, name, count, values, lengths, formats, format);
 }
 
 COUNTED int PQpipelineSync(PGconn *c) {
   trips += !is_publisher(c);
-  REAL(PQpipelineSync, real);
+  REAL(PQpipelineSync);
   return real(c);
 }
 
