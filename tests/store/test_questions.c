@@ -1,6 +1,7 @@
 /* Both stores answer the watcher's questions alike, and a flush mark stands for one stored event only. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include "store/postgres/postgres.h"
 #include "store/sqlite/sqlite.h"
 #include "store/watcher.h"
+#include "support/cases.h"
 #include "support/expect.h"
 
 enum { INTERVAL_MS = 10, SILENT_MS = 300, PATIENCE_MS = 60000 };
@@ -82,16 +84,53 @@ static void only_a_later_event_of_its_types_or_a_shorter_log_fires_a_watch_for_e
   log->op->close(log);
 }
 
-/* The consumers' own suites wait for each of these to be answered with yes. */
-static void a_quiet_colony_has_no_chores(void **state) {
-  const trilha_text colony = TRILHA_TEXT("faturas");
+static bool colony_has(trilha_store *log, const char *name, trilha_question_kind kind, int64_t token, bool expected) {
+  const trilha_text colony = trilha_text_of(name);
+  trilha_watch watch = watch_of(kind, &colony, 1);
+  log->op->watch(log, &watch);
+  const bool answer = expected ? answer_is_yes(&watch, token) : !answer_is_no(&watch, token);
+  trilha_watch_end(&watch);
+  return answer;
+}
+
+#define ASSERT_ANSWER(expected, ...) assert_int_equal(colony_has(__VA_ARGS__, expected), expected)
+#define CHANGE(f, verb, rest)        trilha_fixture_change(f, verb " core." rest, verb " core_" rest)
+#define A_TIME                       "'2026-01-01T00:00:00.00Z'"
+
+static void a_request_fires_its_colonys_watch_until_that_consumer_takes_it(void **state) {
   trilha_store *log = open_log(*state);
-  for (trilha_question_kind kind = TRILHA_QUESTION_REQUEST; kind <= TRILHA_QUESTION_RETRIES; kind++) {
-    trilha_watch chore = watch_of(kind, &colony, 1);
-    log->op->watch(log, &chore);
-    assert_true(answer_is_no(&chore, 1));
-    trilha_watch_end(&chore);
-  }
+  ASSERT_ANSWER(false, log, "faturas", TRILHA_QUESTION_REQUEST, 1);
+  CHANGE(*state, "INSERT INTO",
+         "reprocess_request (request, colonia, grupo, user_name, created_at) VALUES (1, 'faturas', '', 'ana', " A_TIME
+         ")");
+  ASSERT_ANSWER(true, log, "faturas", TRILHA_QUESTION_REQUEST, 1);
+  ASSERT_ANSWER(false, log, "estoque", TRILHA_QUESTION_REQUEST, 1);
+  CHANGE(*state, "UPDATE", "reprocess_request SET status = 'taken', token = 1");
+  ASSERT_ANSWER(false, log, "faturas", TRILHA_QUESTION_REQUEST, 1);
+  ASSERT_ANSWER(true, log, "faturas", TRILHA_QUESTION_REQUEST, 2);
+  log->op->close(log);
+}
+
+static void a_pause_fires_only_its_colonys_watch(void **state) {
+  trilha_store *log = open_log(*state);
+  CHANGE(*state, "INSERT INTO", "consumer_pause (colonia, user_name, reason) VALUES ('faturas', 'ana', 'deploy')");
+  ASSERT_ANSWER(true, log, "faturas", TRILHA_QUESTION_PAUSE, 1);
+  ASSERT_ANSWER(false, log, "estoque", TRILHA_QUESTION_PAUSE, 1);
+  log->op->close(log);
+}
+
+static void a_dead_letter_fires_a_watch_only_while_it_is_retried(void **state) {
+  const trilha_fixture *f = *state;
+  trilha_store *log = open_log(f);
+  publish(f->handle, "pedido.criado");
+#define DEAD_LETTER(prefix)                                                                             \
+  "INSERT INTO " prefix                                                                                 \
+  "dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, ultima_tentativa, criado_em) " \
+  "SELECT event_id, sequence_number, 'faturas', 'no stock', criado_em, criado_em FROM " prefix "event_log"
+  trilha_fixture_change(f, DEAD_LETTER("core."), DEAD_LETTER("core_"));
+  ASSERT_ANSWER(false, log, "faturas", TRILHA_QUESTION_RETRIES, 1);
+  CHANGE(f, "UPDATE", "dead_letter_queue SET status = 'retrying'");
+  ASSERT_ANSWER(true, log, "faturas", TRILHA_QUESTION_RETRIES, 1);
   log->op->close(log);
 }
 
@@ -138,6 +177,30 @@ static void a_broken_outbox_fires_its_watch_and_the_others_go_on(void **state) {
   log->op->close(log);
 }
 
+static void count_warning(void *user, const trilha_diagnostic *diagnostic) {
+  if (strcmp(diagnostic->name, "postgres.watcher_failing") == 0) atomic_fetch_add((atomic_int *)user, 1);
+}
+
+static void a_poll_that_keeps_failing_is_logged_once(void **state) {
+  static atomic_int warnings;
+  const trilha_text colony = TRILHA_TEXT("faturas");
+  const trilha_fixture *f = *state;
+  const trilha_store_options options = {.url = trilha_text_of(f->url), .diagnostics = {count_warning, &warnings}};
+  trilha_store *log = NULL;
+  CHECKED(trilha_postgres_open(&options, &log, error));
+  CHANGE(f, "DROP FUNCTION", "watcher_answers");
+  trilha_watch pause = watch_of(TRILHA_QUESTION_PAUSE, &colony, 1);
+  log->op->watch(log, &pause);
+  for (const trilha_deadline end = trilha_deadline_in_ms(PATIENCE_MS); warnings == 0 && !trilha_deadline_passed(end);)
+    assert_true(answer_is_yes(&pause, 0));
+  for (const trilha_deadline end = trilha_deadline_in_ms((int64_t)2 * TRILHA_WATCH_FAILED_MS);
+       !trilha_deadline_passed(end);)
+    assert_true(answer_is_yes(&pause, 0));
+  assert_int_equal(warnings, 1);
+  trilha_watch_end(&pause);
+  log->op->close(log);
+}
+
 #define IS_FLUSHED "SELECT core.event_log_is_flushed()::int"
 #define MARK(time) "SELECT core.event_log_note_flushed(sequence_number, " time ") FROM core.event_log"
 
@@ -175,13 +238,15 @@ static void only_a_publisher_that_waits_for_the_disk_sets_the_flush_mark(void **
 int main(void) {
   const struct CMUnitTest tests[] = {
       ON_STORE(only_a_later_event_of_its_types_or_a_shorter_log_fires_a_watch_for_events),
-      ON_STORE(a_quiet_colony_has_no_chores),
+      ON_STORE(a_request_fires_its_colonys_watch_until_that_consumer_takes_it),
+      ON_STORE(a_pause_fires_only_its_colonys_watch),
+      ON_STORE(a_dead_letter_fires_a_watch_only_while_it_is_retried),
       ON_STORE(a_due_lane_of_any_tenant_fires_only_its_own_outbox_and_destination),
       ON_STORE(a_broken_outbox_fires_its_watch_and_the_others_go_on),
-      ON_STORE(a_flush_mark_covers_no_later_event_and_none_that_reuses_its_number),
-      ON_STORE(only_a_publisher_that_waits_for_the_disk_sets_the_flush_mark),
+      ON_POSTGRES(ON_STORE(a_poll_that_keeps_failing_is_logged_once)),
+      ON_POSTGRES(ON_STORE(a_flush_mark_covers_no_later_event_and_none_that_reuses_its_number)),
+      ON_POSTGRES(ON_STORE(only_a_publisher_that_waits_for_the_disk_sets_the_flush_mark)),
   };
   if (trilha_fixture_skips()) return 0;
-  if (trilha_text_is(trilha_text_of(getenv("TRILHA_TEST_STORE")), "sqlite")) cmocka_set_skip_filter("*flush_mark*");
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

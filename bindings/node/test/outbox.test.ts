@@ -175,6 +175,12 @@ if (!onPostgres) {
     );
   });
 
+  test('the same file is recognised in a connection string of .NET', async (t) => {
+    const { store, run } = await openShop(t, {});
+    const { bus } = await freshBus(t, { store: `Cache=Shared;Data Source="${store.slice('sqlite:'.length)}";` });
+    await run(() => assert.rejects(publish(bus, 'a', 1), { code: 'TRANSACTION_DEADLOCK' }));
+  });
+
   test("in a driver's own transaction an enqueue throws, and a waiting publish is explained", async (t) => {
     const { bus, db, outbox, warnings } = await openShop(t, { a: 'mail' });
     assert.ok(!(db instanceof Pool));
