@@ -53,6 +53,20 @@ def compare(statement: Statement, columns: Columns) -> Iterator[str]:
             yield f"{name} stands in the place of {field.name}"
 
 
+def steps_of(store: str) -> dict[str, list[str]]:
+    """The statements that an adapter runs in several steps, all with the same parameters."""
+    source = (ROOT / f"src/store/{store}/statements.c").read_text()
+    found = {name: re.findall(rf"trilha_sql_{store}_(?:subjects_)?(\w+)", steps)
+             for name, steps in re.findall(r"\[TRILHA_STATEMENT_(\w+)\] = \{(.*?)\}", source, re.DOTALL)}
+    assert all(found[name] == [name, each.then] for name, each in STATEMENTS.items() if each.then), found
+    return found
+
+
+def sections_of(store: str) -> dict[str, str]:
+    files = {ROOT / f"sql/{store}/queries" / each.path.name for each in STATEMENTS.values()}
+    return {name: declarations.without_comments(text) for path in files if path.exists() for name, text in declarations.sections(path).items()}
+
+
 def install(folder: Any, url: str) -> None:
     for words in (["init"], ["outbox", "install", "--schema", "billing"]):
         outcome = folder.run(*words, "--store", url)
@@ -62,11 +76,12 @@ def install(folder: Any, url: str) -> None:
 @contextlib.contextmanager
 def postgres() -> Iterator[Check]:
     pq = library("pq", PQconnectdb=Pointer, PQprepare=Pointer, PQdescribePrepared=Pointer, PQfname=ctypes.c_char_p, PQerrorMessage=ctypes.c_char_p)
+    scripts, steps = sections_of("postgres"), steps_of("postgres")
 
     def check(statement: Statement) -> Iterator[str]:
         types = [{"int": INT8, "bool": INT8, "time": TIMESTAMPTZ}.get(field.type, TEXT) for field in statement.params.flat()]
-        for name in filter(None, (statement.name, statement.then)):
-            sql = STATEMENTS[name].sql.replace("{{p}}", "billing.").encode()
+        for name in steps.get(statement.name, [statement.name]):
+            sql = scripts[name].replace("{{p}}", "billing.").encode()
             pq.PQclear(pq.PQprepare(connection, b"", sql, len(types), (ctypes.c_uint * len(types))(*types)))
             if error := pq.PQerrorMessage(connection):
                 yield error.decode()
@@ -88,14 +103,13 @@ def postgres() -> Iterator[Check]:
 @contextlib.contextmanager
 def sqlite() -> Iterator[Check]:
     lite = library("sqlite3", sqlite3_errmsg=ctypes.c_char_p, sqlite3_column_name=ctypes.c_char_p, sqlite3_column_decltype=ctypes.c_char_p)
-    files = {ROOT / "sql/sqlite/queries" / each.path.name for each in STATEMENTS.values()}
-    scripts = {name: declarations.without_comments(text) for path in files if path.exists() for name, text in declarations.sections(path).items()}
+    scripts, steps = sections_of("sqlite"), steps_of("sqlite")
     db = Pointer()
 
     def check(statement: Statement) -> Iterator[str]:
         if statement.postgres_only:
             return
-        script = (scripts[statement.name] + scripts.get(statement.then or "", "")).replace("{{p}}", "billing_")
+        script = "".join(scripts[name] for name in steps.get(statement.name, [statement.name])).replace("{{p}}", "billing_")
         for number in set(map(int, re.findall(r"\?(\d+)", script))) - CLOCKS:
             if number > len(statement.params.flat()):
                 yield f"?{number} is not declared"
