@@ -77,6 +77,8 @@ def locked(tables: str, *words: str) -> None:
             print(f"# both commands took {time.monotonic() - began:.1f} s: {found}")
             assert any("stock is stalled" in text and blocker in text for text in found), (found, lag)
             assert lag["lag_records"] == 3 and lag["lag_seconds"] >= STALLED_S, lag
+            colonies = parsed(s.run("status", "--json").out)[0]["colonies"]
+            assert [row["lag_events"] for row in colonies] == [3], colonies
         until(lambda: set(s.orders()) == set("ABC") and not problems(s), s.log, PATIENCE_S)
 
 

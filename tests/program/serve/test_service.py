@@ -46,6 +46,13 @@ def test_of_several_instances_one_purges_in_each_interval():
         assert purged_at_start(2)[1] and site.messages() == 0, "a changed period applies at once"
 
 
+def test_config_check_warns_of_an_unsigned_webhook_and_succeeds():
+    with Site() as site:
+        site.configure("{name: erp, types: ['*'], webhook: {url: 'http://127.0.0.1:1/', allow_networks: [127.0.0.0/8]}}")
+        checked = site.run("config", "check")
+        assert checked.status == 0 and checked.err.count("erp: the webhook has no secret") == 1, checked
+
+
 def test_the_service_names_each_variable_of_the_worker_that_it_ignores():
     with Site() as site:
         site.configure("{name: erp, types: ['*'], webhook: {url: 'http://127.0.0.1:1/', allow_networks: [127.0.0.0/8]}}")

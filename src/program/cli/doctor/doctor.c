@@ -77,7 +77,7 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
   } else if (status == TRILHA_EXIT_OK) {
     bool files = trilha_check_files(in.config, on_file, &r) == 0;
     if (files) report_configuration(&r, "files", NULL, NULL);
-    if (files && trilha_check_parts(cli, in.config, on_file, &r) == 0)
+    if (files && trilha_check_parts(cli, in.config, (trilha_diagnostics){0}, on_file, &r) == 0)
       report_configuration(&r, "configuration", NULL, NULL);
     trilha_connection_budget budget;
     trilha_count_connections(cli, in.config, &budget);

@@ -95,19 +95,21 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   int status = trilha_cli_installation_init(cli, args, &in);
-  trilha_cli_overview overview = {cli, &in.options, NULL, cli->json ? &json : NULL};
+  trilha_cli_overview overview = {.cli = cli, .options = &in.options, .json = cli->json ? &json : NULL};
   trilha_error error = {0};
   if (!cli->out.terminal || cli->width > SCREEN_COLUMNS) cli->width = SCREEN_COLUMNS;
   if (status == TRILHA_EXIT_OK) {
     const trilha_options log = {.store_url = in.options.store_url, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
     if (trilha_doctor_expects_log(&in.options) && trilha_open(&log, &overview.log, &error) != TRILHA_OK)
       status = TRILHA_EXIT_UNAVAILABLE;
+    trilha_cli_overview_ask_brokers(&overview);
     trilha_view_open(&json);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) sections[i](&overview);
     trilha_view_close(&json);
     if (cli->json) trilha_cli_put_record(cli, &json);
     trilha_cli_hint_at_service(cli);
   }
+  trilha_consumer_states_free(overview.partitions);
   trilha_close(overview.log);
   trilha_cli_installation_done(&in);
   return status;

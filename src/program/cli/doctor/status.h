@@ -3,6 +3,7 @@
 #define TRILHA_CLI_DOCTOR_STATUS_H
 
 #include "cli/doctor/installation.h"
+#include "trilha/delivery.h"
 
 enum { TRILHA_STATUS_ROWS_MAX = 8 }; /* of one table; the worst rows come first */
 
@@ -10,8 +11,9 @@ enum { TRILHA_STATUS_ROWS_MAX = 8 }; /* of one table; the worst rows come first 
 typedef struct trilha_cli_overview {
   trilha_cli *cli;
   const trilha_doctor_options *options;
-  trilha *log;         /* NULL: there is none, or it cannot be opened */
-  trilha_buffer *json; /* NULL: text */
+  trilha *log;                        /* NULL: there is none, or it cannot be opened */
+  trilha_buffer *json;                /* NULL: text */
+  trilha_consumer_states *partitions; /* of Kafka, as the brokers report them now; may be NULL */
 } trilha_cli_overview;
 
 /* Starts a table whose first `text_columns` are texts and the rest numbers. */
@@ -21,6 +23,9 @@ void trilha_cli_overview_table(trilha_cli_table *table, const char *const *headi
 void trilha_cli_overview_age(trilha_cli_table *table, int64_t seconds);
 /* Prints it after an empty line and within the screen's width, says how many of `rows` it leaves out, and frees it. */
 void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t rows);
+
+/* Sets `partitions`, which the caller frees. */
+void trilha_cli_overview_ask_brokers(trilha_cli_overview *overview);
 
 void trilha_cli_overview_log(const trilha_cli_overview *overview);
 void trilha_cli_overview_instances(const trilha_cli_overview *overview);

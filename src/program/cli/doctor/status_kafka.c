@@ -43,12 +43,16 @@ static void show(const trilha_cli_overview *o, const partition *partitions, size
   trilha_cli_overview_print(o->cli, &table, count);
 }
 
-void trilha_cli_overview_kafka(const trilha_cli_overview *o) {
-  trilha_consumer_states *states = NULL;
+void trilha_cli_overview_ask_brokers(trilha_cli_overview *o) {
   if (o->log == NULL) return;
   const char *settings = o->options->declared.kafka;
   if (settings != NULL) (void)!trilha_set_kafka(o->log, trilha_text_of(settings), NULL); /* faulty ones are a finding */
-  if (trilha_kafka_partitions(o->log, (trilha_text){0}, 0, &states, NULL) != TRILHA_OK) return;
+  if (trilha_kafka_partitions(o->log, (trilha_text){0}, 0, &o->partitions, NULL) != TRILHA_OK) o->partitions = NULL;
+}
+
+void trilha_cli_overview_kafka(const trilha_cli_overview *o) {
+  const trilha_consumer_states *states = o->partitions;
+  if (states == NULL) return;
   partition *partitions = states->count == 0 ? NULL : calloc(states->count, sizeof *partitions);
   if (partitions != NULL) {
     for (size_t i = 0; i < states->count; i++)
@@ -57,5 +61,4 @@ void trilha_cli_overview_kafka(const trilha_cli_overview *o) {
     show(o, partitions, states->count);
   }
   free(partitions);
-  trilha_consumer_states_free(states);
 }

@@ -27,11 +27,23 @@ static int worst_first(const void *left, const void *right) {
   return strcmp(a->name, b->name);
 }
 
-static size_t gather(const trilha_consumer_states *cursors, const trilha_dead_letter_statistics *dead,
-                     colony *colonies) {
+/* A partition's stored lag is out of date while the database takes no writes. */
+static const trilha_consumer_state *newest_state(const trilha_consumer_state *stored,
+                                                 const trilha_consumer_states *partitions) {
+  for (size_t i = 0; partitions != NULL && i < partitions->count; i++) {
+    const trilha_consumer_state *each = &partitions->items[i];
+    if (strcmp(each->tipo, stored->tipo) == 0 && strcmp(each->colonia, stored->colonia) == 0 &&
+        strcmp(each->grupo, stored->grupo) == 0)
+      return each;
+  }
+  return stored;
+}
+
+static size_t gather(const trilha_consumer_states *cursors, const trilha_consumer_states *partitions,
+                     const trilha_dead_letter_statistics *dead, colony *colonies) {
   size_t count = 0;
   for (size_t i = 0; i < cursors->count; i++) {
-    const trilha_consumer_state *cursor = &cursors->items[i];
+    const trilha_consumer_state *cursor = newest_state(&cursors->items[i], partitions);
     colony *c = find_or_add(colonies, &count, cursor->colonia);
     bool broken = trilha_consumer_details_at(cursors, i)->needs_repair;
     int64_t lag_seconds = cursor->lag_events > 0 ? cursor->lag_seconds : -1;
@@ -106,7 +118,7 @@ void trilha_cli_overview_log(const trilha_cli_overview *o) {
   if (trilha_consumers_list(o->log, (trilha_text){0}, &cursors, &error) == TRILHA_OK &&
       trilha_dead_letter_stats(o->log, &dead, &error) == TRILHA_OK) {
     colony *colonies = calloc(cursors->count + dead->count + 1, sizeof *colonies);
-    if (colonies != NULL) show_colonies(o, colonies, gather(cursors, dead, colonies));
+    if (colonies != NULL) show_colonies(o, colonies, gather(cursors, o->partitions, dead, colonies));
     free(colonies);
   }
   trilha_consumer_states_free(cursors);

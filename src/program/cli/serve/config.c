@@ -30,6 +30,12 @@ static void on_checked(void *user, const char *subject, const char *path, const 
   trilha_cli_config_problem(cli, &p);
 }
 
+static void put_warning(void *user, const trilha_diagnostic *diagnostic) {
+  if (diagnostic->level != TRILHA_WARNING || diagnostic->field_count == 0) return;
+  const trilha_text part = diagnostic->fields[0].text;
+  trilha_cli_hint(user, "warning: %.*s: %s", "aviso: %.*s: %s", (int)part.size, part.data, diagnostic->message);
+}
+
 static void put_connections_json(trilha_cli *cli, const trilha_connection_budget *budget) {
   TRILHA_BUFFER_SCOPED json = {0};
   trilha_view_number(&json, "connections", budget->total);
@@ -67,9 +73,11 @@ static void put_result(trilha_cli *cli, const trilha_config *config) {
 static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config *config = NULL;
   int status = trilha_cli_load_config(cli, args, &config);
+  const trilha_diagnostics warnings = {put_warning, cli};
   /* A part would only repeat the problem of a file that it names. */
   if (status == TRILHA_EXIT_OK && !trilha_cli_has(args, "no-files") &&
-      (trilha_check_files(config, on_checked, cli) > 0 || trilha_check_parts(cli, config, on_checked, cli) > 0))
+      (trilha_check_files(config, on_checked, cli) > 0 ||
+       trilha_check_parts(cli, config, warnings, on_checked, cli) > 0))
     status = TRILHA_EXIT_REFUSED;
   if (status == TRILHA_EXIT_OK) put_result(cli, config);
   trilha_config_free(config);

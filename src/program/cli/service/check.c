@@ -147,9 +147,10 @@ static void check_shared_settings(checker *c, const trilha_config *config) {
   trilha_keyring_free(keyring);
 }
 
-size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_check_visit visit, void *user) {
+size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_diagnostics sink,
+                          trilha_check_visit visit, void *user) {
   checker c = {visit, user, 0};
-  trilha_plan plan = {.cli = cli, .config = config};
+  trilha_plan plan = {.cli = cli, .config = config, .sink = sink};
   trilha_error error = {0};
   trilha_status planned = trilha_plan_make(&plan, &error);
   if (planned != TRILHA_OK) report(&c, "serve", NULL, planned, &error);

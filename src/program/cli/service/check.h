@@ -15,7 +15,9 @@ size_t trilha_check_files(const trilha_config *config, trilha_check_visit visit,
 void trilha_list_files(const trilha_config *config, trilha_check_visit visit, void *user);
 /* What `trilha serve` validates before it connects: its stores' URLs, its listeners and its access rules. */
 trilha_status trilha_check_start(const trilha_plan *plan, trilha_config *config, trilha_error *error) TRILHA_MUST_USE;
-/* That, and every part that `trilha serve` would run here, as a reload does. Returns the number of problems. */
-size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_check_visit visit, void *user);
+/* That, and every part that `trilha serve` would run here, as a reload does. Returns the number of problems.
+ * `sink` gets the parts' diagnostics, each with the part's name as its first field. */
+size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_diagnostics sink,
+                          trilha_check_visit visit, void *user);
 
 #endif
