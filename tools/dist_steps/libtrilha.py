@@ -9,10 +9,6 @@ from .toolchain import ROOT, Target, programs, run, write_if_changed
 
 LINKED_IN = ("src/store/postgres/late_pq.h", "src/net/fetch/late_curl.h")
 BESIDE = ("idn2", "pcre2", "fyaml", "zstd")
-# OpenSSL's exit handler would free what a host's thread may still use in a blocking call.
-NO_CLEANUP = """#include <openssl/crypto.h>
-__attribute__((constructor)) static void keep_openssl(void) { OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); }
-"""
 
 
 def exports() -> list[str]:
@@ -33,14 +29,14 @@ def linked_functions() -> str:
 def stage(target: Target, prefix: pathlib.Path, built: pathlib.Path, folder: pathlib.Path) -> None:
     """Fills `folder` with lib/ and include/. `built` is Trilha's build folder, and `prefix` holds its libraries."""
     table, script, lib = target.home / "linked.c", target.home / "libtrilha.map", folder / "lib"
-    write_if_changed(table, NO_CLEANUP + linked_functions())
+    write_if_changed(table, linked_functions())
     write_if_changed(script, f"{{ global: {''.join(f'{name}; ' for name in exports())}local: *; }};\n")
     shutil.copytree(ROOT / "include/trilha", folder / "include/trilha", ignore=shutil.ignore_patterns("meson.build"))
     lib.mkdir()
     for name in BESIDE:
         shutil.copy(prefix / "lib" / target.library(name), lib)
     archives = (prefix / f"lib/{name}.a" for name in ("private-pq", "private-curl", "private-ssl", "private-crypto", "libsqlite", "libutf8proc"))
-    run(programs(target)["CC"], "-shared", "-s", "-O2", "-fPIC", f"-I{prefix}/include", "-o", lib / "libtrilha.so", table,
+    run(programs(target)["CC"], "-shared", "-s", "-O2", "-fPIC", "-o", lib / "libtrilha.so", table,
         "-Wl,--whole-archive", built / "src/api/lib/libtrilha.a", "-Wl,--no-whole-archive", *archives, f"-L{lib}", "-ltrilha-idn2",
         "-Wl,-soname,libtrilha.so", "-Wl,-rpath,$ORIGIN", "-Wl,-z,nodelete", "-Wl,-z,defs", "-Wl,-Bsymbolic", "-Wl,--gc-sections",
         f"-Wl,--version-script={script}")

@@ -21,6 +21,8 @@ static struct {
   _Atomic unsigned busy;
   trilha_exit_hook *hooks;
   _Atomic unsigned users; /* hooks, and calls of the host that are under way */
+  int status;             /* of the exit; only the exiting thread uses it */
+  bool has_status;
 } process = {.lock = PTHREAD_MUTEX_INITIALIZER, .fork_once = PTHREAD_ONCE_INIT, .exit_once = PTHREAD_ONCE_INIT};
 
 static void *stop_threads(void *unused) {
@@ -49,26 +51,31 @@ static bool stop_in_time(void) {
   return stopped;
 }
 
-#ifdef __GLIBC__
-static void stop_before_exit(int status, void *unused) {
-  if (stop_in_time()) return;
-  (void)fflush(NULL);
-  _exit(status); /* the remaining exit handlers are not safe while those threads run */
-}
-#else
-/* musl and macOS do not pass the exit status to a handler, so the remaining ones cannot be skipped. A blocked thread
- * that wakes during them can still crash the exiting process. */
+/* musl and macOS do not tell a handler the exit status, so there the remaining handlers cannot be skipped. A blocked
+ * thread that wakes during them can still crash the exiting process. */
 static void stop_before_exit(void) {
-  (void)stop_in_time();
+  if (stop_in_time() || !process.has_status) return;
+  (void)fflush(NULL);
+  _exit(process.status); /* the remaining exit handlers are not safe while those threads run */
+}
+
+/* The priority puts this before the constructors of a program that links Trilha statically. */
+static __attribute__((constructor(200))) void install_exit_handler(void) {
+  (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+  (void)atexit(stop_before_exit);
+}
+
+#ifdef __GLIBC__
+static void note_status(int status, void *unused) {
+  process.status = status;
+  process.has_status = true;
 }
 #endif
 
-static void install_exit_handler(void) {
-  (void)OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_DIGESTS, NULL); /* installs OpenSSL's; with 0 it would do nothing */
+/* Not in the constructor: on_exit() handlers of a shared library's constructor run after its atexit() handlers. */
+static void watch_exit_status(void) {
 #ifdef __GLIBC__
-  (void)on_exit(stop_before_exit, NULL);
-#else
-  (void)atexit(stop_before_exit);
+  (void)on_exit(note_status, NULL);
 #endif
 }
 
@@ -98,7 +105,7 @@ void trilha_exit_leave(void) {
 }
 
 bool trilha_exit_enter_call(void) {
-  pthread_once(&process.exit_once, install_exit_handler);
+  pthread_once(&process.exit_once, watch_exit_status);
   process.users++;
   if (trilha_exit_enter()) return true;
   process.users--;

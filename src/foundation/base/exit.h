@@ -1,7 +1,8 @@
 /* base/exit: stops Trilha's threads when the process calls exit().
  *
- * OpenSSL's exit handler frees state that those threads use. Exit handlers run newest first, so the one here is
- * installed after OpenSSL's. It frees nothing, because the host's threads may still call Trilha. */
+ * Exit handlers run newest first, and this one is installed when the library is loaded. So it runs after the host's,
+ * which may still need the threads, and before OpenSSL's, which frees state that they use (ADR 0094). It frees
+ * nothing, because the host's threads may still call Trilha. */
 #ifndef TRILHA_BASE_EXIT_H
 #define TRILHA_BASE_EXIT_H
 
@@ -12,7 +13,7 @@ enum { TRILHA_EXIT_WAIT_MS = 2000 }; /* docs/reference/limits.md */
 /* An exit waits for the work between these two calls. False: the process is exiting, so do not begin it. */
 bool trilha_exit_enter(void);
 void trilha_exit_leave(void);
-/* The same for a call on a thread of the host. The first one installs the exit handler. */
+/* The same for a call on a thread of the host. */
 bool trilha_exit_enter_call(void);
 void trilha_exit_leave_call(void);
 /* After a refused entry: waits until the exit has stopped the threads, or has given up. */

@@ -1,4 +1,5 @@
 /* tests/api/async/exit: a host that exits with its handle open. The program starts itself as that host. */
+#include <openssl/crypto.h>
 #include <pthread.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -8,9 +9,10 @@
 #include "async/loop.h"
 #include "trilha/password.h"
 
-enum { EXIT_STATUS = 7, PUBLISHES = 50, ROUNDS = 4 };
+enum { EXIT_STATUS = 7, PUBLISHES = 50, ROUNDS = 4, DRAINING_HOSTS = 2 };
 
 static char *program;
+static char **draining_hosts; /* linked with the shared and with the static library */
 static trilha_async *hosted;
 static _Atomic int stored;
 static bool closes_late;
@@ -20,10 +22,27 @@ static _Atomic int connects_begun, connects_ended;
 
 /* --- the host --- */
 
+static void (*last_handler)(void);
+
+static void run_last_handler(void) {
+  if (last_handler != NULL) last_handler();
+}
+
+/* As in Node, OpenSSL has installed its exit handler before Trilha's constructor runs. */
+static __attribute__((constructor(101))) void start_runtime(void) {
+  if (atexit(run_last_handler) != 0 || OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_DIGESTS, NULL) != 1) abort();
+}
+
 /* Runs after OpenSSL's handler, as a runtime's slow teardown does. */
 static void linger(void) {
   if (closes_late) trilha_async_close(hosted);
   trilha_clock_sleep_ms(100);
+}
+
+static void must_be_skipped(void) {
+#ifdef __GLIBC__
+  abort();
+#endif
 }
 
 static void *publish_for_ever(void *unused) {
@@ -77,8 +96,8 @@ static int blocking_host(const trilha_options *options, trilha_text tipo) {
       .tipo = tipo, .colonia = TRILHA_TEXT("d1"), .handler_nome = TRILHA_TEXT("h"), .handler = accept_event};
   int64_t id = 0;
   main_thread = pthread_self();
-  if (atexit(close_when_nothing_connects) != 0 ||
-      trilha_password_provide(options->store_url, connect_slowly, NULL, NULL) != TRILHA_OK ||
+  last_handler = close_when_nothing_connects;
+  if (trilha_password_provide(options->store_url, connect_slowly, NULL, NULL) != TRILHA_OK ||
       trilha_open(options, &blocking, NULL) != TRILHA_OK ||
       trilha_subscribe(blocking, &subscription, &id, NULL) != TRILHA_OK)
     return 1;
@@ -96,7 +115,8 @@ static int host(const char *mode, const char *url, const char *keyring) {
   alarm(PATIENCE_MS / 1000);
   if (strcmp(mode, "blocking API") == 0) return blocking_host(&options, tipo);
   closes_late = strcmp(mode, "closes late") == 0;
-  if (atexit(linger) != 0 || trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
+  last_handler = strcmp(mode, "blocked") == 0 ? must_be_skipped : linger;
+  if (trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
   if (strcmp(mode, "blocked") == 0) {
     if (loop_try(&(loop){.async = hosted}, "teste.hashed", 1, NULL, NULL) != TRILHA_OK) return 1;
     return trilha_async_wait(hosted, 500) ? 1 : EXIT_STATUS;
@@ -118,14 +138,26 @@ static loop *with_hashed_type(void **state) {
   return l;
 }
 
-static void expect_clean_exit(const loop *l, const char *mode) {
-  char *words[] = {program, (char *)(uintptr_t)mode, l->f->url, l->f->keyring, NULL};
+static int exit_status_of(char *const *words) {
   pid_t child = 0;
   int status = 0;
-  assert_int_equal(posix_spawn(&child, program, NULL, NULL, words, environ), 0);
+  assert_int_equal(posix_spawn(&child, words[0], NULL, NULL, words, environ), 0);
   assert_int_equal(waitpid(child, &status, 0), child);
   if (WIFSIGNALED(status)) fail_msg("the host died of signal %d", WTERMSIG(status));
-  assert_int_equal(WEXITSTATUS(status), EXIT_STATUS);
+  return WEXITSTATUS(status);
+}
+
+static void expect_clean_exit(const loop *l, const char *mode) {
+  char *words[] = {program, (char *)(uintptr_t)mode, l->f->url, l->f->keyring, NULL};
+  assert_int_equal(exit_status_of(words), EXIT_STATUS);
+}
+
+static void a_handler_registered_before_opening_can_publish_and_drain(void **state) {
+  const loop *l = with_hashed_type(state);
+  for (size_t i = 0; i < DRAINING_HOSTS; i++) {
+    char *words[] = {draining_hosts[i], l->f->url, l->f->keyring, NULL};
+    assert_int_equal(exit_status_of(words), 0);
+  }
 }
 
 static void a_host_exits_while_its_threads_publish_and_run_jobs(void **state) {
@@ -154,9 +186,12 @@ static void an_exit_stops_the_threads_of_a_blocking_handle(void **state) {
 int main(int argc, char **argv) {
   if (argc == 4) return host(argv[1], argv[2], argv[3]);
   if (trilha_fixture_skips()) return 0;
+  if (argc != 1 + DRAINING_HOSTS) return 2;
   program = argv[0];
+  draining_hosts = argv + 1;
   const struct CMUnitTest tests[] = {
       LOOP_TEST(a_host_exits_while_its_threads_publish_and_run_jobs),
+      LOOP_TEST(a_handler_registered_before_opening_can_publish_and_drain),
       LOOP_TEST(a_later_exit_handler_may_close_the_handle),
       LOOP_TEST(an_exit_does_not_wait_for_a_locked_database),
       LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
