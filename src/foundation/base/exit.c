@@ -4,6 +4,7 @@
  * work on a new thread and takes no lock, so that its wait can time out. A child of fork() begins without hooks. */
 #include "base/exit.h"
 
+#include <dlfcn.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,18 +13,18 @@
 #include "base/clock.h"
 #include "os/os.h"
 
+#define PRIORITY 200 /* before the constructors and after the destructors of a program that links Trilha statically */
+
 typedef enum exit_phase { RUNNING, STOPPING, STOPPED } exit_phase;
 
 static struct {
   pthread_mutex_t lock;
-  pthread_once_t fork_once, exit_once;
+  pthread_once_t fork_once;
   _Atomic exit_phase phase;
   _Atomic unsigned busy;
   trilha_exit_hook *hooks;
   _Atomic unsigned users; /* hooks, and calls of the host that are under way */
-  int status;             /* of the exit; only the exiting thread uses it */
-  bool has_status;
-} process = {.lock = PTHREAD_MUTEX_INITIALIZER, .fork_once = PTHREAD_ONCE_INIT, .exit_once = PTHREAD_ONCE_INIT};
+} process = {.lock = PTHREAD_MUTEX_INITIALIZER, .fork_once = PTHREAD_ONCE_INIT};
 
 static void *stop_threads(void *unused) {
   pthread_mutex_lock(&process.lock);
@@ -51,32 +52,37 @@ static bool stop_in_time(void) {
   return stopped;
 }
 
-/* musl and macOS do not tell a handler the exit status, so there the remaining handlers cannot be skipped. A blocked
- * thread that wakes during them can still crash the exiting process. */
-static void stop_before_exit(void) {
-  if (stop_in_time() || !process.has_status) return;
+/* Does nothing after OPENSSL_cleanup(), because stopping makes the threads use OpenSSL. */
+static __attribute__((destructor(PRIORITY))) void stop_last(void) {
+  if (process.phase == RUNNING && OPENSSL_init_crypto(0, NULL) == 1) (void)stop_in_time();
+}
+
+#ifdef __GLIBC__
+static void stop_before_cleanup(int status, void *unused) {
+  if (process.phase != RUNNING || stop_in_time()) return;
   (void)fflush(NULL);
-  _exit(process.status); /* the remaining exit handlers are not safe while those threads run */
+  _exit(status); /* the remaining exit handlers are not safe while those threads run */
 }
 
-/* The priority puts this before the constructors of a program that links Trilha statically. */
-static __attribute__((constructor(200))) void install_exit_handler(void) {
+/* dlclose() does not remove an on_exit() handler, so a plug-in that contains Trilha must stay loaded. */
+static void install_exit_handler(void) {
+  Dl_info own = {0};
+  if (dladdr(&process, &own) != 0 && dlopen(own.dli_fname, RTLD_LAZY | RTLD_NOLOAD) == NULL) (void)dlerror();
+  (void)on_exit(stop_before_cleanup, NULL);
+}
+#else
+/* musl and macOS do not pass the exit status to a handler, so the remaining ones cannot be skipped. A blocked thread
+ * that wakes during them can still crash the exiting process. */
+static void install_exit_handler(void) {
+  (void)atexit(stop_last);
+}
+#endif
+
+static __attribute__((constructor(PRIORITY))) void prepare_for_exit(void) {
+  /* With NULLs this changes nothing. It fails once OpenSSL has allocated memory. */
+  const bool host_used_openssl = CRYPTO_set_mem_functions(NULL, NULL, NULL) == 0;
   (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-  (void)atexit(stop_before_exit);
-}
-
-#ifdef __GLIBC__
-static void note_status(int status, void *unused) {
-  process.status = status;
-  process.has_status = true;
-}
-#endif
-
-/* Not in the constructor: on_exit() handlers of a shared library's constructor run after its atexit() handlers. */
-static void watch_exit_status(void) {
-#ifdef __GLIBC__
-  (void)on_exit(note_status, NULL);
-#endif
+  if (host_used_openssl) install_exit_handler();
 }
 
 static void reset_in_child(void) {
@@ -105,7 +111,6 @@ void trilha_exit_leave(void) {
 }
 
 bool trilha_exit_enter_call(void) {
-  pthread_once(&process.exit_once, watch_exit_status);
   process.users++;
   if (trilha_exit_enter()) return true;
   process.users--;

@@ -1,8 +1,7 @@
 /* base/exit: stops Trilha's threads when the process calls exit().
  *
- * Exit handlers run newest first, and this one is installed when the library is loaded. So it runs after the host's,
- * which may still need the threads, and before OpenSSL's, which frees state that they use (ADR 0094). It frees
- * nothing, because the host's threads may still call Trilha. */
+ * That happens as late as possible, because the host's exit handlers may still need the threads, but before OpenSSL
+ * frees state that they use (ADR 0094). It frees nothing, because the host's threads may still call Trilha. */
 #ifndef TRILHA_BASE_EXIT_H
 #define TRILHA_BASE_EXIT_H
 

@@ -1,5 +1,5 @@
-/* tests/api/async/draining_host STORE_URL KEYRING: registers an exit handler before it uses Trilha or OpenSSL, and
- * there publishes and drains. Exits with 0 only if every event was stored and delivered. */
+/* tests/api/async/draining_host STORE_URL KEYRING: publishes in an exit handler that it registered before opening, and
+ * drains in a destructor function. Exits with 0 only if every event was stored and delivered. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <trilha/async.h>
@@ -21,9 +21,8 @@ static void publish(void) {
   check(trilha_async_publish(async, &event, NULL, 0, NULL) == TRILHA_OK, "publishing");
 }
 
-static void drain(void) {
+static __attribute__((destructor)) void drain(void) {
   int stored = 0, delivered = 0;
-  publish();
   trilha_async_shutdown(async, PATIENCE_MS);
   for (bool closed = false; !closed;) {
     (void)trilha_async_wait(async, PATIENCE_MS);
@@ -41,7 +40,7 @@ static void drain(void) {
 }
 
 int main(int argc, char **argv) {
-  check(argc == 3 && atexit(drain) == 0, "starting");
+  check(argc == 3 && atexit(publish) == 0, "starting");
   const trilha_options options = {.store_url = argv[1], .keyring = argv[2], .unsafe_no_fsync = true};
   const trilha_subscription subscription = {.tipo = trilha_text_of("teste.hashed"), .colonia = trilha_text_of("d1")};
   check(trilha_async_open(&options, NULL, &async, NULL) == TRILHA_OK, "opening");

@@ -24,12 +24,14 @@ static _Atomic int connects_begun, connects_ended;
 
 static void (*last_handler)(void);
 
-static void run_last_handler(void) {
+static __attribute__((destructor(101))) void run_last_handler(void) {
   if (last_handler != NULL) last_handler();
+  last_handler = NULL;
 }
 
-/* As in Node, OpenSSL has installed its exit handler before Trilha's constructor runs. */
+/* As in Node, OpenSSL has installed its exit handler before Trilha's constructor runs. A plain host leaves that out. */
 static __attribute__((constructor(101))) void start_runtime(void) {
+  if (getenv("PLAIN_HOST") != NULL) return;
   if (atexit(run_last_handler) != 0 || OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_DIGESTS, NULL) != 1) abort();
 }
 
@@ -41,7 +43,7 @@ static void linger(void) {
 
 static void must_be_skipped(void) {
 #ifdef __GLIBC__
-  abort();
+  if (getenv("PLAIN_HOST") == NULL) abort();
 #endif
 }
 
@@ -148,11 +150,13 @@ static int exit_status_of(char *const *words) {
 }
 
 static void expect_clean_exit(const loop *l, const char *mode) {
-  char *words[] = {program, (char *)(uintptr_t)mode, l->f->url, l->f->keyring, NULL};
+  char env[] = "/usr/bin/env", plain[] = "PLAIN_HOST=1";
+  char *words[] = {env, plain, program, (char *)(uintptr_t)mode, l->f->url, l->f->keyring, NULL};
   assert_int_equal(exit_status_of(words), EXIT_STATUS);
+  assert_int_equal(exit_status_of(words + 2), EXIT_STATUS);
 }
 
-static void a_handler_registered_before_opening_can_publish_and_drain(void **state) {
+static void exit_handlers_and_destructors_can_publish_and_drain(void **state) {
   const loop *l = with_hashed_type(state);
   for (size_t i = 0; i < DRAINING_HOSTS; i++) {
     char *words[] = {draining_hosts[i], l->f->url, l->f->keyring, NULL};
@@ -191,7 +195,7 @@ int main(int argc, char **argv) {
   draining_hosts = argv + 1;
   const struct CMUnitTest tests[] = {
       LOOP_TEST(a_host_exits_while_its_threads_publish_and_run_jobs),
-      LOOP_TEST(a_handler_registered_before_opening_can_publish_and_drain),
+      LOOP_TEST(exit_handlers_and_destructors_can_publish_and_drain),
       LOOP_TEST(a_later_exit_handler_may_close_the_handle),
       LOOP_TEST(an_exit_does_not_wait_for_a_locked_database),
       LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
