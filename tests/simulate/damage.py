@@ -18,7 +18,8 @@ def check_dead_lane(world, lane):
     if destination == WEBHOOK:
         check_failures(world, item, lane)
     else:
-        is_explained = item.failures.count(CRASH) >= world.attempts or (destination == LOG and log_may_refuse(world, item))
+        is_refused = destination == LOG and (log_may_refuse(world, item) or met_an_old_worker(world, item, lane))
+        is_explained = item.failures.count(CRASH) >= world.attempts or is_refused
         require(is_explained, 8, f"a message is dead, and {destination} had no reason to fail it", (item, lane))
 
 
@@ -54,7 +55,15 @@ def log_may_refuse(world, item):
             or not {"restore", "fail_over"}.isdisjoint(world.performed))
 
 
+def met_an_old_worker(world, item, lane):
+    """Before 0.3.0, a worker takes the same aggregate from a second outbox for a sign of a restore. The manual says to retry the message."""
+    is_shared = any(other.outbox not in (None, item.outbox) and (other.tenant, other.key) == (item.tenant, item.key) for other in world.model.items)
+    return lane["error_code"] == "AGGREGATE_SEQUENCE_REUSED" and is_shared and item.number <= world.state.get("items before 0.3.0", 0)
+
+
 @hook("step")
 def note_a_failing_log(world):
+    if not world.all_have("0.3.0"):
+        world.state["items before 0.3.0"] = len(world.model.items)
     if world.commands_may_fail() or any(cause.fails_the_log for cause in world.causes.values()):
         world.state["items when the log last failed"] = len(world.model.items)

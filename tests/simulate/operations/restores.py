@@ -251,6 +251,14 @@ def check_purged_lines(world, outbox, lines):
     world.run("outbox", "resend", "--source", outbox, "--destination", LOG, "--lost", "--abandon-purged", "--yes", *REASON)
 
 
+def adopt(world):
+    """A log that was empty at its backup has another first event if `restore begin` has repeated an erasure before the recovery."""
+    result = world.run("archive", "adopt", "--take-over", "--yes", may_fail=world.state["the log was empty"] and bool(world.model.erasures))
+    if result.returncode:
+        require(result.code == "ARCHIVE_FOREIGN", 0, f"`trilha archive adopt` failed with {result.code}", result.text)
+    return not result.returncode
+
+
 def take_the_archive_back(world):
     """Recovers the events that were archived after the backup, and makes this database the owner of the archive."""
     if not archive.location(world) or not world.has("0.3.0"):
@@ -269,10 +277,12 @@ def take_the_archive_back(world):
         elif result.returncode:
             owner.detach_objects(world)
             world.run("archive", "recover", "--yes")
-        world.run("archive", "adopt", "--take-over", "--yes")
+        is_owner = adopt(world)
         logged = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["origem"] != "trilha"]
         missing = world.state.get(archive.IN_FILES, set()).difference(logged)
         require(not missing, 1, "`trilha archive recover` does not bring back an archived event", missing)
+        if not is_owner:
+            archive.create(world, archive.Volume(world))
         recovered = [item for item in logged if item.id not in before]
         for name, version in sorted({(item.type, item.version) for item in recovered if item.version != "1.0.0"}):
             installation.register(world.run, world.folder, name, version)
