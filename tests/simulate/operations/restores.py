@@ -251,9 +251,10 @@ def check_purged_lines(world, outbox, lines):
     world.run("outbox", "resend", "--source", outbox, "--destination", LOG, "--lost", "--abandon-purged", "--yes", *REASON)
 
 
-def adopt(world):
+def adopt(world, recovered_late):
     """A log that was empty at its backup has another first event if `restore begin` has repeated an erasure before the recovery."""
-    result = world.run("archive", "adopt", "--take-over", "--yes", may_fail=world.state["the log was empty"] and bool(world.model.erasures))
+    may_fail = recovered_late and world.state["the log was empty"] and bool(world.model.erasures)
+    result = world.run("archive", "adopt", "--take-over", "--yes", may_fail=may_fail)
     if result.returncode:
         require(result.code == "ARCHIVE_FOREIGN", 0, f"`trilha archive adopt` failed with {result.code}", result.text)
     return not result.returncode
@@ -277,7 +278,7 @@ def take_the_archive_back(world):
         elif result.returncode:
             owner.detach_objects(world)
             world.run("archive", "recover", "--yes")
-        is_owner = adopt(world)
+        is_owner = adopt(world, recovered_late=bool(before) and not (result.returncode and result.code == "ARCHIVE_FOREIGN"))
         logged = [model.by_id[row["event_id"]] for row in world.read("events", "replay") if row["origem"] != "trilha"]
         missing = world.state.get(archive.IN_FILES, set()).difference(logged)
         require(not missing, 1, "`trilha archive recover` does not bring back an archived event", missing)
