@@ -125,6 +125,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261231120100_outbox_worker_quota.sql',
     '../../../sql/sqlite/outbox/20261231123000_outbox_public_causes.sql',
     '../../../sql/sqlite/outbox/20261231235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/outbox/20270101235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
