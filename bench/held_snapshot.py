@@ -23,7 +23,7 @@ EVENT = json.dumps({"tipo": "order.placed", "origem": "shop", "payload": {"n": 1
 def ask(session: subprocess.Popen[str], sql: str) -> str:
     assert session.stdin is not None and session.stdout is not None
     print(sql + ";", file=session.stdin, flush=True)
-    return session.stdout.readline().strip()
+    return str(session.stdout.readline()).strip()
 
 
 def connect(url: str) -> subprocess.Popen[str]:

@@ -53,7 +53,7 @@ def lint(files, exempt=""):
     """The exit status and output of tools/lint on a scratch tree."""
     installed = ROOT / "build-tools/check/installed"  # otherwise lint would download them, and tests use only loopback
     if not (shutil.which("clang-tidy-14") and shutil.which("shellcheck") and installed.exists()
-            and installed.read_bytes() == (ROOT / "tools/requirements-check.txt").read_bytes()):
+            and installed.read_bytes() in [(ROOT / f"tools/{pins}-check.txt").read_bytes() for pins in ("requirements", "conda")]):
         tap.skip("the linters are not installed (make deps)")
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
