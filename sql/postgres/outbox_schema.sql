@@ -3396,6 +3396,76 @@ BEGIN
         WHERE o.aggregate_id = v.aggregate_id AND o.aggregate_sequence = v.aggregate_sequence OFFSET 0) m;
 END
 $$;
+CREATE FUNCTION billing.outbox_reset(confirmation text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    callers_timeout constant text := current_setting('lock_timeout');
+    deadline constant timestamptz := clock_timestamp() + coalesce(nullif(callers_timeout, '0'), '20s')::interval;
+    highest bigint;
+BEGIN
+    IF confirmation COLLATE "C" IS DISTINCT FROM 'delete all messages' THEN
+        RAISE EXCEPTION 'a reset deletes every message of the outbox and the inbox: to confirm, pass ''delete all messages''' USING ERRCODE = 'TL080';
+    END IF;
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE EXCEPTION 'outbox_reset needs a READ COMMITTED transaction: a snapshot could hide a message' USING ERRCODE = 'invalid_transaction_state';
+    END IF;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    LOOP
+        BEGIN
+            LOCK TABLE "billing".outbox_routing IN ACCESS EXCLUSIVE MODE; -- every enqueue reads it first
+            LOCK TABLE "billing".outbox_purged, "billing".outbox_delayed, "billing".outbox_lane, "billing".outbox_aggregate, "billing".outbox_message IN EXCLUSIVE MODE;
+            -- During a restore these audit rows are refused, and with them the reset.
+            INSERT INTO "billing".outbox_upkeep (action, subject, older_than, row_count, user_name, reason)
+            SELECT t.action, t.subject, clock_timestamp(), t.row_count, 'trilha', 'outbox_reset' FROM (VALUES
+                ('trilha.outbox-message.purged', 'outbox_message', (SELECT count(*) FROM "billing".outbox_message) + (SELECT count(*) FROM "billing".outbox_delayed)),
+                ('trilha.inbox-message.purged', 'inbox_message', (SELECT count(*) FROM "billing".inbox_message))) t (action, subject, row_count);
+            -- The counter lags behind the messages if this transaction has enqueued many.
+            highest := greatest((SELECT max(a.last_sequence) FROM "billing".outbox_aggregate a), (SELECT max(m.aggregate_sequence) FROM "billing".outbox_message m));
+            UPDATE "billing".outbox_state s SET first_sequence = highest + 1 WHERE s.first_sequence <= highest;
+            DELETE FROM "billing".outbox_delayed;
+            DELETE FROM "billing".outbox_lane;
+            DELETE FROM "billing".outbox_lane_key;
+            DELETE FROM "billing".outbox_lost;
+            DELETE FROM "billing".outbox_message; -- and by its triggers the attempts and answers
+            DELETE FROM "billing".outbox_aggregate;
+            DELETE FROM "billing".outbox_purged;
+            DELETE FROM "billing".outbox_delivery;
+            DELETE FROM "billing".outbox_renumbered;
+            DELETE FROM "billing".outbox_purge_queue;
+            DELETE FROM "billing".outbox_import_aggregate;
+            DELETE FROM "billing".outbox_import;
+            UPDATE "billing".outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
+            PERFORM set_config('trilha.purges_receipts', 'on', true);
+            DELETE FROM "billing".outbox_receipt;
+            PERFORM set_config('trilha.purges_receipts', '', true);
+            DELETE FROM "billing".outbox_pause;
+            DELETE FROM "billing".outbox_tenant_pause;
+            DELETE FROM "billing".outbox_tenant_breaker;
+            DELETE FROM "billing".outbox_breaker_hold;
+            -- The new version keeps a worker from writing back what it read earlier.
+            UPDATE "billing".outbox_breaker b SET version = b.version + 1, failing_since = NULL, failures = 0, lanes = 0, opened_at = NULL, probes = 0, probe_at = NULL,
+                retry_at = NULL, requested = false, error_code = NULL, error_text = NULL, dispatch_held = (SELECT s.dispatch_held FROM "billing".outbox_state s);
+            DELETE FROM "billing".inbox_message; -- first, because its trigger writes the next two
+            DELETE FROM "billing".inbox_purged;
+            DELETE FROM "billing".inbox_last_purge;
+            DELETE FROM "billing".inbox_order;
+            DELETE FROM "billing".inbox_repeat;
+            EXIT;
+        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+            IF clock_timestamp() >= deadline THEN
+                RAISE EXCEPTION 'another transaction is using the outbox or the inbox: end it, then reset again' USING ERRCODE = 'lock_not_available';
+            END IF;
+            PERFORM pg_sleep(random() * 0.02);
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', callers_timeout, true);
+    IF highest > coalesce(pg_sequence_last_value('"billing".outbox_highest_purged'), 0) THEN PERFORM setval('"billing".outbox_highest_purged', highest); END IF;
+    PERFORM "billing".outbox_hint();
+END
+$$;
 CREATE FUNCTION billing.outbox_restore_apply(p_action text, p_user text, p_reason text, p_next bigint, p_grants text, p_destination text, p_unsettled bigint, p_missing bigint, p_highest bigint) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3867,6 +3937,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'outbox_destination_unused', '', 'SELECT', ''),
     ('function', 'outbox_destination_name(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_destination_take_over(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_reset(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),

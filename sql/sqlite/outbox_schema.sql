@@ -1007,6 +1007,53 @@ SELECT o.at_us, o.destination, o.aggregate_id, o.aggregate_sequence, CASE WHEN o
 FROM billing_outbox_operation o
 WHERE o.id > (SELECT max(x.id) - 1000 FROM billing_outbox_operation x) AND o.action IN ('trilha.outbox-message.resent', 'trilha.outbox-message.abandoned');
 
+CREATE VIEW billing_outbox_reset (confirmation) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER billing_outbox_reset_insert INSTEAD OF INSERT ON billing_outbox_reset BEGIN
+    SELECT RAISE(ABORT, 'RESET_NOT_CONFIRMED: a reset deletes every message of the outbox and the inbox: to confirm, pass ''delete all messages''')
+    WHERE NEW.confirmation IS NOT 'delete all messages';
+    -- During a restore these audit rows are refused, and with them the reset.
+    INSERT INTO billing_outbox_upkeep (at_us, action, subject, older_than_us, row_count, user_name, reason)
+    SELECT c.now_us, t.action, t.subject, c.now_us, t.row_count, 'trilha', 'outbox_reset'
+    FROM (SELECT CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 AS now_us) c,
+        (SELECT 'trilha.outbox-message.purged' AS action, 'outbox_message' AS subject, count(*) + (SELECT count(*) FROM billing_outbox_delayed) AS row_count
+            FROM billing_outbox_message
+        UNION ALL SELECT 'trilha.inbox-message.purged', 'inbox_message', count(*) FROM billing_inbox_message) t;
+    UPDATE billing_outbox_state SET first_sequence = max(first_sequence, (SELECT coalesce(max(last_sequence), 0) + 1 FROM billing_outbox_aggregate));
+
+    DELETE FROM billing_outbox_delayed;
+    DELETE FROM billing_outbox_lane;
+    DELETE FROM billing_outbox_lost;
+    DELETE FROM billing_outbox_message; -- and by its triggers the attempts and answers
+    DELETE FROM billing_outbox_aggregate;
+    DELETE FROM billing_outbox_purged;
+    DELETE FROM billing_outbox_delivery;
+    DELETE FROM billing_outbox_renumbered;
+    DELETE FROM billing_outbox_purge_queue;
+    DELETE FROM billing_outbox_import_aggregate;
+    DELETE FROM billing_outbox_import;
+    UPDATE billing_outbox_revision SET payload = NULL WHERE payload IS NOT NULL;
+    -- A receipt can be deleted only while a purge lists it.
+    INSERT INTO billing_outbox_purge_page (kind, aggregate_id, number, at_us) SELECT 'receipt', aggregate_id, id, recorded_us FROM billing_outbox_receipt;
+    DELETE FROM billing_outbox_receipt;
+    DELETE FROM billing_outbox_purge_page;
+
+    DELETE FROM billing_outbox_pause;
+    DELETE FROM billing_outbox_tenant_pause;
+    DELETE FROM billing_outbox_tenant_breaker;
+    DELETE FROM billing_outbox_breaker_hold;
+    -- The new version keeps a worker from writing back what it read earlier.
+    UPDATE billing_outbox_breaker SET version = version + 1, failing_since_us = NULL, failures = 0, lanes = 0, opened_us = NULL, probes = 0, probe_us = NULL,
+        retry_us = NULL, requested = 0, error_code = NULL, error_text = NULL;
+
+    DELETE FROM billing_inbox_message; -- first, because its trigger writes the next two
+    DELETE FROM billing_inbox_purged;
+    DELETE FROM billing_inbox_last_purge;
+    DELETE FROM billing_inbox_order;
+    DELETE FROM billing_inbox_repeat;
+    DELETE FROM billing_inbox_answer;
+END;
+
 CREATE VIEW billing_outbox_restore_grant AS
 SELECT c.credential, c.destination, c.tenant_id, c.company_id, c.operation FROM billing_outbox_restore_open o
 JOIN billing_outbox_service_change c ON c.id <= o.last_grant AND c.action = 'trilha.service-grant.granted'
@@ -1085,6 +1132,37 @@ CREATE TABLE billing_outbox_route (
     CONSTRAINT outbox_route_pattern_form CHECK (length(type_pattern) BETWEEN 1 AND 256
         AND instr(substr(type_pattern, 1, length(type_pattern) - 1), '*') = 0)
 ) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_route_add (type_pattern, destination_name) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_outbox_route_add_insert INSTEAD OF INSERT ON billing_outbox_route_add BEGIN
+    SELECT RAISE(ABORT, 'PATTERN_INVALID: a type pattern must be a type, a prefix followed by *, or *')
+    WHERE typeof(NEW.type_pattern) <> 'text' OR NEW.type_pattern = '' OR length(rtrim(NEW.type_pattern, '*')) > 255
+        OR NEW.type_pattern GLOB '*[*]?*' OR instr(NEW.type_pattern, char(0));
+    SELECT RAISE(ABORT, 'DESTINATION_INVALID: a destination name must start with a letter and have at most 63 lower-case letters, digits and hyphens')
+    WHERE typeof(NEW.destination_name) <> 'text' OR length(NEW.destination_name) > 63 OR NEW.destination_name NOT GLOB '[a-z]*'
+        OR NEW.destination_name GLOB '*[^a-z0-9-]*' OR instr(NEW.destination_name, char(0));
+
+    -- A new destination gets the smallest free number, or else that of an unused destination. Only the second case reads the messages.
+    INSERT INTO billing_outbox_destination (destination, name)
+    SELECT n.number, NEW.destination_name FROM (SELECT 0 AS number UNION ALL SELECT destination + 1 FROM billing_outbox_destination WHERE destination < 62) n
+    WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_destination d WHERE d.destination = n.number OR d.name = NEW.destination_name) ORDER BY n.number LIMIT 1;
+    UPDATE billing_outbox_destination SET name = NEW.destination_name
+    WHERE destination = CASE WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_destination d WHERE d.name = NEW.destination_name)
+        THEN (SELECT min(u.destination) FROM billing_outbox_destination_unused u) END;
+    SELECT RAISE(ABORT, 'DESTINATIONS_MAX: an outbox has at most 63 destinations. To free a slot, remove a destination''s routes and service grants, stop its workers and purge its messages')
+    WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_destination d WHERE d.name = NEW.destination_name);
+
+    INSERT INTO billing_outbox_route (type_pattern, destination)
+    SELECT NEW.type_pattern, d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name ON CONFLICT DO NOTHING;
+END;
+
+CREATE VIEW billing_outbox_route_remove (type_pattern, destination_name) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_outbox_route_remove_insert INSTEAD OF INSERT ON billing_outbox_route_remove BEGIN
+    DELETE FROM billing_outbox_route
+    WHERE type_pattern = NEW.type_pattern AND destination = (SELECT d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name);
+END;
 
 CREATE TABLE billing_outbox_service_change (
     id          INTEGER NOT NULL PRIMARY KEY,

@@ -3,7 +3,7 @@
 import sys
 
 import scenario
-from deployment import OUTBOX, Deployment, tap
+from deployment import OUTBOX, RELEASES, Deployment, tap
 from scenario import CONSUME, worker_for
 
 STORE, PROGRAM, OWN_CONNECTION = sys.argv[1:4]
@@ -80,6 +80,17 @@ def test_applications_and_released_operations_keep_working():
         scenario.operate(site, "discard", "dead", "--destination", "erp", *REASON, "--reconciliation", "erp does not know it")
         site.run("outbox", "route", "old.*", "erp", *OUTBOX)
         site.run("outbox", "route", "--remove", "old.*", "erp", *OUTBOX)
+
+
+def test_routes_can_be_changed_before_the_upgrade():
+    for release in RELEASES:
+        with Deployment(STORE, PROGRAM) as site:
+            site.load_fixture(release)
+            site.run("outbox", "route", "old.*", "another", *OUTBOX)
+            assert "another" in site.run("outbox", "routes", *OUTBOX).stdout
+            site.run("outbox", "route", "--remove", "old.*", "another", *OUTBOX)
+            refused(site, ("outbox", "route", "--remove", "old.*", "another", *OUTBOX), "trilha outbox routes", "ROUTE_NOT_FOUND")
+            site.run("outbox", "install", *OUTBOX)
 
 
 tap.run(globals())

@@ -213,6 +213,11 @@ export class RunningRelay extends RunningWorker implements Relay {
     await this.#session.job('advanceOutbox', { ...this.#location, ms });
   }
 
+  /** Empties its outbox and inbox; see resetOutbox() of trilha/testing. */
+  async resetOutbox(confirmation: string): Promise<void> {
+    await this.#session.job('resetOutbox', { ...this.#location, confirmation });
+  }
+
   /** Only warnings: another service may add the route, or start its relay later. */
   async warnOfUnmatchedRoutes(): Promise<void> {
     // The relay itself reports an outbox that cannot be read.

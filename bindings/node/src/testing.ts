@@ -47,6 +47,11 @@ function needRelay(bus: EventBus): void {
     throw invalidArgument("this bus runs no relay: call the testing module's init(), or startRelay(), first");
 }
 
+function oneRelayPerOutbox(bus: EventBus): EventBus['relays'] {
+  needRelay(bus);
+  return [...new Map(bus.relays.map((each) => [each.outboxKey, each])).values()];
+}
+
 async function busyDestinations(bus: EventBus): Promise<string[]> {
   const failure = bus.relays.find((relay) => relay.failure !== undefined)?.failure;
   if (failure !== undefined) throw failure;
@@ -84,8 +89,16 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
  */
 export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: number): Promise<void> {
   checkDelayMs('ms', ms);
-  needRelay(bus);
-  for (const relay of new Map(bus.relays.map((each) => [each.outboxKey, each])).values())
-    await relay.advanceDelayed(ms);
+  for (const relay of oneRelayPerOutbox(bus)) await relay.advanceDelayed(ms);
   await waitForOutbox(bus, timeoutMs);
+}
+
+/**
+ * Empties the outboxes of the bus's relays and their inboxes, ends pauses and closes circuit breakers.
+ *
+ * The routes and the event log stay, and the relays keep running. A handler that is running is not interrupted: call
+ * waitForOutbox() first if its effect must not reach the next test. The outbox's URL must be that of its owner.
+ */
+export async function resetOutbox(bus: EventBus, confirmation: 'delete all messages'): Promise<void> {
+  for (const relay of oneRelayPerOutbox(bus)) await relay.resetOutbox(confirmation);
 }

@@ -10,7 +10,7 @@ import { DeliveryError, type OutboxEnvelope, openBus } from 'trilha';
 import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { Outbox, transaction } from 'trilha/outbox';
 import { OnOutboxMessage, OutboxModule } from 'trilha/outbox/nestjs';
-import { waitForOutbox } from 'trilha/testing';
+import { resetOutbox, waitForOutbox } from 'trilha/testing';
 import { PATIENCE_MS, TYPES, emptyStore, onPostgres, publish, until } from './fixture.js';
 
 const install = { routes: { '*': 'mail' } };
@@ -64,6 +64,24 @@ test('a Nest application relays and is healthy without creating an event log', a
   const { status, findings = [] } = await bus.health(PATIENCE_MS);
   assert.deepEqual([status, findings.filter(({ subject }) => subject === 'log')], ['up', []]);
   await assert.rejects(openBus({ store }), { code: 'STORE_NOT_INITIALIZED', message: /eventLog: false/ });
+});
+
+test('resetOutbox removes a dead letter that blocks the next test', async (t) => {
+  const { bus, enqueue } = await openShop(t);
+  const sequences: bigint[] = [];
+  const mail = ({ aggregate_sequence }: OutboxEnvelope): void => {
+    if (sequences.push(aggregate_sequence) === 1) throw new Error('no');
+  };
+  bus.startRelay({ ...quick, maxAttempts: 1, handlers: { mail } });
+  await enqueue('acme', '1');
+  await enqueue('acme', '1');
+  await waitForOutbox(bus, PATIENCE_MS);
+  // @ts-expect-error The confirmation is missing.
+  await assert.rejects(resetOutbox(bus), { code: 'RESET_NOT_CONFIRMED' });
+  await resetOutbox(bus, 'delete all messages');
+  await enqueue('acme', '1');
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(sequences, [1n, 3n]);
 });
 
 test('what needs the event log says so', async (t) => {

@@ -93,3 +93,9 @@ FROM {{p}}inbox_purge_marks($1::int8, $2::int8, $4::int8, $5::text, $6::text) f,
 -- The function's migration names its locks and index.
 SELECT f.purged, f.oldest_us, f.newest_us, f.next_major, f.next_minor, f.ended::int::int8
 FROM {{p}}inbox_plan_marks($1::int8) f, (SELECT $2::int8, $3::int8, $4::int8, $5::text, $6::text, $7::int8, $8::int8) unused;
+
+-- name: outbox_reset
+-- statement: writes
+-- params: confirmation text
+-- The function names its locks.
+SELECT FROM {{p}}outbox_reset($1::text) f;

@@ -153,3 +153,7 @@ SELECT count(*), min(x.at_us), max(x.at_us), 0, 0, 1 FROM (SELECT tenant_id, con
             WHERE accepted_us < ?8 - ?1 * 1000 AND aggregate_sequence IS NOT NULL)
     GROUP BY 1, 2, 3, 4) x
 CROSS JOIN {{p}}inbox_order o USING (tenant_id, consumer, aggregate_type, aggregate_key) WHERE o.last_sequence <= x.sequence;
+
+-- name: outbox_reset
+-- Needs the write transaction. Reads every message.
+INSERT INTO {{p}}outbox_reset (confirmation) VALUES (?1);

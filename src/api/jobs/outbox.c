@@ -3,6 +3,7 @@
 #include "jobs/jobs_internal.h"
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
+#include "trilha/purge.h"
 #include "trilha/resend.h"
 
 /* Call it after reading the other arguments, because it reports their failure too. */
@@ -130,6 +131,15 @@ static trilha_status advance_outbox(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+static trilha_status reset_outbox(trilha_job *job, trilha_error *error) {
+  const trilha_text confirmation = trilha_job_text(job, "confirmation");
+  trilha_outbox *outbox = NULL;
+  trilha_status status = open_outbox(job, &outbox, error);
+  if (status == TRILHA_OK) status = trilha_outbox_reset(outbox, confirmation, error);
+  trilha_outbox_close(outbox);
+  return status;
+}
+
 /* Lists destinations: the "known" ones, the "busy" ones, the "served" ones as one text for each live worker, or those
  * of the "routes", each after its pattern. */
 static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
@@ -157,6 +167,7 @@ const trilha_job_kind trilha_outbox_jobs[] = {
     {"installOutbox", install_outbox, .arguments = "url schema lockTimeoutMs routes", .without_log = true},
     {"listOutbox", list_outbox, .arguments = "url schema lockTimeoutMs which", .without_log = true},
     {"advanceOutbox", advance_outbox, .arguments = "url schema lockTimeoutMs ms", .without_log = true},
+    {"resetOutbox", reset_outbox, .arguments = "url schema lockTimeoutMs confirmation", .without_log = true},
     {"listDeadMessages", list_dead_messages,
      .arguments = "url schema lockTimeoutMs destination tenant_id error_code after limit", .without_log = true},
     {"retryDeadMessage", retry_dead_message,

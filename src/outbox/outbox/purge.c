@@ -314,3 +314,9 @@ trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_opti
   *ret_purged = result.purged;
   return status;
 }
+
+trilha_status trilha_outbox_reset(trilha_outbox *outbox, trilha_text confirmation, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  const trilha_sql_outbox_reset_params params = {.confirmation = confirmation};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_outbox_reset(&params), error);
+}

@@ -26,3 +26,6 @@ foreach store : stores_of_tests
   test('outbox-schema-' + store, python, args : [files('test_schema.py'), exe_trilha], protocol : 'tap', suite : 'outbox',
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 120)
 endforeach
+foreach store : stores_of_tests
+  test('outbox-sql-' + store, python, args : [files('test_sql.py'), store, exe_trilha], protocol : 'tap', suite : ['outbox', 'plain'], timeout : 300)
+endforeach

@@ -25,11 +25,10 @@ trilha_status trilha_sqlite_outbox_explain(trilha_sqlite_connection *c, trilha_e
   static const struct {
     const char *code;
     trilha_status status;
-  } raised[] = {{"MESSAGE_REFUSED", TRILHA_INVALID},
-                {"NO_ROUTE", TRILHA_NOT_FOUND},
-                {"RESTORE_IN_PROGRESS", TRILHA_CONFLICT},
-                {"MESSAGE_ID_TAKEN", TRILHA_CONFLICT},
-                {"PATH_HELD", TRILHA_CONFLICT}};
+  } raised[] = {{"MESSAGE_REFUSED", TRILHA_INVALID},   {"NO_ROUTE", TRILHA_NOT_FOUND},
+                {"PATTERN_INVALID", TRILHA_INVALID},   {"DESTINATIONS_MAX", TRILHA_LIMIT},
+                {"RESET_NOT_CONFIRMED", TRILHA_USAGE}, {"RESTORE_IN_PROGRESS", TRILHA_CONFLICT},
+                {"MESSAGE_ID_TAKEN", TRILHA_CONFLICT}, {"PATH_HELD", TRILHA_CONFLICT}};
   const char *said = sqlite3_errmsg(c->db);
   for (size_t i = 0; (sqlite3_errcode(c->db) & 0xff) == SQLITE_CONSTRAINT && i < sizeof raised / sizeof raised[0];
        i++) {

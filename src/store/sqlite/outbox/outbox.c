@@ -1,4 +1,4 @@
-/* store/sqlite/outbox/outbox: opening a producer's outbox, and its routes. */
+/* store/sqlite/outbox/outbox: opening a producer's outbox. */
 #include "store/sqlite/outbox/outbox.h"
 
 #include <stdio.h>
@@ -72,76 +72,13 @@ static trilha_status grant(trilha_outbox_store *store, trilha_text role, trilha_
                           "SQLite has no roles: the file's permissions decide who may read and write");
 }
 
-static trilha_status add_destination(trilha_sqlite_connection *c, const char *prefix, trilha_text name,
-                                     int64_t *ret_destination, trilha_error *err) {
-  trilha_error unknown = {0};
-  trilha_status status = trilha_sqlite_outbox_destination(c, prefix, name, ret_destination, &unknown);
-  if (strcmp(unknown.code, "DESTINATION_UNKNOWN") != 0)
-    return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &unknown);
-  TRILHA_SQLITE_SCOPED *add = NULL;
-  int changes = 0;
-  status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_destination_add, &add, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(add, 1, name);
-  status = trilha_sqlite_outbox_run(c, add, &changes, err);
-  if (status == TRILHA_OK && changes == 0)
-    return trilha_error_set(err, TRILHA_LIMIT, "DESTINATIONS_MAX",
-                            "an outbox has at most %d destinations. To free a slot, remove a destination's routes and "
-                            "service grants, stop its workers and purge its messages",
-                            TRILHA_OUTBOX_DESTINATIONS_MAX);
-  return status == TRILHA_OK ? trilha_sqlite_outbox_destination(c, prefix, name, ret_destination, err) : status;
-}
-
-static trilha_status route_add(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
-                               trilha_error *err) {
-  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  trilha_sqlite_connection *c = NULL;
-  int64_t number = 0;
-  trilha_status status = trilha_sqlite_outbox_begin(o, &c, err);
-  if (status != TRILHA_OK) return status;
-  status = add_destination(c, o->prefix, destination, &number, err);
-  if (status == TRILHA_OK) {
-    TRILHA_SQLITE_SCOPED *add = NULL;
-    status = trilha_sqlite_outbox_prepare(c, o->prefix, trilha_sql_sqlite_outbox_route_add, &add, err);
-    if (status == TRILHA_OK) {
-      trilha_sqlite_bind(add, 1, pattern);
-      sqlite3_bind_int64(add, 2, number);
-      status = trilha_sqlite_outbox_run(c, add, NULL, err);
-    }
-  }
-  return trilha_sqlite_outbox_end(o, status, err);
-}
-
-static trilha_status remove_in(trilha_sqlite_connection *c, const char *prefix, trilha_text pattern,
-                               trilha_text destination, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *gone = NULL;
-  int changes = 0;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_route_remove, &gone, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(gone, 1, pattern);
-  trilha_sqlite_bind(gone, 2, destination);
-  status = trilha_sqlite_outbox_run(c, gone, &changes, err);
-  if (status != TRILHA_OK || changes > 0) return status;
-  return trilha_error_set(err, TRILHA_NOT_FOUND, "ROUTE_NOT_FOUND",
-                          "there is no such route; `trilha outbox routes` lists them");
-}
-
-static trilha_status route_remove(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
-                                  trilha_error *err) {
-  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  trilha_sqlite_connection *c = NULL;
-  trilha_status status = trilha_sqlite_outbox_begin(o, &c, err);
-  if (status != TRILHA_OK) return status;
-  return trilha_sqlite_outbox_end(o, remove_in(c, o->prefix, pattern, destination, err), err);
-}
-
 static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .install = trilha_sqlite_outbox_install,
                                                     .grant = grant,
                                                     .restore = &trilha_sqlite_restore,
                                                     .statements = &trilha_sqlite_statements,
-                                                    .route_add = route_add,
-                                                    .route_remove = route_remove,
+                                                    .route_add = trilha_sqlite_outbox_route_add,
+                                                    .route_remove = trilha_sqlite_outbox_route_remove,
                                                     .routes = trilha_sqlite_outbox_routes,
                                                     .claim = trilha_sqlite_outbox_claim,
                                                     .fetch = trilha_sqlite_outbox_fetch,

@@ -115,6 +115,10 @@ trilha_status trilha_sqlite_outbox_settle(trilha_outbox_store *store, trilha_tex
 trilha_status trilha_sqlite_outbox_install(trilha_outbox_store *store, bool dry_run, trilha_migration_report report,
                                            void *user, trilha_error *err);
 /* outbox_operator.c */
+trilha_status trilha_sqlite_outbox_route_add(trilha_outbox_store *store, trilha_text pattern, trilha_text destination,
+                                             trilha_error *err);
+trilha_status trilha_sqlite_outbox_route_remove(trilha_outbox_store *store, trilha_text pattern,
+                                                trilha_text destination, trilha_error *err);
 trilha_status trilha_sqlite_outbox_routes(trilha_outbox_store *store, trilha_outbox_route_visit visit, void *user,
                                           trilha_error *err);
 trilha_status trilha_sqlite_outbox_status(trilha_outbox_store *store, trilha_outbox_standing_visit visit, void *user,
@@ -218,5 +222,8 @@ trilha_status trilha_sqlite_outbox_purge_inbox(trilha_outbox_store *store, trilh
 
 /* Copies `own`, the error of the statement that just failed, unless a trigger raised "CODE: text". */
 trilha_status trilha_sqlite_outbox_explain(trilha_sqlite_connection *c, trilha_error *own, trilha_error *err);
+/* Runs statements that change the schema, in the open write transaction. */
+trilha_status trilha_sqlite_outbox_run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql,
+                                              trilha_error *err);
 
 #endif
