@@ -272,13 +272,14 @@ CREATE TABLE billing_outbox_breaker_hold (
 ) STRICT;
 
 CREATE VIEW billing_outbox_conflict AS
-SELECT c.*, EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
+SELECT c.destination, c.aggregate_id, c.step, c.next_sequence, c.head,
+    EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
     AND r.aggregate_sequence = c.head AND r.step = c.step) AS renumbered
 FROM (SELECT l.destination, l.aggregate_id, s.id AS step, s.next_sequence, (SELECT m.aggregate_sequence FROM billing_outbox_message m
         WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1
         ORDER BY m.aggregate_sequence LIMIT 1) AS head
-    FROM billing_outbox_restore_step s CROSS JOIN billing_outbox_lane l
-    WHERE s.id = (SELECT max(id) FROM billing_outbox_restore_step WHERE action IN ('started', 'finished')) AND s.action = 'finished' AND (l.error_code IN ('AGGREGATE_SEQUENCE_REUSED', 'INBOX_CONFLICT', 'COMMAND_REFUSED')
+    FROM billing_outbox_restore_finished s CROSS JOIN billing_outbox_lane l
+    WHERE (l.error_code IN ('AGGREGATE_SEQUENCE_REUSED', 'INBOX_CONFLICT', 'COMMAND_REFUSED')
         OR (l.error_code = 'WEBHOOK_REFUSED' AND (l.error_text LIKE '%answered 409%' OR l.error_text LIKE '%answered 422%')))) c
 WHERE c.head < c.next_sequence AND NOT EXISTS (SELECT 1 FROM billing_outbox_receipt r WHERE r.aggregate_id = c.aggregate_id AND r.aggregate_sequence >= c.head
     AND r.destination = c.destination AND r.fact IN ('Received', 'Applied'));
@@ -427,11 +428,8 @@ CREATE VIEW billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, me
     company_id, causation_id, traceparent, occurred_at) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
-CREATE TRIGGER billing_outbox_enqueue_checks_delayed INSTEAD OF INSERT ON billing_outbox_enqueue BEGIN
-    SELECT RAISE(ABORT, 'MESSAGE_ID_TAKEN: a message with this message_id is in the outbox already') FROM billing_outbox_delayed WHERE message_id = lower(NEW.message_id);
-END;
-
 CREATE TRIGGER billing_outbox_enqueue_insert INSTEAD OF INSERT ON billing_outbox_enqueue BEGIN
+    SELECT RAISE(ABORT, 'MESSAGE_ID_TAKEN: a message with this message_id is in the outbox already') FROM billing_outbox_delayed WHERE message_id = lower(NEW.message_id);
     -- length(), GLOB and the reader of JSON end at a NUL, so that what is behind it would pass every rule below.
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: no text may hold the character NUL')
     WHERE instr(NEW.payload, char(0)) OR instr(NEW.tenant_id || NEW.aggregate_type || NEW.aggregate_key || NEW.message_type || NEW.version || NEW.origin
@@ -453,27 +451,28 @@ CREATE TRIGGER billing_outbox_enqueue_insert INSTEAD OF INSERT ON billing_outbox
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: company_id must have 1 to 255 characters or be NULL')
     WHERE NEW.company_id IS NOT NULL AND (typeof(NEW.company_id) <> 'text' OR length(NEW.company_id) NOT BETWEEN 1 AND 255);
     -- core: the three numbers; tail and build: what follows a first - and a first +, with it.
+    -- The LIMIT keeps SQLite from compiling these expressions again for each use.
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: version must be a semantic version of at most 20 characters, as 1.0.0')
     FROM (SELECT substr(w.main, 1, instr(w.main || '-', '-') - 1) AS core, substr(w.main, instr(w.main || '-', '-')) AS tail, w.build
-        FROM (SELECT substr(NEW.version, 1, instr(NEW.version || '+', '+') - 1) AS main, substr(NEW.version, instr(NEW.version || '+', '+')) AS build) w) v
+        FROM (SELECT substr(NEW.version, 1, instr(NEW.version || '+', '+') - 1) AS main, substr(NEW.version, instr(NEW.version || '+', '+')) AS build) w
+        LIMIT 1) v
     WHERE typeof(NEW.version) <> 'text' OR length(NEW.version) > 20
         OR v.core NOT GLOB '[0-9]*.[0-9]*.*[0-9]' OR v.core GLOB '*[^0-9.]*' OR length(v.core) - length(replace(v.core, '.', '')) <> 2
         OR v.core GLOB '*..*' OR '.' || v.core GLOB '*.0[0-9]*'
         OR (v.tail <> '' AND (substr(v.tail, 2) GLOB '*[^0-9A-Za-z.-]*' OR '.' || substr(v.tail, 2) || '.' GLOB '*..*'))
         OR (v.build <> '' AND (substr(v.build, 2) GLOB '*[^0-9A-Za-z.-]*' OR '.' || substr(v.build, 2) || '.' GLOB '*..*'));
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: correlation_id must be a UUID')
-    WHERE typeof(NEW.correlation_id) <> 'text' OR length(NEW.correlation_id) <> 36 OR NEW.correlation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.correlation_id, '-', '')) <> 32
-        OR substr(NEW.correlation_id, 9, 1) || substr(NEW.correlation_id, 14, 1) || substr(NEW.correlation_id, 19, 1) || substr(NEW.correlation_id, 24, 1) <> '----';
+    WHERE typeof(NEW.correlation_id) <> 'text' OR NEW.correlation_id NOT GLOB '????????-????-????-????-????????????'
+        OR NEW.correlation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.correlation_id, '-', '')) <> 32;
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: message_id must be a UUID')
-    WHERE NEW.message_id IS NOT NULL AND (typeof(NEW.message_id) <> 'text' OR length(NEW.message_id) <> 36 OR NEW.message_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.message_id, '-', '')) <> 32
-        OR substr(NEW.message_id, 9, 1) || substr(NEW.message_id, 14, 1) || substr(NEW.message_id, 19, 1) || substr(NEW.message_id, 24, 1) <> '----');
+    WHERE NEW.message_id IS NOT NULL AND (typeof(NEW.message_id) <> 'text' OR NEW.message_id NOT GLOB '????????-????-????-????-????????????'
+        OR NEW.message_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.message_id, '-', '')) <> 32);
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: causation_id must be a UUID')
-    WHERE NEW.causation_id IS NOT NULL AND (typeof(NEW.causation_id) <> 'text' OR length(NEW.causation_id) <> 36 OR NEW.causation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.causation_id, '-', '')) <> 32
-        OR substr(NEW.causation_id, 9, 1) || substr(NEW.causation_id, 14, 1) || substr(NEW.causation_id, 19, 1) || substr(NEW.causation_id, 24, 1) <> '----');
+    WHERE NEW.causation_id IS NOT NULL AND (typeof(NEW.causation_id) <> 'text' OR NEW.causation_id NOT GLOB '????????-????-????-????-????????????'
+        OR NEW.causation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.causation_id, '-', '')) <> 32);
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: traceparent must be as W3C Trace Context says')
-    WHERE NEW.traceparent IS NOT NULL AND (length(NEW.traceparent) <> 55 OR NEW.traceparent GLOB '*[^0-9a-f-]*'
-        OR length(replace(NEW.traceparent, '-', '')) <> 52
-        OR substr(NEW.traceparent, 3, 1) || substr(NEW.traceparent, 36, 1) || substr(NEW.traceparent, 53, 1) <> '---');
+    WHERE NEW.traceparent IS NOT NULL AND (NEW.traceparent NOT GLOB '??-????????????????????????????????-????????????????-??'
+        OR NEW.traceparent GLOB '*[^0-9a-f-]*' OR length(replace(NEW.traceparent, '-', '')) <> 52);
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: payload must have at most 1048576 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 1048576;
     SELECT RAISE(ABORT, 'MESSAGE_REFUSED: payload must be a JSON object')
     WHERE typeof(NEW.payload) <> 'text' OR CASE WHEN json_valid(NEW.payload) THEN json_type(NEW.payload) END IS NOT 'object';
@@ -505,7 +504,7 @@ CREATE TRIGGER billing_outbox_enqueue_insert INSTEAD OF INSERT ON billing_outbox
         a.last_created_us,
         coalesce(lower(NEW.message_id), (SELECT substr(v.t, 1, 8) || '-' || substr(v.t, 9, 4) || '-7' || substr(v.r, 1, 3) || '-'
             || substr('89ab', 1 + (random() & 3), 1) || substr(v.r, 4, 3) || '-' || substr(v.r, 7, 12)
-            FROM (SELECT printf('%012x', CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 / 1000) AS t, lower(hex(randomblob(9))) AS r) v)),
+            FROM (SELECT printf('%012x', CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER)) AS t, lower(hex(randomblob(9))) AS r) v)),
         NEW.tenant_id, NEW.company_id, NEW.aggregate_type, NEW.aggregate_key, NEW.message_type, NEW.version, NEW.origin,
         lower(NEW.correlation_id), lower(NEW.causation_id), NEW.traceparent,
         coalesce(CAST(round((julianday(NEW.occurred_at) - 2440587.5) * 86400000) AS INTEGER) * 1000, a.last_created_us), NEW.payload
@@ -1054,6 +1053,11 @@ CREATE TRIGGER billing_outbox_reset_insert INSTEAD OF INSERT ON billing_outbox_r
     DELETE FROM billing_inbox_answer;
 END;
 
+CREATE VIEW billing_outbox_restore_finished (id, next_sequence) AS
+SELECT iif(s.action = 'finished', s.id, (SELECT max(id) + 1 FROM billing_outbox_restore_step)), iif(s.action = 'finished', s.next_sequence, t.minimum_sequence)
+FROM billing_outbox_restore_step s CROSS JOIN billing_outbox_state t
+WHERE s.id = (SELECT max(id) FROM billing_outbox_restore_step WHERE action IN ('started', 'finished')) AND t.id = 1 AND (s.action = 'finished' OR NOT t.dispatch_held);
+
 CREATE VIEW billing_outbox_restore_grant AS
 SELECT c.credential, c.destination, c.tenant_id, c.company_id, c.operation FROM billing_outbox_restore_open o
 JOIN billing_outbox_service_change c ON c.id <= o.last_grant AND c.action = 'trilha.service-grant.granted'
@@ -1079,14 +1083,6 @@ CREATE TABLE billing_outbox_restore_step (
     user_name        TEXT    NOT NULL,
     reason           TEXT    NOT NULL
 ) STRICT;
-
-CREATE TRIGGER billing_outbox_restore_renumbers AFTER INSERT ON billing_outbox_restore_step WHEN NEW.action = 'finished' BEGIN
-    UPDATE billing_outbox_conflict SET step = step;
-    UPDATE billing_outbox_lane SET attempts = 0, due_us = NEW.at_us
-    WHERE state = 'R' AND (aggregate_id, destination) IN (SELECT aggregate_id, destination FROM billing_outbox_renumbered WHERE step = NEW.id);
-    UPDATE billing_outbox_breaker SET version = version + 1, probe_us = NEW.at_us
-    WHERE probe_us IS NOT NULL AND destination IN (SELECT destination FROM billing_outbox_renumbered WHERE step = NEW.id);
-END;
 
 CREATE TRIGGER billing_outbox_restore_step_no_delete BEFORE DELETE ON billing_outbox_restore_step BEGIN
     SELECT RAISE(ABORT, 'outbox_restore_step is insert-only: DELETE refused');
@@ -1194,6 +1190,15 @@ CREATE TABLE billing_outbox_state (
     dispatch_held    INTEGER NOT NULL DEFAULT 0, -- while 1, claims return nothing
     minimum_sequence INTEGER NOT NULL DEFAULT 1  -- no message gets a lower aggregate_sequence
 , outbox_id INTEGER NOT NULL DEFAULT 1, first_sequence INTEGER NOT NULL DEFAULT 1) STRICT;
+
+CREATE TRIGGER billing_outbox_restore_renumbers AFTER UPDATE OF dispatch_held ON billing_outbox_state
+WHEN NOT NEW.dispatch_held AND EXISTS (SELECT 1 FROM billing_outbox_restore_open) BEGIN
+    UPDATE billing_outbox_conflict SET step = step;
+    UPDATE billing_outbox_lane SET attempts = 0, due_us = CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000
+    WHERE state = 'R' AND (aggregate_id, destination) IN (SELECT aggregate_id, destination FROM billing_outbox_renumbered WHERE step = (SELECT id FROM billing_outbox_restore_finished));
+    UPDATE billing_outbox_breaker SET version = version + 1, probe_us = CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000
+    WHERE probe_us IS NOT NULL AND destination IN (SELECT destination FROM billing_outbox_renumbered WHERE step = (SELECT id FROM billing_outbox_restore_finished));
+END;
 
 CREATE TRIGGER billing_outbox_state_minimum_rises BEFORE UPDATE ON billing_outbox_state WHEN NEW.minimum_sequence < OLD.minimum_sequence BEGIN
     SELECT RAISE(ABORT, 'outbox_state.minimum_sequence can only be raised');

@@ -33,3 +33,4 @@ foreach store : ['sqlite', 'partitioned']
   test('costs-sizing-' + store, python, args : [files('test_sizing.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'],
     env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
+test('costs-enqueue', python, args : [files('test_enqueue.py'), exe_trilha], protocol : 'tap', suite : ['costs', 'plain'], timeout : 300)

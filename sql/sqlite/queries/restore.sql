@@ -94,7 +94,7 @@ VALUES (?1, 'copied', coalesce((SELECT max(last_created_us) FROM {{p}}outbox_agg
 SELECT max(coalesce((SELECT max(at_us) FROM {{p}}outbox_restore_step), 0), coalesce((SELECT max(last_created_us) FROM {{p}}outbox_aggregate), 0));
 
 -- name: outbox_apply
--- 'started' reads outbox_aggregate whole.
+-- 'started' reads outbox_aggregate whole. Keep the order: ending the hold renumbers refused lanes for the step that follows (outbox_restore_finished).
 UPDATE {{p}}outbox_state SET dispatch_held = :action = 'started', minimum_sequence = max(minimum_sequence, :next_sequence,
     CASE WHEN :action = 'started' THEN (SELECT coalesce(max(last_sequence), 0) + 1 FROM {{p}}outbox_aggregate) ELSE 0 END)
 WHERE id = 1 AND :action IN ('started', 'finished');
