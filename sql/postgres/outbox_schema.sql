@@ -2499,6 +2499,18 @@ CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) 
         WHEN 'Failed' THEN l.state <> 'X' AND l.attempts > 0 ELSE true END
     LIMIT p_limit
 $$;
+CREATE FUNCTION billing.outbox_never_purged(p_older_ms bigint) RETURNS boolean
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    AS $$
+    SELECT NOT EXISTS (SELECT 1 FROM "billing".outbox_purge_schedule s WHERE s.id = 1)
+        AND NOT EXISTS (SELECT 1 FROM "billing".outbox_upkeep u
+            WHERE u.action IN ('trilha.outbox-message.purged', 'trilha.inbox-message.purged') AND u.older_than IS NOT NULL)
+        AND coalesce(least((SELECT min(y.delivered_at) FROM "billing".outbox_delivery y), (SELECT min(i.accepted_at) FROM "billing".inbox_message i))
+            < now() - p_older_ms * interval '1 ms', false)
+$$;
 CREATE FUNCTION billing.outbox_newest_write() RETURNS timestamp with time zone
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3922,6 +3934,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_purge_queue_add()', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_queue_all()', '', 'EXECUTE', ''),
     ('function', 'outbox_forgotten_before()', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_never_purged(bigint)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_to_us(timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_prefixes(bigint[], timestamptz, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_purge_claim(bigint, text)', 'operator', 'EXECUTE', ''),

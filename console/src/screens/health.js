@@ -10,6 +10,7 @@ import { age, heldBecause, now, relative, t } from '../core/words.js';
 const LANE_STATUS = new Map([
   ['lanes_dead', 'DeadLettered'],
   ['lanes_failing', 'Failed'],
+  ['no_handler', 'Failed'],
   ['topic_failing', 'Failed'],
 ]);
 const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' };

@@ -16,6 +16,13 @@ SELECT {{p}}outbox_purge_claim($1::int8, $2::text)::int::int8;
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_purge_is_due($1::int8, $2::int8 <> 0)::int::int8;
 
+-- name: never_purged
+-- statement: reads
+-- params: age_ms int
+-- row: never bool
+-- The function's file names its indexes.
+SELECT {{p}}outbox_never_purged($1::int8)::int::int8;
+
 -- name: purge_messages
 -- statement: writes
 -- params: age_ms int, after_major int, after_minor int, limit int, user text, reason text, messages_ms int, now_us int

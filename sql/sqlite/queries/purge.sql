@@ -15,6 +15,13 @@ SELECT EXISTS (SELECT 1 FROM {{p}}outbox_delivery WHERE delivered_us < ?20 - ?1 
     OR (?2 AND (EXISTS (SELECT 1 FROM {{p}}outbox_purged WHERE delivered_us < ?20 - ?1 * 1000) OR EXISTS (SELECT 1 FROM {{p}}outbox_purged WHERE delivered_us IS NULL)
         OR EXISTS (SELECT 1 FROM {{p}}outbox_purge_queue WHERE stage = 'aggregate' AND at_us < ?20 - ?1 * 1000)));
 
+-- name: never_purged
+-- Reads the first entry of outbox_upkeep_purges, outbox_delivery_due and inbox_message_accepted_idx.
+SELECT NOT EXISTS (SELECT 1 FROM {{p}}outbox_purge_schedule WHERE id = 1)
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_upkeep WHERE action IN ('trilha.outbox-message.purged', 'trilha.inbox-message.purged'))
+    AND (EXISTS (SELECT 1 FROM {{p}}outbox_delivery WHERE delivered_us < ?20 - ?1 * 1000)
+        OR EXISTS (SELECT 1 FROM {{p}}inbox_message WHERE accepted_us < ?20 - ?1 * 1000));
+
 -- name: purge_messages
 -- Cursor: a time and an aggregate; it stays after a full batch, since those aggregates may have more. A message goes only with every earlier one of its
 -- aggregate, and a discarded one leaves no mark. Indexes: outbox_delivery_due and the primary keys.

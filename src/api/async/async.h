@@ -14,7 +14,8 @@ enum {
   TRILHA_ASYNC_PUBLISHES_MAX = 10000,
   TRILHA_ASYNC_DELIVERIES_MAX = 10000,
   TRILHA_ASYNC_BYTES_MAX = 64 << 20,
-  TRILHA_ASYNC_DIAGNOSTICS_MAX = 1000
+  TRILHA_ASYNC_DIAGNOSTICS_MAX = 1000,
+  TRILHA_ASYNC_LATE_FACTOR_MAX = 5 /* a call that may run late is abandoned at this multiple of its limit */
 };
 
 /* `sink` is used unless the options ask for diagnostics as items. */
@@ -31,5 +32,24 @@ trilha_exit_hook *trilha_async_exit_hook(trilha_async *async);
 /* Cancels all work and joins the threads, also after a failed start. */
 void trilha_async_stop_threads(trilha_async *async);
 void trilha_async_free(trilha_async *take_async);
+
+/* --- for hosted relays --- */
+
+/* As trilha_async_transport(), for a relay that renews the leases of open deliveries. A delivery may wait `wait_ms`
+ * for its start, and may run late. */
+trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms,
+                                            trilha_transport *transport, trilha_error *err) TRILHA_MUST_USE;
+
+typedef struct trilha_async_work {
+  trilha_status (*run)(void *subject, trilha_error *err);
+  void (*stop)(void *subject); /* must not block */
+  void (*destroy)(void *subject);
+} trilha_async_work;
+/* Runs it on a thread of its own; TRILHA_ASYNC_ENDED follows. Destroys the subject also on failure. */
+trilha_status trilha_async_run(trilha_async *async, const trilha_async_work *work, void *take_subject, uint64_t token,
+                               int64_t *ret_id, trilha_error *err) TRILHA_MUST_USE;
+/* Visits the running subjects of `work`, under the mutex: `visit` must neither block nor emit a diagnostic. */
+void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
+                        void (*visit)(void *user, int64_t id, void *subject), void *user);
 
 #endif

@@ -84,8 +84,8 @@ typedef struct trilha_async_queue {
 } trilha_async_queue;
 
 struct trilha_async_delivery {
-  trilha_async_node node, notice; /* DELIVERY and ABANDONED */
-  atomic_size_t references;       /* one until it is finished, one for each posted node */
+  trilha_async_node node, notice, warning; /* DELIVERY, ABANDONED and OVERDUE */
+  atomic_size_t references;                /* one until it is finished, one for each posted node */
   /* Ends what the delivery is for. Called once, without the mutex. */
   void (*finish)(trilha_async *async, trilha_async_delivery *delivery);
   trilha_async_content *content;
@@ -101,6 +101,8 @@ struct trilha_async_delivery {
   int64_t take_by_ns;                      /* of a consumer's: it is withdrawn unless taken by then; 0: no limit */
   unsigned lease_ms;                       /* of a consumer's */
   int64_t end_by_ns;                       /* of an outbox message: its lease covers it until then; 0: no limit */
+  int64_t begin_by_ns; /* of a hosted relay's: it is withdrawn unless it has begun by then; 0: no limit */
+  bool may_run_late, overdue;
 
   /* Retries of a subscription. */
   trilha_retry_policy policy;
@@ -291,6 +293,7 @@ void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *delive
 trilha_async_delivery *trilha_async_find(trilha_async *async, uint64_t id);
 void trilha_async_abandon(trilha_async *async, trilha_async_delivery *head, trilha_async_ending why,
                           trilha_async_ended *ended);
+void trilha_async_set_overdue(trilha_async *async, trilha_async_delivery *delivery);
 bool trilha_async_is_late(const trilha_async *async, uint64_t id);
 /* Whether the subscriptions' backlog has reached `times` its bounds. */
 bool trilha_async_backlog_full(const trilha_async *async, size_t times);

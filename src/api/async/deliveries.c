@@ -220,24 +220,28 @@ static void end(trilha_async *async, trilha_async_delivery *head, trilha_async_e
   ended->last = head;
 }
 
-static void notify(trilha_async *async, trilha_async_delivery *d, const trilha_error *why) {
+static const trilha_error timed_out = {
+    .status = TRILHA_TIMEOUT, .code = "HANDLER_TIMED_OUT", .text = "the handler passed its time limit"};
+
+static void notify(trilha_async *async, trilha_async_delivery *d, trilha_async_kind kind, const trilha_error *why) {
+  trilha_async_node *node = kind == TRILHA_ASYNC_OVERDUE ? &d->warning : &d->notice;
   const trilha_async_item *item = &d->node.item;
-  d->notice = (trilha_async_node){.item = {.kind = TRILHA_ASYNC_ABANDONED,
-                                           .token = item->token,
-                                           .error = why,
-                                           .delivery = item->delivery,
-                                           .queue = item->queue},
-                                  .release = release_node,
-                                  .owner = d};
+  *node = (trilha_async_node){
+      .item = {.kind = kind, .token = item->token, .error = why, .delivery = item->delivery, .queue = item->queue},
+      .release = release_node,
+      .owner = d};
   atomic_fetch_add(&d->references, 1);
-  trilha_async_post(async, &d->notice);
+  trilha_async_post(async, node);
   trilha_async_wake(async);
+}
+
+void trilha_async_set_overdue(trilha_async *async, trilha_async_delivery *delivery) {
+  delivery->overdue = true;
+  notify(async, delivery, TRILHA_ASYNC_OVERDUE, &timed_out);
 }
 
 void trilha_async_abandon(trilha_async *async, trilha_async_delivery *head, trilha_async_ending why,
                           trilha_async_ended *ended) {
-  static const trilha_error timed_out = {
-      .status = TRILHA_TIMEOUT, .code = "HANDLER_TIMED_OUT", .text = "the handler passed its time limit"};
   static const trilha_error cancelled = {
       .status = TRILHA_CANCELLED, .code = "ASYNC_CLOSED", .text = "the process shut down before the handler finished"};
   trilha_error reason = {0};
@@ -251,7 +255,7 @@ void trilha_async_abandon(trilha_async *async, trilha_async_delivery *head, tril
     async->late_ids[place] = head->node.item.delivery;
     async->late_acked[place] = false;
   }
-  if (head->taken) notify(async, head, why == TRILHA_ASYNC_TIMED_OUT ? &timed_out : &cancelled);
+  if (head->taken) notify(async, head, TRILHA_ASYNC_ABANDONED, why == TRILHA_ASYNC_TIMED_OUT ? &timed_out : &cancelled);
   end(async, head, why, ended);
 }
 
@@ -330,10 +334,10 @@ trilha_status trilha_async_begin(trilha_async *async, uint64_t delivery, int tim
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);
   trilha_async_delivery *d = trilha_async_find(async, delivery);
-  if (d != NULL) d->timeout_ms = timeout_ms < 0 ? d->default_timeout_ms : (unsigned)timeout_ms;
+  if (d != NULL && !d->overdue) d->timeout_ms = timeout_ms < 0 ? d->default_timeout_ms : (unsigned)timeout_ms;
   if (d != NULL && d->end_by_ns != 0 && d->timeout_ms > d->default_timeout_ms) d->timeout_ms = d->default_timeout_ms;
   const bool begins = d != NULL && !waited_too_long(d, d->timeout_ms);
-  if (begins) restart_clock(async, d);
+  if (begins && !d->overdue) restart_clock(async, d);
   if (begins && ret_timeout_ms != NULL) *ret_timeout_ms = d->timeout_ms;
   if (!begins && d != NULL) trilha_async_abandon(async, d, TRILHA_ASYNC_CANCELLED, &ended);
   TRILHA_BUFFER_SCOPED extended = {0}; /* the colony, if a consumer's call may take longer than the colony's limit */
@@ -389,7 +393,7 @@ trilha_status trilha_async_ack(trilha_async *async, uint64_t delivery, const tri
   trilha_async_ended ended = {0};
   trilha_status status = trilha_async_check(async, true, "", error);
   if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, failure, "trilha_async_failure", error);
-  if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_GIVEN_BACK)
+  if (status == TRILHA_OK && (unsigned)own.outcome > TRILHA_ASYNC_NO_HANDLER)
     status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "outcome must be a trilha_async_outcome");
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);

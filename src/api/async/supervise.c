@@ -4,7 +4,9 @@
 /* Locked. When the delivery times out or, if it has not started, is withdrawn. INT64_MAX: never. */
 static int64_t limit_of(const trilha_async *async, const trilha_async_delivery *d) {
   int64_t limit_ns = INT64_MAX;
-  if (d->started_ns != 0 && d->timeout_ms != 0) limit_ns = d->started_ns + (int64_t)d->timeout_ms * 1000000;
+  const int64_t limits = d->overdue ? TRILHA_ASYNC_LATE_FACTOR_MAX : 1;
+  if (d->started_ns != 0 && d->timeout_ms != 0) limit_ns = d->started_ns + limits * d->timeout_ms * 1000000;
+  if (d->started_ns == 0 && d->begin_by_ns != 0) limit_ns = d->begin_by_ns;
   if (d->started_ns == 0 && d->take_by_ns != 0)
     limit_ns = d->taken ? async->caller_seen_ns + (int64_t)d->lease_ms * 1000000 : d->take_by_ns;
   return d->end_by_ns != 0 && d->end_by_ns < limit_ns ? d->end_by_ns : limit_ns;
@@ -16,6 +18,7 @@ static int64_t expire(trilha_async *async, int64_t now_ns, trilha_async_ended *e
   for (trilha_async_delivery *d = async->heads, *next; d != NULL; d = next) {
     next = d->next_head;
     const bool runs = d->started_ns != 0;
+    if (runs && d->may_run_late && !d->overdue && limit_of(async, d) <= now_ns) trilha_async_set_overdue(async, d);
     const int64_t limit_ns = limit_of(async, d);
     if (limit_ns <= now_ns)
       trilha_async_abandon(async, d, runs ? TRILHA_ASYNC_TIMED_OUT : TRILHA_ASYNC_CANCELLED, ended);

@@ -20,7 +20,7 @@ trilha_async_task *trilha_async_task_new(trilha_async *async, uint64_t token) {
   return task;
 }
 
-static void *work(void *user) {
+static void *run_task(void *user) {
   trilha_async_task *task = user;
   const trilha_status status = task->run(task->subject, &task->error);
   pthread_mutex_lock(&task->async->mutex);
@@ -34,8 +34,8 @@ static void *work(void *user) {
 trilha_status trilha_async_task_start(trilha_async_task *take_task, int64_t *ret_id, trilha_error *err) {
   trilha_async *async = take_task->async;
   pthread_mutex_lock(&async->mutex);
-  const trilha_status status =
-      async->closing ? trilha_async_refuse_closed(err) : trilha_async_spawn(&take_task->thread, work, take_task, err);
+  const trilha_status status = async->closing ? trilha_async_refuse_closed(err)
+                                              : trilha_async_spawn(&take_task->thread, run_task, take_task, err);
   if (status == TRILHA_OK) {
     take_task->id = ++async->last_id;
     take_task->next = async->tasks;
@@ -84,6 +84,29 @@ trilha_status trilha_async_stop(trilha_async *async, int64_t id, trilha_error *e
                           "there is no subscription, consumer or relay with this id");
 }
 
+trilha_status trilha_async_run(trilha_async *async, const trilha_async_work *work, void *take_subject, uint64_t token,
+                               int64_t *ret_id, trilha_error *err) {
+  trilha_async_task *task = trilha_async_task_new(async, token);
+  if (task == NULL) {
+    if (work->destroy != NULL) work->destroy(take_subject);
+    return trilha_error_no_memory(err);
+  }
+  task->subject = take_subject;
+  task->run = work->run;
+  task->stop = work->stop;
+  task->destroy = work->destroy;
+  return trilha_async_task_start(task, ret_id, err);
+}
+
+void trilha_async_visit(trilha_async *async, const trilha_async_work *work,
+                        void (*visit)(void *user, int64_t id, void *subject), void *user) {
+  if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return;
+  pthread_mutex_lock(&async->mutex);
+  for (const trilha_async_task *task = async->tasks; task != NULL; task = task->next)
+    if (task->run == work->run && !task->ended) visit(user, task->id, task->subject);
+  pthread_mutex_unlock(&async->mutex);
+}
+
 /* --- relays ------------------------------------------------------------------------------------------------------ */
 
 static trilha_status run_relay(void *relay, trilha_error *err) {
@@ -98,10 +121,5 @@ trilha_status trilha_async_relay(trilha_async *async, trilha_relay *relay, uint6
                                  trilha_error *error) {
   const trilha_status status = trilha_async_check(async, relay != NULL, "the relay", error);
   if (status != TRILHA_OK) return status;
-  trilha_async_task *task = trilha_async_task_new(async, token);
-  if (task == NULL) return trilha_error_no_memory(error);
-  task->subject = relay;
-  task->run = run_relay;
-  task->stop = stop_relay;
-  return trilha_async_task_start(task, ret_id, error);
+  return trilha_async_run(async, &(trilha_async_work){run_relay, stop_relay, NULL}, relay, token, ret_id, error);
 }

@@ -11,6 +11,7 @@ typedef struct trilha_async_destination {
   struct trilha_async_destination *next;
   trilha_async *async;
   uint64_t token;
+  unsigned wait_ms; /* of a hosted relay; 0: a delivery must end within the relay's time limit */
 } destination;
 
 static trilha_async_content *copy_envelope(const trilha_envelope *envelope) {
@@ -44,6 +45,11 @@ static void describe_failure(const trilha_async_delivery *d, trilha_send_result 
   static const char *const default_codes[] = {[TRILHA_ASYNC_MESSAGE_FAILED] = "HANDLER_FAILED",
                                               [TRILHA_ASYNC_DESTINATION_DOWN] = "DESTINATION_DOWN",
                                               [TRILHA_ASYNC_GIVEN_BACK] = "GIVEN_BACK"};
+  if (d->outcome == TRILHA_ASYNC_NO_HANDLER) {
+    result->status = trilha_error_set(&result->error, TRILHA_IO, "NO_HANDLER", "the process has no handler for %s",
+                                      d->content->envelope->message_type.data);
+    return;
+  }
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_masked_words *words = NULL;
   if (trilha_masked_words_new(d->content->envelope->payload, (trilha_text){0}, &words, NULL) == TRILHA_OK)
@@ -67,6 +73,9 @@ static void set_scope(const trilha_async_delivery *d) {
     case TRILHA_ASYNC_GIVEN_BACK:
       trilha_sending_defer(d->sending, 0);
       break;
+    case TRILHA_ASYNC_NO_HANDLER:
+      trilha_sending_set_unhandled(d->sending);
+      break;
   }
 }
 
@@ -86,6 +95,20 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   pthread_mutex_unlock(&async->mutex);
 }
 
+/* Locked. */
+static void set_limits(const destination *to, trilha_async_delivery *d, unsigned timeout_ms) {
+  d->timeout_ms = d->default_timeout_ms = timeout_ms;
+  d->may_run_late = to->wait_ms != 0;
+  if (d->may_run_late) {
+    d->begin_by_ns = trilha_deadline_in_ms(to->wait_ms).monotonic_ns;
+    trilha_async_supervise_at(to->async, d->begin_by_ns);
+  } else {
+    d->end_by_ns = trilha_deadline_in_ms(timeout_ms).monotonic_ns;
+    trilha_async_supervise_at(to->async, d->end_by_ns);
+    trilha_async_start_clock(to->async, d); /* the lease runs, whenever the delivery is taken */
+  }
+}
+
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   const destination *to = user;
   trilha_async *async = to->async;
@@ -99,11 +122,8 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
     d->node.item.traceparent = d->content->envelope->traceparent.data;
     d->finish = finish;
     d->sending = sending;
-    d->timeout_ms = d->default_timeout_ms = envelope->timeout_ms;
-    d->end_by_ns = trilha_deadline_in_ms(envelope->timeout_ms).monotonic_ns;
-    trilha_async_supervise_at(async, d->end_by_ns);
     trilha_async_offer(async, d);
-    trilha_async_start_clock(async, d); /* the lease runs, whenever the delivery is taken */
+    set_limits(to, d, envelope->timeout_ms);
   }
   trilha_async_unlock_and_wake(async);
   if (offered) return;
@@ -126,11 +146,15 @@ static size_t capacity(void *user, int64_t *ret_again_ms) {
 trilha_status trilha_async_transport(trilha_async *async, uint64_t token, trilha_transport *transport,
                                      trilha_error *error) {
   const trilha_status status = trilha_async_check(async, transport != NULL, "the transport", error);
-  if (status != TRILHA_OK) return status;
+  return status == TRILHA_OK ? trilha_async_hosted_transport(async, token, 0, transport, error) : status;
+}
+
+trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms,
+                                            trilha_transport *transport, trilha_error *err) {
   destination *to = malloc(sizeof *to);
-  if (to == NULL) return trilha_error_no_memory(error);
+  if (to == NULL) return trilha_error_no_memory(err);
   pthread_mutex_lock(&async->mutex);
-  *to = (destination){.next = async->destinations, .async = async, .token = token};
+  *to = (destination){.next = async->destinations, .async = async, .token = token, .wait_ms = wait_ms};
   async->destinations = to;
   pthread_mutex_unlock(&async->mutex);
   *transport = (trilha_transport){.destination = transport->destination,

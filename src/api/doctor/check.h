@@ -127,6 +127,11 @@ void trilha_doctor_lanes(trilha_doctor *d);
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);
 void trilha_doctor_inbox(trilha_doctor *d);
 
+/* application.c */
+void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_application *state);
+/* Adds to the check of an outbox's lanes: the types that no process handles. `tenant` may be absent. */
+void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
+
 /* delayed.c. It adds to the check of an outbox's lanes. */
 void trilha_doctor_delayed(trilha_doctor *d);
 

@@ -287,6 +287,15 @@ void trilha_doctor_run_unaudited(const trilha_doctor_options *options, const cha
   walk_done(&w);
 }
 
+void trilha_doctor_run_application(const trilha_doctor_options *options, const trilha_doctor_outbox *where,
+                                   const trilha_doctor_application *state) {
+  walk w = walk_of(options);
+  enter(&w, where);
+  trilha_doctor_begin(&w.d, "relay");
+  trilha_doctor_hosted_relay(&w.d, state);
+  walk_done(&w);
+}
+
 void trilha_doctor_run_unlisted(const trilha_doctor_options *options) {
   walk w = walk_of(options);
   trilha_doctor_begin(&w.d, "outboxes");

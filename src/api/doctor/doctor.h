@@ -14,6 +14,7 @@
 
 enum {
   TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000,
+  TRILHA_DOCTOR_UNPURGED_DAYS = 60,
   TRILHA_DOCTOR_GRACE_S = 15 /* work is stalled when it has not moved for this long beyond its time limit */
 };
 
@@ -162,6 +163,18 @@ void trilha_doctor_run_failure(const trilha_doctor_options *options, const trilh
 void trilha_doctor_run_unlisted(const trilha_doctor_options *options);
 /* Reports that the caller, a service, cannot write to the audit trail. */
 void trilha_doctor_run_unaudited(const trilha_doctor_options *options, const char *code);
+
+/* What an application knows about its own relay of an outbox. All zero: nothing is wrong. */
+typedef struct trilha_doctor_application {
+  trilha_text relay_code, purge_code; /* of errors that last */
+  bool transient;                     /* the relay only waits for its database */
+  trilha_text unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX];
+  size_t unrouted_count;
+  const char *missing_option; /* that would purge an outbox that is old and was never purged */
+} trilha_doctor_application;
+/* Reports that state, without asking a database. */
+void trilha_doctor_run_application(const trilha_doctor_options *options, const trilha_doctor_outbox *where,
+                                   const trilha_doctor_application *state);
 
 /* Visits the declared outboxes, or without any those in the store. */
 void trilha_doctor_each_outbox(const trilha_doctor_options *options,

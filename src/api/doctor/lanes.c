@@ -29,7 +29,7 @@ typedef struct survey {
   trilha_arena arena;
   destination items[TRILHA_OUTBOX_DESTINATIONS_MAX + 1]; /* the last stands for one that was added meanwhile */
   size_t count;
-  bool has_lanes;
+  bool has_lanes, has_unhandled;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -302,6 +302,10 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
   if ((is_outage && to->tenants_named > 0) || (is_held && trilha_text_is(group->code, "TENANT_PAUSED")))
     return TRILHA_OK;
   if (s->tenant.data == NULL && trilha_text_is(group->code, "DISPATCH_HELD")) return TRILHA_OK; /* see the restore */
+  if (!is_dead && !is_held && trilha_text_is(group->code, "NO_HANDLER")) {
+    s->has_unhandled = true; /* reported afterwards, because that asks the database */
+    return TRILHA_OK;
+  }
   d->about = (trilha_finding_about){.code = group->code,
                                     .cause = group->error_text,
                                     .destination = group->destination,
@@ -344,6 +348,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
     status = trilha_outbox_tenant_states(d->outbox, s.tenant, TRILHA_BROWSE_ROWS_MAX, check_tenant, &s, &error);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
+  if (s.has_unhandled) trilha_doctor_unhandled(d, s.tenant);
   for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {
     check_unnamed_tenants(d, &s.items[i]);
     check_late(d, &s.items[i]);
@@ -357,5 +362,6 @@ void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant) {
   if (trilha_outbox_tenant_states(d->outbox, tenant, 0, check_tenant, &s, &error) != TRILHA_OK ||
       trilha_outbox_blocked(d->outbox, tenant, check_group, &s, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);
+  if (s.has_unhandled) trilha_doctor_unhandled(d, tenant);
   trilha_arena_done(&s.arena);
 }

@@ -7,12 +7,15 @@
 #include "json/json.h"
 
 /* The arguments that may have several values. */
-static const char LISTS[] = "credentialProcess files routes sources tipos where";
+static const char LISTS[] = "credentialProcess destinations files maxInFlight routes sources tipos where";
+/* Those that may be objects. */
+static const char OBJECTS[] = "retention";
 
 typedef struct trilha_job_argument {
   const char *name;
   trilha_text *values;
   size_t count;
+  bool is_object;
 } argument;
 
 static bool is_among(trilha_text name, const char *names) {
@@ -31,7 +34,8 @@ static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_va
   a->values = trilha_arena_array(&job->arena, (size_t)(end - value), sizeof *a->values);
   if (a->name == NULL || a->values == NULL) return trilha_error_no_memory(err);
   const bool is_list = is_among(name, LISTS);
-  for (; value < end; value++) {
+  a->is_object = value->type == TRILHA_JSON_OBJECT && is_among(name, OBJECTS);
+  for (; !a->is_object && value < end; value++) {
     if (value->type == TRILHA_JSON_ARRAY && is_list) continue;
     if (value->type >= TRILHA_JSON_ARRAY || value->type == TRILHA_JSON_NULL)
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "%s must be %s", a->name,
@@ -46,23 +50,36 @@ static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_va
   return TRILHA_OK;
 }
 
-static trilha_status add_all(trilha_job *job, const trilha_job_kind *kind, const trilha_json_value *object,
-                             trilha_error *err) {
-  if (object->type != TRILHA_JSON_OBJECT)
-    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "the arguments must be a JSON object");
-  job->arguments = trilha_arena_array(&job->arena, object->size, sizeof *job->arguments);
-  if (job->arguments == NULL) return trilha_error_no_memory(err);
+/* `prefix` is empty, or the name of the argument that `object` is, with a dot. */
+static trilha_status add_members(trilha_job *job, const trilha_job_kind *kind, const char *prefix,
+                                 const trilha_json_value *object, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (const trilha_json_value *key = object + 1; status == TRILHA_OK && key < trilha_json_next(object);
        key = trilha_json_next(key + 1)) {
-    const trilha_text name = trilha_json_text(key);
-    if (kind->arguments != NULL && !is_among(name, kind->arguments))
+    TRILHA_BUFFER_SCOPED path = {0};
+    trilha_buffer_add_string(&path, prefix);
+    trilha_buffer_add_text(&path, trilha_json_text(key));
+    trilha_buffer_add_char(&path, '.');
+    if (path.failed != TRILHA_OK) return trilha_error_no_memory(err);
+    const trilha_text name = {trilha_buffer_text(&path).data, path.size - 1};
+    if (kind->arguments != NULL &&
+        (!is_among(name, kind->arguments) || trilha_text_find(trilha_json_text(key), '.') != NULL))
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "%s has no argument '%.*s'; it has: %s",
                               kind->name, (int)name.size, name.data,
                               *kind->arguments == '\0' ? "none" : kind->arguments);
     if (key[1].type != TRILHA_JSON_NULL) status = add(job, name, key + 1, err);
+    if (status == TRILHA_OK && key[1].type == TRILHA_JSON_OBJECT)
+      status = add_members(job, kind, name.data, key + 1, err);
   }
   return status;
+}
+
+static trilha_status add_all(trilha_job *job, const trilha_job_kind *kind, const trilha_json_value *object,
+                             trilha_error *err) {
+  if (object->type != TRILHA_JSON_OBJECT)
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "the arguments must be a JSON object");
+  job->arguments = trilha_arena_array(&job->arena, (size_t)(trilha_json_next(object) - object), sizeof *job->arguments);
+  return job->arguments == NULL ? trilha_error_no_memory(err) : add_members(job, kind, "", object, err);
 }
 
 /* Arguments can be passwords and keys. */
@@ -112,6 +129,18 @@ trilha_text trilha_job_text(const trilha_job *job, const char *name) {
   return count == 0 ? (trilha_text){0} : values[0];
 }
 
+trilha_text trilha_job_required(trilha_job *job, const char *name) {
+  const trilha_text text = trilha_job_text(job, name);
+  if (text.size == 0) trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "%s is required", name);
+  return text;
+}
+
+bool trilha_job_is_object(const trilha_job *job, const char *name) {
+  for (size_t i = job->argument_count; i-- > 0;)
+    if (strcmp(job->arguments[i].name, name) == 0) return job->arguments[i].is_object;
+  return false;
+}
+
 const char *trilha_job_string(trilha_job *job, const char *name) {
   trilha_text text = trilha_job_text(job, name);
   if (trilha_text_find(text, '\0') != NULL)
@@ -119,8 +148,7 @@ const char *trilha_job_string(trilha_job *job, const char *name) {
   return text.data;
 }
 
-static int64_t integer_up_to(trilha_job *job, const char *name, int64_t max) {
-  trilha_text text = trilha_job_text(job, name);
+static int64_t integer_up_to(trilha_job *job, const char *name, trilha_text text, int64_t max) {
   if (text.data == NULL) return 0;
   errno = 0;
   long long number = strtoll(text.data, NULL, 10);
@@ -131,11 +159,15 @@ static int64_t integer_up_to(trilha_job *job, const char *name, int64_t max) {
 }
 
 int64_t trilha_job_integer(trilha_job *job, const char *name) {
-  return integer_up_to(job, name, INT64_MAX);
+  return integer_up_to(job, name, trilha_job_text(job, name), INT64_MAX);
 }
 
 unsigned trilha_job_unsigned(trilha_job *job, const char *name) {
-  return (unsigned)integer_up_to(job, name, INT_MAX);
+  return trilha_job_unsigned_item(job, name, trilha_job_text(job, name));
+}
+
+unsigned trilha_job_unsigned_item(trilha_job *job, const char *name, trilha_text item) {
+  return (unsigned)integer_up_to(job, name, item, INT_MAX);
 }
 
 bool trilha_job_flag(trilha_job *job, const char *name) {

@@ -1,13 +1,40 @@
 /* jobs/health: the doctor's quick checks of the log, of an outbox, or of the database server of either. */
 #include "doctor/picture.h"
-#include "jobs/jobs_internal.h"
+#include "jobs/hosted.h"
+#include "outbox/outbox.h"
+#include "store/operator.h"
 
-static void check_outbox(const trilha_doctor_options *options, const trilha_doctor_outbox *where) {
+/* An outbox that is not upgraded cannot answer, and the other checks report that. */
+static void check_purged(const trilha_job *job, const trilha_doctor_options *options, const trilha_doctor_outbox *where,
+                         trilha_outbox *outbox) {
+  const trilha_sql_never_purged_params params = {.age_ms = TRILHA_DOCTOR_UNPURGED_DAYS * TRILHA_JOB_DAY_MS};
+  const trilha_text option = trilha_job_text(job, "retentionOption");
+  trilha_error ignored = {0};
+  bool never = false;
+  if (trilha_statement_on_outbox(outbox->store, trilha_sql_never_purged_into(&params, &never), &ignored) != TRILHA_OK ||
+      !never)
+    return;
+  const trilha_doctor_application state = {.missing_option = option.size > 0 ? option.data : "retention"};
+  trilha_doctor_run_application(options, where, &state);
+}
+
+/* Asking a database again that did not answer would double the wait. */
+static bool has_answered(const trilha_picture *picture) {
+  const trilha_finding *finding;
+  for (size_t i = 0; (finding = trilha_picture_at(picture, i)) != NULL; i++)
+    if (finding->about.is_unknown || strcmp(finding->check, "connection") == 0) return false;
+  return true;
+}
+
+static void check_outbox(const trilha_job *job, const trilha_doctor_options *options,
+                         const trilha_doctor_outbox *where) {
   const trilha_outbox_options opening = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_outbox *outbox = NULL;
   trilha_error error = {0};
   error.status = trilha_outbox_open(&opening, &outbox, &error);
   trilha_doctor_run_outbox(options, where, outbox, &error);
+  const bool purges = trilha_hosted_check(job->caller.async, options, where);
+  if (!purges && outbox != NULL && has_answered(options->user)) check_purged(job, options, where, outbox);
   trilha_outbox_close(outbox);
 }
 
@@ -38,7 +65,7 @@ static trilha_status check_health(trilha_job *job, trilha_error *error) {
   if (of_server)
     trilha_doctor_run_database(&options, where.url == NULL ? NULL : &where);
   else if (where.url != NULL)
-    check_outbox(&options, &where);
+    check_outbox(job, &options, &where);
   else
     trilha_doctor_run(&options);
   TRILHA_VIEW_OBJECT(&job->out, trilha_picture_view, &picture, style);
@@ -47,6 +74,6 @@ static trilha_status check_health(trilha_job *job, trilha_error *error) {
 }
 
 const trilha_job_kind trilha_health_jobs[] = {
-    {"checkHealth", check_health, .arguments = "url schema server", .without_log = true},
+    {"checkHealth", check_health, .arguments = "url schema server retentionOption", .without_log = true},
     {0},
 };

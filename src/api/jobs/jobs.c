@@ -1,9 +1,17 @@
 /* jobs: finds a job by its name, and runs it. */
 #include "jobs/jobs_internal.h"
 
-static const trilha_job_kind *const TABLES[] = {
-    trilha_health_jobs,   trilha_outbox_jobs,      trilha_setup_jobs,   trilha_event_jobs,
-    trilha_consumer_jobs, trilha_dead_letter_jobs, trilha_subject_jobs, NULL};
+static const trilha_job_kind *const TABLES[] = {trilha_health_jobs,
+                                                trilha_outbox_jobs,
+                                                trilha_setup_jobs,
+                                                trilha_event_jobs,
+                                                trilha_consumer_jobs,
+                                                trilha_dead_letter_jobs,
+                                                trilha_subject_jobs,
+                                                trilha_repair_jobs,
+                                                trilha_metrics_jobs,
+                                                trilha_retention_jobs,
+                                                NULL};
 
 static const trilha_job_kind *find(const char *name) {
   for (const trilha_job_kind *const *table = TABLES; *table != NULL; table++)
@@ -44,6 +52,7 @@ trilha_status trilha_jobs_run(const trilha_job_caller *caller, const char *name,
     status = trilha_buffer_finish(&job.out, ret_json, NULL, err);
   else
     (void)trilha_error_copy(err, &own);
+  trilha_outbox_close(job.outbox);
   trilha_buffer_done(&job.out);
   trilha_job_arguments_done(&job);
   return status;

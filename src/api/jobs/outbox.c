@@ -1,59 +1,20 @@
-/* jobs/outbox: the jobs on an outbox, which each of them opens for itself. */
-#include "view/outbox.h"
+/* jobs/outbox: opens a job's outbox, and has the jobs that install and describe one. */
 #include "jobs/jobs_internal.h"
 #include "trilha/breaker.h"
 #include "trilha/delayed.h"
-#include "trilha/purge.h"
-#include "trilha/resend.h"
 
-/* Call it after reading the other arguments, because it reports their failure too. */
-static trilha_status open_outbox(trilha_job *job, trilha_outbox **ret_outbox, trilha_error *error) {
-  const trilha_outbox_options options = {.url = trilha_job_string(job, "url"),
-                                         .schema = trilha_job_string(job, "schema"),
-                                         .lock_timeout_ms = trilha_job_unsigned(job, "lockTimeoutMs"),
-                                         .diagnostics = trilha_async_diagnostics(job->caller.async)};
-  if (options.url == NULL) trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "url is required");
+trilha_outbox_options trilha_job_outbox_options(trilha_job *job) {
+  (void)trilha_job_required(job, "url");
+  return (trilha_outbox_options){.url = trilha_job_string(job, "url"),
+                                 .schema = trilha_job_string(job, "schema"),
+                                 .lock_timeout_ms = trilha_job_unsigned(job, "lockTimeoutMs"),
+                                 .diagnostics = trilha_async_diagnostics(job->caller.async)};
+}
+
+trilha_status trilha_job_open_outbox(trilha_job *job, trilha_error *error) {
+  const trilha_outbox_options options = trilha_job_outbox_options(job);
   const trilha_status status = trilha_error_copy(error, &job->invalid);
-  return status == TRILHA_OK ? trilha_outbox_open(&options, ret_outbox, error) : status;
-}
-
-static trilha_status add_lane(void *out, const trilha_outbox_lane *lane) {
-  TRILHA_VIEW_OBJECT(out, trilha_view_lane, lane);
-  return TRILHA_OK;
-}
-
-static trilha_status list_dead_messages(trilha_job *job, trilha_error *error) {
-  const trilha_outbox_lanes_filter filter = {.tenant_id = trilha_job_text(job, "tenant_id"),
-                                             .destination = trilha_job_text(job, "destination"),
-                                             .status = TRILHA_TEXT("DeadLettered"),
-                                             .error_code = trilha_job_text(job, "error_code"),
-                                             .limit = trilha_job_integer(job, "limit"),
-                                             .by_place = true,
-                                             .after_place = trilha_job_integer(job, "after")};
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
-  trilha_buffer_add_char(&job->out, '[');
-  if (status == TRILHA_OK) status = trilha_outbox_lanes(outbox, &filter, add_lane, &job->out, error);
-  trilha_buffer_add_char(&job->out, ']');
-  trilha_outbox_close(outbox);
-  return status;
-}
-
-static trilha_status retry_dead_message(trilha_job *job, trilha_error *error) {
-  const trilha_outbox_operation operation = {.message_id = trilha_job_text(job, "message_id"),
-                                             .destination = trilha_job_text(job, "destination"),
-                                             .user = trilha_job_text(job, "user"),
-                                             .reason = trilha_job_text(job, "reason")};
-  const trilha_outbox_retry_options options = {.size = sizeof options,
-                                               .operation = &operation,
-                                               .retry_ms = trilha_job_integer(job, "retryMs"),
-                                               .allow_old = trilha_job_flag(job, "allowOld")};
-  int64_t old = 0;
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_retry_recent(outbox, &options, NULL, &old, error);
-  trilha_outbox_close(outbox);
-  return status;
+  return status == TRILHA_OK ? trilha_outbox_open(&options, &job->outbox, error) : status;
 }
 
 typedef struct wanted_route {
@@ -77,12 +38,10 @@ static trilha_status ensure_route(trilha_outbox *outbox, wanted_route route, tri
 static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
   size_t count;
   const trilha_text *routes = trilha_job_tuples(job, "routes", 2, &count);
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_install(outbox, false, NULL, NULL, error);
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status == TRILHA_OK) status = trilha_outbox_install(job->outbox, false, NULL, NULL, error);
   for (size_t i = 0; status == TRILHA_OK && i + 1 < count; i += 2)
-    status = ensure_route(outbox, (wanted_route){routes[i], routes[i + 1], false}, error);
-  trilha_outbox_close(outbox);
+    status = ensure_route(job->outbox, (wanted_route){routes[i], routes[i + 1], false}, error);
   return status;
 }
 
@@ -124,19 +83,15 @@ static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha
 
 static trilha_status advance_outbox(trilha_job *job, trilha_error *error) {
   const int64_t ms = trilha_job_integer(job, "ms");
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_delayed_advance(outbox, ms, error);
-  trilha_outbox_close(outbox);
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status == TRILHA_OK) status = trilha_outbox_delayed_advance(job->outbox, ms, error);
   return status;
 }
 
 static trilha_status reset_outbox(trilha_job *job, trilha_error *error) {
   const trilha_text confirmation = trilha_job_text(job, "confirmation");
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
-  if (status == TRILHA_OK) status = trilha_outbox_reset(outbox, confirmation, error);
-  trilha_outbox_close(outbox);
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status == TRILHA_OK) status = trilha_outbox_reset(job->outbox, confirmation, error);
   return status;
 }
 
@@ -144,33 +99,27 @@ static trilha_status reset_outbox(trilha_job *job, trilha_error *error) {
  * of the "routes", each after its pattern. */
 static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
   const trilha_text which = trilha_job_text(job, "which");
-  trilha_outbox *outbox = NULL;
-  trilha_status status = open_outbox(job, &outbox, error);
+  trilha_status status = trilha_job_open_outbox(job, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&job->out, '[');
   if (trilha_text_is(which, "routes"))
-    status = trilha_outbox_routes(outbox, add_route, &job->out, error);
+    status = trilha_outbox_routes(job->outbox, add_route, &job->out, error);
   else if (trilha_text_is(which, "known")) /* a relay's role may not call trilha_outbox_destinations() */
-    status = trilha_outbox_breakers(outbox, add_known, &job->out, error);
+    status = trilha_outbox_breakers(job->outbox, add_known, &job->out, error);
   else if (trilha_text_is(which, "served"))
-    status = trilha_outbox_workers(outbox, add_served, &job->out, error);
+    status = trilha_outbox_workers(job->outbox, add_served, &job->out, error);
   else if (trilha_text_is(which, "busy"))
-    status = list_busy(outbox, &job->out, error);
+    status = list_busy(job->outbox, &job->out, error);
   else
     status = trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "which must be routes, known, served or busy");
   trilha_buffer_add_char(&job->out, ']');
-  trilha_outbox_close(outbox);
   return status;
 }
 
 const trilha_job_kind trilha_outbox_jobs[] = {
-    {"installOutbox", install_outbox, .arguments = "url schema lockTimeoutMs routes", .without_log = true},
-    {"listOutbox", list_outbox, .arguments = "url schema lockTimeoutMs which", .without_log = true},
-    {"advanceOutbox", advance_outbox, .arguments = "url schema lockTimeoutMs ms", .without_log = true},
-    {"resetOutbox", reset_outbox, .arguments = "url schema lockTimeoutMs confirmation", .without_log = true},
-    {"listDeadMessages", list_dead_messages,
-     .arguments = "url schema lockTimeoutMs destination tenant_id error_code after limit", .without_log = true},
-    {"retryDeadMessage", retry_dead_message,
-     .arguments = "url schema lockTimeoutMs message_id destination user reason retryMs allowOld", .without_log = true},
+    {"installOutbox", install_outbox, .arguments = TRILHA_JOB_OUTBOX "routes", .without_log = true},
+    {"listOutbox", list_outbox, .arguments = TRILHA_JOB_OUTBOX "which", .without_log = true},
+    {"advanceOutbox", advance_outbox, .arguments = TRILHA_JOB_OUTBOX "ms", .without_log = true},
+    {"resetOutbox", reset_outbox, .arguments = TRILHA_JOB_OUTBOX "confirmation", .without_log = true},
     {0},
 };

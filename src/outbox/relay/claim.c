@@ -161,7 +161,7 @@ trilha_claim trilha_relay_claim_of(trilha_relay_round *round, int64_t lanes) {
                         .lanes = lanes,
                         .quota = relay->quota_grows ? 0 : relay->options.tenant_quota,
                         .lease_ms = relay->options.lease_ms,
-                        .failed_before_us = atomic_load(&relay->first_lease_us),
+                        .failed_before_us = trilha_relay_failed_before_us(round),
                         .ret_gate = &round->gate,
                         .max_in_flight = round->max_in_flight,
                         .started_us = round->worker->started_us};
@@ -176,6 +176,7 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   group->begun_ns = trilha_clock_monotonic_ns();
   trilha_status status = store->op->claim(store, asked, &group->arena, group->leases, &group->count, &after, err);
   if (status != TRILHA_OK) return status;
+  trilha_relay_route_found(round);
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   if (asked->grant_count == 0) follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)

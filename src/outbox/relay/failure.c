@@ -22,6 +22,11 @@ static bool is_among(const char *code, const char *const *codes) {
   return false;
 }
 
+/* It concerns only this process, which is closing or had no free handler. */
+static bool is_withdrawn(const trilha_sending *lane) {
+  return lane->result.held && strcmp(lane->result.error.code, "ASYNC_CLOSED") == 0;
+}
+
 static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status status) {
   /* Codes of the log and of reactions whose status alone would mislead. */
   static const char *const of_database[] = {"STORE_CANNOT_OPEN",
@@ -37,8 +42,7 @@ static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status stat
                                             NULL};
   static const char *const of_message[] = {"HANDLER_TIMED_OUT", "INBOX_HELD", "STORE_REFUSED", NULL};
   const char *code = lane->result.error.code;
-  if (lane->deferred) return TRILHA_RESULT_REACHED;
-  if (lane->result.held && strcmp(code, "ASYNC_CLOSED") == 0) return TRILHA_RESULT_REACHED; /* only this process */
+  if (lane->deferred || is_withdrawn(lane)) return TRILHA_RESULT_REACHED;
   if (lane->unreachable || is_among(code, of_database)) return TRILHA_RESULT_UNREACHABLE;
   if (lane->result.held) return TRILHA_RESULT_UNAVAILABLE;
   if (status == TRILHA_INVALID) return TRILHA_RESULT_REFUSED;
@@ -53,8 +57,8 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
   trilha_relay_round *round = lane->round;
   const int64_t now_ns = trilha_clock_monotonic_ns();
   lane->failure = kind_of(lane, status);
-  lane->slow =
-      !lane->deferred && trilha_ticket_is_slow(&lane->ticket, (now_ns - lane->begun_ns) / 1000000, now_ns / 1000000);
+  lane->slow = !lane->deferred && !is_withdrawn(lane) &&
+               trilha_ticket_is_slow(&lane->ticket, (now_ns - lane->begun_ns) / 1000000, now_ns / 1000000);
   /* The waiting lanes may hang too. Given back, they return one for each tenant. */
   if (lane->slow && trilha_budget_note_slow(&round->budget, &lane->ticket, now_ns / 1000000))
     trilha_relay_give_back(round);

@@ -67,6 +67,11 @@ trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_err
   trilha_breaker_set set = {.items = &breaker, .count = 1};
   trilha_error own = {0};
   trilha_status status = store->op->breakers_read(store, worker->rounds[0].transport->destination, &set, &own);
+  for (size_t i = 1; trilha_relay_awaits_route(worker->relay, &own); i++) {
+    if (i == worker->relay->options.transport_count) return TRILHA_OK; /* there is nothing to claim yet */
+    trilha_error_clear(&own);
+    status = store->op->breakers_read(store, worker->rounds[i].transport->destination, &set, &own);
+  }
   if (status == TRILHA_OK && worker == worker->relay->workers) {
     worker->started_us = set.now_us;
     status = store->op->breakers(store, log_if_open, worker, &own);

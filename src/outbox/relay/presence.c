@@ -46,8 +46,8 @@ static void now_told(trilha_relay *relay, const trilha_relay_counts *since) {
 
 /* What each transport guarantees, once for each relay. */
 static void declare(trilha_relay *relay, trilha_outbox_store *store) {
-  bool all = true;
-  for (size_t i = 0; i < relay->options.transport_count && !relay->declared; i++) {
+  if (atomic_exchange(&relay->declared, true)) return;
+  for (size_t i = 0; i < relay->options.transport_count; i++) {
     const trilha_transport *t = &relay->transports[i];
     const trilha_handler_declaration said = {
         .destination = t->destination,
@@ -56,9 +56,8 @@ static void declare(trilha_relay *relay, trilha_outbox_store *store) {
         .worker = owner_of(relay)};
     trilha_error why = {0};
     if (store->op->handler_declare(store, &said, &why) != TRILHA_OK && strcmp(why.code, "DESTINATION_UNKNOWN") != 0)
-      all = false; /* again with the next beat */
+      atomic_store(&relay->declared, false); /* again with the next beat */
   }
-  relay->declared = all;
 }
 
 static const char *hold_of(const trilha_transport *transport) {
@@ -121,6 +120,11 @@ void trilha_relay_beat(trilha_relay_worker *worker) {
 
 trilha_deadline trilha_relay_next_beat(const trilha_relay *relay) {
   return (trilha_deadline){atomic_load(&relay->beat_ns)};
+}
+
+void trilha_relay_register_again(trilha_relay *relay) {
+  atomic_store(&relay->declared, false);
+  atomic_store(&relay->beat_ns, trilha_clock_monotonic_ns());
 }
 
 void trilha_relay_leave(trilha_relay *relay) {

@@ -264,7 +264,7 @@ static void *run_worker(void *user) {
   trilha_relay_worker *w = user;
   trilha_relay *relay = w->relay;
   trilha_error err = {0};
-  if (trilha_relay_worker_work(w, &err) != TRILHA_OK) {
+  if (trilha_relay_supervise(w, &err) != TRILHA_OK) {
     pthread_mutex_lock(&relay->lock);
     trilha_error_copy(&relay->first_error, &err);
     pthread_mutex_unlock(&relay->lock);
@@ -332,5 +332,7 @@ trilha_status trilha_relay_work(trilha_relay *relay, trilha_error *err) {
   if (status == TRILHA_OK && answers && !atomic_load(&relay->unheard))
     trilha_relay_leave(relay); /* else the database is away, and is not waited for */
   free_workers(relay);
-  return status == TRILHA_OK ? trilha_error_copy(err, &relay->first_error) : status;
+  if (status == TRILHA_OK) status = trilha_error_copy(err, &relay->first_error);
+  const bool ran_dry = relay->options.once && trilha_relay_takes_more(relay);
+  return status == TRILHA_OK && ran_dry ? trilha_relay_require_routes(relay, err) : status;
 }

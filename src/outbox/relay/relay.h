@@ -18,6 +18,18 @@ void trilha_relay_ring(trilha_relay *relay);
 void trilha_relay_count(const trilha_relay *relay, trilha_relay_counts *ret_counts);
 void trilha_relay_release(trilha_relay *take_relay);
 
+/* Makes it a hosted relay, before it runs. Such a relay renews a lease for as long as a transport has the message, and
+ * waits for a destination's first route while it serves the others. With `restarts`, no error ends it. */
+void trilha_relay_host(trilha_relay *relay, bool restarts);
+
+typedef struct trilha_relay_health {
+  char code[TRILHA_ERROR_CODE_MAX];              /* of the error that a worker has not recovered from; "": none */
+  bool transient;                                /* the worker only waits for its database */
+  bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
+} trilha_relay_health;
+/* From any thread. */
+trilha_relay_health trilha_relay_health_of(trilha_relay *relay);
+
 /* The id of the outbox whose message a transport in this process is sending; 0: none, or several. From any thread. */
 int64_t trilha_relay_outbox_of(trilha_text message_id);
 

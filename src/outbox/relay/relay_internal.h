@@ -47,6 +47,7 @@ typedef struct trilha_relay_answer trilha_relay_answer;
 struct trilha_sending {
   trilha_sending *next;                              /* in the queue it is in */
   trilha_sending *older_in_flight, **link_in_flight; /* while it is being sent: in_flight.c */
+  trilha_sending *older_call, **link_call;           /* in the round's `calls`, until it has arrived */
   trilha_relay_round *round;
   trilha_relay_group *group;
   trilha_lane_lease *lease;
@@ -67,14 +68,15 @@ struct trilha_sending {
   trilha_relay_answer *answer; /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
   trilha_ticket ticket;
-  int64_t outage_since_us;               /* the outage during which it was claimed; 0: none */
-  int64_t begun_ns, accepted_ns;         /* when its last send began, and its last accepted one */
-  unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
-  trilha_result_kind failure;            /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
-  trilha_hold hold;                      /* that the failure asks for */
-  bool slow;                             /* the failure took long */
-  bool probe;                            /* claimed as the one lane that a held breaker lets through */
-  bool unreachable, holds_only_tenant;   /* as the transport reported: sending.h */
+  int64_t outage_since_us;                        /* the outage during which it was claimed; 0: none */
+  int64_t begun_ns, accepted_ns;                  /* when its last send began, and its last accepted one */
+  unsigned breaker_failures, breaker_ms;          /* of trilha_sending_set_breaker() */
+  trilha_result_kind failure;                     /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
+  trilha_hold hold;                               /* that the failure asks for */
+  bool slow;                                      /* the failure took long */
+  bool probe;                                     /* claimed as the one lane that a held breaker lets through */
+  bool lease_lost;                                /* a renewal during its call was refused */
+  bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
 };
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
@@ -177,6 +179,11 @@ struct trilha_relay_round {
   trilha_service_answer *answers;
   trilha_relay_floors floors;
   trilha_deadline settle_by, claim_by, renew_by;
+  trilha_sending *calls; /* the lanes that the transport has */
+  trilha_deadline renew_calls_by;
+  int64_t route_pause_ms; /* between two claims while the destination has no route; 0: it has one */
+  int64_t unhandled_ns,
+      unhandled_us; /* when a message last had no handler, by our clock and the database's; 0: never */
   trilha_watch watch;
   int64_t busy_ns;        /* when something was last due */
   int64_t gap_ns;         /* from the time before that */
@@ -225,7 +232,11 @@ struct trilha_relay_worker {
   trilha_relay_promotion promotion;
   bool claim_failed; /* and ended this turn: settlements may still pass */
   bool version_checked;
-  int64_t started_us; /* of the first worker, by the database's clock: it probes at once */
+  char failure[TRILHA_ERROR_CODE_MAX]; /* that it has not recovered from; it writes this under the relay's lock */
+  bool failure_is_transient;           /* likewise */
+  trilha_relay_outage restarts;        /* since it last recovered */
+  int64_t restart_pause_ms;            /* before the last restart; 0: it has settled lanes since */
+  int64_t started_us;                  /* of the first worker, by the database's clock: it probes at once */
   trilha_relay_round *rounds;
   pthread_t thread;
   trilha_os_waker waker; /* something arrived, or somebody rang */
@@ -250,6 +261,9 @@ struct trilha_relay {
   unsigned worker_count;
   trilha_error first_error;
 
+  bool hosted, restarts;                                /* trilha_relay_host() */
+  atomic_bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
+
   bool lanes_grow, quota_grows, run_grows; /* nobody said how many */
   _Atomic unsigned tenant_lanes;           /* the smallest quota of a claim since the last beat; 0: there was none */
 
@@ -264,7 +278,7 @@ struct trilha_relay {
   trilha_relay_counts
       told; /* of those, what the outbox knows; of the thread that tells, and `telling` says that one does */
   atomic_bool telling;
-  bool declared; /* what its transports guarantee is said; of the thread that tells */
+  atomic_bool declared; /* what its transports guarantee is stored */
 };
 
 static inline bool trilha_relay_stops(const trilha_relay *relay) {
@@ -280,6 +294,8 @@ static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
 /* Says in the outbox that the relay is there, when it is time; by then the worker's store is open. */
 void trilha_relay_beat(trilha_relay_worker *worker);
 trilha_deadline trilha_relay_next_beat(const trilha_relay *relay);
+/* Writes the heartbeat and the guarantees again soon, because the outbox or one of its destinations is new. */
+void trilha_relay_register_again(trilha_relay *relay);
 /* It has come to its end. After its threads. */
 void trilha_relay_leave(trilha_relay *relay);
 
@@ -290,6 +306,29 @@ trilha_status trilha_relay_promote(trilha_relay_worker *worker, trilha_error *er
 trilha_deadline trilha_relay_next_promotion(const trilha_relay_worker *worker);
 /* After a wake-up: a producer may have enqueued a message with a short delay. */
 void trilha_relay_promote_soon(trilha_relay_worker *worker);
+
+/* restart.c */
+/* Keeps the error for trilha_relay_health_of(), until the worker completes a turn. */
+void trilha_relay_worker_failed(trilha_relay_worker *worker, const trilha_error *why, bool transient);
+void trilha_relay_worker_passed(trilha_relay_worker *worker);
+/* Runs trilha_relay_worker_work(), again after each error if the relay restarts. */
+trilha_status trilha_relay_supervise(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+/* Whether this error is a missing route that the relay waits for. */
+bool trilha_relay_awaits_route(const trilha_relay *relay, const trilha_error *why);
+void trilha_relay_route_missing(trilha_relay_round *round);
+void trilha_relay_route_found(trilha_relay_round *round);
+/* After a wake-up. */
+void trilha_relay_check_routes_soon(trilha_relay_worker *worker);
+/* NOT_FOUND (DESTINATION_UNKNOWN) if a destination has no route. */
+trilha_status trilha_relay_require_routes(const trilha_relay *relay, trilha_error *err) TRILHA_MUST_USE;
+
+/* unhandled.c */
+/* Sets the pause of a deferred lane whose message has no handler in this process. */
+void trilha_relay_defer_unhandled(trilha_sending *lane);
+/* The pause after a try that came `gap_ms` after the previous one; 0: it was the first. */
+int64_t trilha_relay_unhandled_pause_ms(int64_t gap_ms);
+/* The round's trilha_claim.failed_before_us. */
+int64_t trilha_relay_failed_before_us(const trilha_relay_round *round);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);
@@ -377,6 +416,9 @@ void trilha_relay_dispatch(trilha_relay_round *round);
 void trilha_relay_arrived(trilha_sending *lane);
 /* Leases of lanes that wait for their turn. */
 void trilha_relay_renew_waiting(trilha_relay_round *round);
+/* In a hosted relay, the leases of lanes that the transport has. */
+void trilha_relay_renew_calls(trilha_relay_round *round);
+trilha_deadline trilha_relay_next_renewal(const trilha_relay_round *round);
 /* Every waiting lane back, untouched. */
 void trilha_relay_give_back(trilha_relay_round *round);
 /* The transport's send, on this thread, and what it gave into the lane's result. */

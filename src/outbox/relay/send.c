@@ -75,6 +75,37 @@ void trilha_relay_renew_waiting(trilha_relay_round *round) {
   }
 }
 
+trilha_deadline trilha_relay_next_renewal(const trilha_relay_round *round) {
+  return round->calls != NULL && round->worker->relay->hosted ? round->renew_calls_by : TRILHA_NO_DEADLINE;
+}
+
+/* A handler may start at any moment, so the lease always covers a whole call. The settlement reports a lost one. */
+void trilha_relay_renew_calls(trilha_relay_round *round) {
+  const trilha_relay_options *o = &round->worker->relay->options;
+  if (!trilha_deadline_passed(trilha_relay_next_renewal(round))) return;
+  for (trilha_sending *lane = round->calls; lane != NULL; lane = lane->older_call) {
+    if (lane->lease_lost) continue;
+    const trilha_status status = renew_below(lane, (int64_t)o->timeout_ms + o->margin_ms);
+    lane->lease_lost = status == TRILHA_CONFLICT;
+    if (status != TRILHA_OK && !lane->lease_lost) break; /* the others would wait for the same database */
+  }
+  round->renew_calls_by = trilha_deadline_in_ms(o->margin_ms / 4);
+}
+
+static void add_call(trilha_relay_round *round, trilha_sending *lane) {
+  lane->older_call = round->calls;
+  lane->link_call = &round->calls;
+  if (round->calls != NULL) round->calls->link_call = &lane->older_call;
+  round->calls = lane;
+  round->sending++;
+}
+
+static void remove_call(trilha_relay_round *round, const trilha_sending *lane) {
+  *lane->link_call = lane->older_call;
+  if (lane->older_call != NULL) lane->older_call->link_call = lane->link_call;
+  round->sending--;
+}
+
 /* --- ending ----------------------------------------------------------------------------------------------------- */
 
 /* The lane's message at hand failed: the lane is settled with it as its head. */
@@ -83,6 +114,7 @@ static void end_with_failure(trilha_sending *lane, trilha_status status, int64_t
   lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence;
   trilha_relay_fail(lane, status, attempt);
   if (lane->deferred) trilha_relay_defer(lane);
+  if (lane->unhandled) trilha_relay_defer_unhandled(lane);
   trilha_relay_finish(lane);
 }
 
@@ -115,12 +147,12 @@ static bool begin(trilha_sending *lane, size_t others) {
   const trilha_transport *transport = round->transport;
   lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
   lane->accepted = 0;
-  lane->deferred = lane->unreachable = lane->holds_only_tenant = false;
+  lane->deferred = lane->unreachable = lane->holds_only_tenant = lane->unhandled = false;
   lane->begun_ns = trilha_clock_monotonic_ns();
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
-  round->sending++;
+  add_call(round, lane);
   trilha_relay_add_in_flight(lane);
   if (TRILHA_FAULT("relay.send.before")) {
     trilha_send_result result = {.status = TRILHA_UNAVAILABLE};
@@ -297,7 +329,7 @@ void trilha_relay_arrived(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_status status = lane->result.status;
   lane->envelope = (trilha_envelope){0}; /* nothing of a message is there when another begins */
-  round->sending--;
+  remove_call(round, lane);
   if (TRILHA_FAULT("relay.send.after")) {
     status = TRILHA_UNAVAILABLE;
     trilha_error_clear(&lane->result.error);

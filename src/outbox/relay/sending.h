@@ -26,6 +26,8 @@ void trilha_sending_accept(trilha_sending *sending, size_t count);
 /* The failure that follows belongs to a part of the destination, such as one topic, and has lasted so long. The lane
  * keeps the error and is tried again later. It uses no attempt, and the destination's breaker does not count it. */
 void trilha_sending_defer(trilha_sending *sending, int64_t lasted_ms);
+/* The failure that follows is this process's lack of a handler. It is deferred, and other processes go first. */
+void trilha_sending_set_unhandled(trilha_sending *sending);
 /* The failure that follows is one to connect, so it concerns every tenant. */
 void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */

@@ -40,12 +40,18 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
   trilha_status status = trilha_relay_settle(round, err);
   round->worker->outage.with_lanes = status != TRILHA_OK;
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
+  if (status == TRILHA_OK) round->worker->restart_pause_ms = 0;
   return status;
 }
 
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
   trilha_status status = trilha_relay_claim_throttled(round, err);
   if (status == TRILHA_OK) status = trilha_relay_claim(round, err);
+  if (status != TRILHA_OK && trilha_relay_awaits_route(round->worker->relay, err)) {
+    trilha_relay_route_missing(round);
+    trilha_error_clear(err);
+    status = TRILHA_OK;
+  }
   round->worker->claim_failed = status != TRILHA_OK;
   return status;
 }
@@ -55,6 +61,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   if (trilha_relay_stops(relay)) trilha_relay_give_back(round);
   trilha_relay_renew_waiting(round);
+  trilha_relay_renew_calls(round);
   trilha_relay_dispatch(round);
   if (is_time_to_settle(round)) status = settle(round, err);
   if (status == TRILHA_OK && trilha_relay_takes_more(relay)) status = claim(round, err);
@@ -96,6 +103,7 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     if (may_begin(round) || is_time_to_settle(round)) return trilha_deadline_in_ms(0);
     if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
+    next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
     if (full || !trilha_relay_takes_more(w->relay)) continue;
     next = trilha_deadline_earlier(next, round->claim_by);
     if (round->gate.any_throttled) next = trilha_deadline_earlier(next, round->throttled_by);
@@ -115,7 +123,10 @@ static void sleep_until(trilha_relay_worker *w, trilha_deadline until) {
   struct pollfd fd = {.fd = w->waker.fd, .events = POLLIN};
   int64_t ms = trilha_deadline_left_ms(until, 3600000);
   if (ms > 0 && !has_arrived(w) && poll(&fd, 1, (int)ms) > 0) trilha_os_waker_clear(&w->waker);
-  if (atomic_exchange(&w->rung, false) && !trilha_watch_notify(&w->promotion.watch)) look_now(w);
+  if (atomic_exchange(&w->rung, false)) {
+    if (!trilha_watch_notify(&w->promotion.watch)) look_now(w);
+    trilha_relay_check_routes_soon(w);
+  }
   trilha_relay_watches_collect(w);
 }
 
@@ -150,18 +161,22 @@ static void abandon(trilha_relay_worker *w) {
   bool settles = w->claim_failed;
   w->claim_failed = false;
   for (;;) {
+    trilha_deadline renewal = TRILHA_NO_DEADLINE;
     collect(w);
     for (size_t i = 0; i < rounds_of(w); i++) {
       trilha_relay_give_back(&w->rounds[i]);
       settles = settles && trilha_relay_settle(&w->rounds[i], NULL) == TRILHA_OK;
       close_all(&w->rounds[i].finished);
+      trilha_relay_renew_calls(&w->rounds[i]);
+      renewal = trilha_deadline_earlier(renewal, trilha_relay_next_renewal(&w->rounds[i]));
     }
     if (sum_of(w, true) == 0) return;
-    sleep_until(w, TRILHA_NO_DEADLINE);
+    sleep_until(w, renewal);
   }
 }
 
-static bool passes_by_itself(trilha_status status) {
+static bool passes_by_itself(const trilha_relay *relay, trilha_status status, const trilha_error *why) {
+  if (relay->restarts && strcmp(why->code, "STORE_REPLACED") == 0) return false; /* a restart opens the new file */
   return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
 }
 
@@ -217,9 +232,12 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
     if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
+    if (status == TRILHA_OK) trilha_relay_worker_passed(w);
     if (status != TRILHA_OK) {
+      const bool transient = passes_by_itself(relay, status, &own);
+      trilha_relay_worker_failed(w, &own, transient);
       abandon(w);
-      if (!passes_by_itself(status) || relay->options.once) return trilha_error_copy(err, &own);
+      if (!transient || relay->options.once) return trilha_error_copy(err, &own);
       wait_for_store(w, &own);
     } else if (is_done(w)) {
       return TRILHA_OK;

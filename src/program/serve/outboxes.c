@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "view/metrics.h"
 #include "view/object.h"
 
 enum { LOCK_TIMEOUT_MS = 5000, STALE_MS = 60000, HANGS_MS = 1000, GAUGES_MAX = 2000 };
@@ -84,8 +85,7 @@ static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
 static trilha_status read_gauges(watched *w, look *l, trilha_error *err) {
   const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
   trilha_status status = w->outbox == NULL ? trilha_outbox_open(&where, &w->outbox, err) : TRILHA_OK;
-  if (status == TRILHA_OK) status = trilha_serve_restore_gauges(w->outbox, keep, l, err);
-  if (status == TRILHA_OK) status = trilha_outbox_gauges(w->outbox, keep, l, err);
+  if (status == TRILHA_OK) status = trilha_metrics_read_outbox(w->outbox, keep, l, err);
   return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : status;
 }
 
@@ -370,95 +370,19 @@ void trilha_outboxes_write_destinations(trilha_outboxes *all, trilha_text name, 
   pthread_mutex_unlock(&all->mutex);
 }
 
-typedef struct metric {
-  const char *gauge, *name, *type, *label, *help;
-  bool seconds; /* the value is in microseconds */
-  bool tenants; /* names tenants, which has to be asked for */
-} metric;
-
-static const metric METRICS[] = {
-    {"head_age_us", "trilha_outbox_head_age_seconds", "gauge", "destination",
-     "Age of the oldest message at the head of a lane.", true},
-    {"backlog", "trilha_outbox_backlog_messages", "gauge", "destination",
-     "Upper bound of the undelivered messages: an aggregate's messages for other destinations count too.", false},
-    {"ready", "trilha_outbox_lanes_ready", "gauge", "destination", "Lanes that wait for a worker.", false},
-    {"waiting", "trilha_outbox_lanes_waiting", "gauge", "destination",
-     "Lanes whose head failed and waits for its next attempt.", false},
-    {"held", "trilha_outbox_lanes_held", "gauge", "destination",
-     "Lanes that are held; trilha outbox status gives the reason.", false},
-    {"breaker_open", "trilha_outbox_breaker_open", "gauge", "destination",
-     "Whether the destination's circuit breaker is open, unless only one of several tenants fails.", false},
-    {"tenants_failing", "trilha_outbox_tenants_failing", "gauge", "destination",
-     "Tenants that have lanes and an open circuit breaker, and are not paused.", false},
-    {"tenant_failing", "trilha_outbox_tenant_failing", "gauge", "tenant",
-     "Destinations at which a tenant is failing, for up to 100 tenants.", false, .tenants = true},
-    {"failing_age_us", "trilha_outbox_failing_age_seconds", "gauge", "destination",
-     "The longest time for which a message has kept failing outside an outage.", true},
-    {"leased", "trilha_outbox_lanes_leased", "gauge", "destination", "Lanes under a live lease.", false},
-    {"expired", "trilha_outbox_leases_expired", "gauge", "destination",
-     "Lanes whose lease has expired and that no worker has claimed since.", false},
-    {"dead", "trilha_outbox_lanes_dead", "gauge", "destination", "Lanes that a dead letter blocks.", false},
-    {"behind_dead", "trilha_outbox_messages_behind_dead", "gauge", "destination",
-     "Upper bound of the messages behind dead letters: those for other destinations count too.", false},
-    {"tenants_at_quota", "trilha_outbox_tenants_at_quota", "gauge", "destination",
-     "Tenants that are at their quota of lanes in flight and have more lanes due.", false},
-    {"tenant_quota", "trilha_outbox_tenant_quota", "gauge", "destination",
-     "Quota of lanes in flight for one tenant: the smallest configured one, or the sum of the workers' defaults.",
-     false},
-    {"tenant_at_quota", "trilha_outbox_tenant_at_quota_lanes", "gauge", "destination",
-     "Lanes in flight of a tenant that is at its quota and has more lanes due.", false, .tenants = true},
-    {"tenant", "trilha_outbox_tenant_lanes", "gauge", "tenant",
-     "Non-empty lanes, dead ones included, of the tenants that have the most.", false, .tenants = true},
-    {"sent", "trilha_outbox_sent_total", "counter", NULL,
-     "Messages that destinations accepted, as reported by workers.", false},
-    {"failed", "trilha_outbox_attempts_failed_total", "counter", NULL, "Attempts that failed, as reported by workers.",
-     false},
-    {"dead_letters", "trilha_outbox_dead_letters_total", "counter", NULL,
-     "Messages that were dead-lettered, as reported by workers.", false},
-    {"fenced", "trilha_outbox_leases_fenced_total", "counter", NULL,
-     "Leases that a worker had lost when it tried to renew or settle them.", false},
-    {"restore_in_progress", "trilha_outbox_restore_in_progress", "gauge", NULL,
-     "Whether the outbox is between restore begin and finish.", false},
-    {"database_changed", "trilha_outbox_database_changed", "gauge", NULL,
-     "Whether the outbox's database has another identity than recorded, or a sequence behind its table.", false},
-    {"workers", "trilha_outbox_workers", "gauge", NULL, "Workers with a recent heartbeat.", false},
-    {"workers_silent", "trilha_outbox_workers_silent", "gauge", NULL,
-     "Workers of the last day whose heartbeat stopped without a clean exit.", false},
-    {"delayed", "trilha_outbox_delayed_messages", "gauge", NULL,
-     "Delayed messages that wait; an estimate above 100000.", false},
-    {"delayed_overdue", "trilha_outbox_delayed_overdue", "gauge", NULL,
-     "Delayed messages that have been due for over a minute and are in no lane yet, counted up to 100000.", false},
-    {"delayed_late_us", "trilha_outbox_delayed_late_seconds", "gauge", NULL,
-     "For how long the first waiting delayed message has been due.", true},
-    {"inbox_duplicates", "trilha_inbox_duplicates", "gauge", NULL,
-     "Duplicates with the same content recorded in the inbox, counted up to 10000.", false},
-    {"inbox_conflicts", "trilha_inbox_conflicts", "gauge", NULL,
-     "Duplicates with different content recorded in the inbox, counted up to 10000.", false},
-    {"applied_us", "trilha_outbox_time_to_applied_seconds", "gauge", NULL,
-     "Median time from enqueue to the Applied receipt, over the last 1000 receipts.", true},
-    {"transaction_us", "trilha_outbox_oldest_transaction_seconds", "gauge", NULL,
-     "Age of the oldest open transaction of the producer's database.", true},
-};
-
-static void write_value(trilha_buffer *out, const metric *m, int64_t value) {
-  if (m->seconds)
-    trilha_buffer_add_format(out, " %lld.%06lld\n", (long long)(value / 1000000), (long long)(value % 1000000));
-  else
-    trilha_buffer_add_format(out, " %lld\n", (long long)value);
-}
-
-static void write_sample(const watched *w, const metric *m, const gauge *g, trilha_buffer *out) {
+static void write_sample(const watched *w, const trilha_metric *m, const gauge *g, trilha_buffer *out) {
   trilha_buffer_add_format(out, "%s{", m->name);
   trilha_metrics_label(out, "source", w->name);
   if (m->label != NULL) trilha_buffer_add_char(out, ',');
   if (m->label != NULL) trilha_metrics_label(out, m->label, g->label);
   if (g->tenant != NULL) trilha_buffer_add_char(out, ',');
   if (g->tenant != NULL) trilha_metrics_label(out, "tenant", g->tenant);
-  trilha_buffer_add_char(out, '}');
-  write_value(out, m, g->value);
+  trilha_buffer_add_string(out, "} ");
+  trilha_metric_write_value(out, m, g->value);
+  trilha_buffer_add_char(out, '\n');
 }
 
-static void write_samples(const trilha_outboxes *all, const metric *m, trilha_buffer *out) {
+static void write_samples(const trilha_outboxes *all, const trilha_metric *m, trilha_buffer *out) {
   for (size_t i = 0; i < all->count; i++) {
     const watched *w = &all->sources[i];
     for (size_t k = 0; is_up(w) && k < w->last.count; k++)
@@ -479,8 +403,7 @@ void trilha_outboxes_write_metrics(trilha_outboxes *all, trilha_buffer *out) {
   if (all != NULL) pthread_mutex_lock(&all->mutex);
   trilha_metrics_head(out, "trilha_outbox_up", "gauge", "Whether the last check of a registered outbox succeeded.");
   if (all != NULL) write_up(all, out);
-  for (size_t i = 0; i < sizeof METRICS / sizeof METRICS[0]; i++) {
-    const metric *m = &METRICS[i];
+  for (const trilha_metric *m = trilha_outbox_metrics; m->name != NULL; m++) {
     if (m->tenants && (all == NULL || !all->tenants)) continue;
     trilha_metrics_head(out, m->name, m->type, m->help);
     if (all != NULL) write_samples(all, m, out);

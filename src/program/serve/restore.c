@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "serve/serve_internal.h"
+#include "view/metrics.h"
 #include "view/restore.h"
 
 trilha_status trilha_serve_restore_of_log(trilha *handle, trilha_restore_state *ret_state, trilha_error *err) {
@@ -12,24 +13,6 @@ trilha_status trilha_serve_restore_of_log(trilha *handle, trilha_restore_state *
   if (status == TRILHA_OK) status = trilha_restore_status(restore, ret_state, err);
   trilha_restore_free(restore);
   return status;
-}
-
-static bool has_moved(const trilha_restore_state *state) {
-  return state->identity_changed || state->sequences_behind > 0;
-}
-
-trilha_status trilha_serve_restore_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
-                                          trilha_error *err) {
-  trilha_restore *restore = NULL;
-  trilha_restore_state state = {.size = sizeof state};
-  trilha_error own = {0};
-  trilha_status status = trilha_restore_of_outbox(outbox, &restore, &own);
-  if (status == TRILHA_OK) status = trilha_restore_status(restore, &state, &own);
-  trilha_restore_free(restore);
-  if (status != TRILHA_OK) return status == TRILHA_NOT_FOUND ? TRILHA_OK : trilha_error_copy(err, &own);
-  status = visit(user, &(trilha_outbox_gauge){.name = TRILHA_TEXT("restore_in_progress"), .value = state.in_progress});
-  if (status != TRILHA_OK) return status;
-  return visit(user, &(trilha_outbox_gauge){.name = TRILHA_TEXT("database_changed"), .value = has_moved(&state)});
 }
 
 void trilha_serve_restore_write_status(const trilha_restore_state *state, trilha_buffer *out) {
@@ -43,7 +26,7 @@ void trilha_serve_restore_write_metrics(const trilha_restore_state *state, trilh
   trilha_buffer_add_format(out, "trilha_restore_in_progress %d\n", state->in_progress);
   trilha_metrics_head(out, "trilha_database_changed", "gauge",
                       "Whether the log's database has another identity than recorded, or a sequence behind its table.");
-  trilha_buffer_add_format(out, "trilha_database_changed %d\n", has_moved(state));
+  trilha_buffer_add_format(out, "trilha_database_changed %d\n", trilha_metric_database_changed(state));
   trilha_metrics_head(out, "trilha_event_log_jump_sequence", "gauge",
                       "Where the log's sequence numbers last jumped to; 0: never.");
   trilha_buffer_add_format(out, "trilha_event_log_jump_sequence %lld\n", (long long)state->next_sequence);

@@ -2,6 +2,7 @@
 #include "base/diagnostics.h"
 #include "cli/service/part.h"
 #include "sources/source_check.h"
+#include "view/purge.h"
 
 static trilha_status plan_purges(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
   size_t count = 0;
@@ -36,12 +37,7 @@ static trilha_status run_purge(trilha_part *part, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_retention_apply(outbox, &retention, goes_on, part, &r, error);
   trilha_outbox_close(outbox);
   trilha_fields fields = {0};
-  trilha_fields_i64(&fields, "messages", r.purged.messages.rows);
-  trilha_fields_i64(&fields, "inbox_rows", r.purged.inbox.rows);
-  trilha_fields_i64(&fields, "receipts", r.receipts.rows);
-  trilha_fields_i64(&fields, "aggregates", r.aggregates.rows);
-  trilha_fields_i64(&fields, "inbox_marks", r.inbox_marks.rows);
-  if (r.purged.messages.rows + r.purged.inbox.rows + r.receipts.rows + r.aggregates.rows + r.inbox_marks.rows > 0)
+  if (trilha_view_purged_fields(&fields, &r))
     trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.purged", "a scheduled purge deleted rows", &fields);
   return status;
 }

@@ -1,0 +1,39 @@
+/* jobs/hosted: a relay in the application's process, with its scheduled purge.
+ *
+ * relay.c fills it in, and then only `stopping` and `purge_code` change, under `mutex`. That mutex is taken under the
+ * async handle's, so never emit a diagnostic while holding it. */
+#ifndef TRILHA_JOBS_HOSTED_H
+#define TRILHA_JOBS_HOSTED_H
+
+#include "base/periodic.h"
+#include "doctor/doctor.h"
+#include "jobs/jobs_internal.h"
+
+typedef struct trilha_hosted {
+  trilha_job job; /* owns the texts of the options */
+  trilha_outbox_options outbox;
+  trilha_transport transports[TRILHA_OUTBOX_DESTINATIONS_MAX];
+  size_t transport_count;
+  trilha_relay *relay; /* NULL: it only purges */
+  bool once, purges;
+  const char *purge_url;
+  trilha_retention retention;
+
+  trilha_periodic purger;
+  int64_t purge_pause_ms; /* the purger's own: after its last failure */
+  pthread_mutex_t mutex;
+  pthread_cond_t stopped;
+  bool stopping;
+  char purge_code[TRILHA_ERROR_CODE_MAX]; /* of the last purge; "": it succeeded */
+} trilha_hosted;
+
+/* NULL when out of memory. Free it with trilha_hosted_work.destroy. */
+trilha_hosted *trilha_hosted_new(trilha_async *async);
+extern const trilha_async_work trilha_hosted_work;
+/* A sink that adds the field "schema", since one handle can serve several outboxes. */
+trilha_diagnostics trilha_hosted_diagnostics(trilha_hosted *hosted);
+/* Reports what is wrong with the handle's relays of this outbox. Returns whether one of them purges. `options->visit`
+ * is called as by trilha_async_visit(). */
+bool trilha_hosted_check(trilha_async *async, const trilha_doctor_options *options, const trilha_doctor_outbox *where);
+
+#endif

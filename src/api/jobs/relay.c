@@ -1,0 +1,145 @@
+/* jobs/relay: reads and validates the options of trilha_async_start_relay(). */
+#include "relay/relay.h"
+#include "base/store_url.h"
+#include "jobs/hosted.h"
+#include "store/guarantee.h"
+
+enum { TIMEOUT_MS = 30000, LEASE_BEYOND_TIMEOUT_MS = 20000, PURGE_INTERVAL_MS = 3600000 };
+
+static const trilha_job_kind OPTIONS = {
+    "a relay",
+    .arguments = TRILHA_JOB_OUTBOX
+    "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
+    "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
+    "restart " TRILHA_JOB_RETENTION "retention.intervalMs retention.url retention.user"};
+
+/* No restart can repair these, so they are refused at once. */
+static trilha_status check_location(const char *name, const char *url, const char *schema, trilha_error *err) {
+  const trilha_store_kind kind = trilha_store_url_kind(trilha_text_of(url));
+  if (kind == TRILHA_STORE_KIND_UNKNOWN) return trilha_store_url_refuse(trilha_text_of(url), name, err);
+  if (schema != NULL) return trilha_outbox_schema_check(schema, err);
+  if (kind == TRILHA_STORE_KIND_SQLITE) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "SCHEMA_MISSING",
+                          "on PostgreSQL the outbox's schema is required: give the producer's schema");
+}
+
+static trilha_guarantee read_guarantee(trilha_job *job) {
+  static const trilha_guarantee all[] = {TRILHA_GUARANTEE_DURABLE, TRILHA_GUARANTEE_ATOMIC,
+                                         TRILHA_GUARANTEE_BEST_EFFORT};
+  const trilha_text name = trilha_job_text(job, "guarantee");
+  for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+    if (name.data == NULL || trilha_text_is(name, trilha_guarantee_name(all[i]))) return all[i];
+  trilha_error_set(&job->invalid, TRILHA_USAGE, "GUARANTEE_INVALID",
+                   "guarantee must be 'atomic', 'durable' or 'best effort'");
+  return TRILHA_GUARANTEE_DURABLE;
+}
+
+static unsigned read_count(trilha_job *job, const char *name, unsigned max) {
+  const unsigned count = trilha_job_unsigned(job, name);
+  if (count > max)
+    trilha_error_set(&job->invalid, TRILHA_USAGE, "RELAY_OPTIONS", "%s must be from 1 to %u, not %u", name, max, count);
+  return count;
+}
+
+static trilha_relay_options read_options(trilha_job *job) {
+  trilha_relay_options o = {.outbox = trilha_job_outbox_options(job),
+                            .workers = read_count(job, "workers", TRILHA_RELAY_WORKERS_MAX),
+                            .lanes = read_count(job, "maxLanes", TRILHA_RELAY_LANES_MAX),
+                            .run = read_count(job, "messagesPerLease", TRILHA_RELAY_RUN_MAX),
+                            .tenant_quota = trilha_job_unsigned(job, "maxLanesPerTenant"),
+                            .timeout_ms = trilha_job_unsigned(job, "timeoutMs"),
+                            .lease_ms = trilha_job_unsigned(job, "leaseMs"),
+                            .backoff_ms = trilha_job_unsigned(job, "initialBackoffMs"),
+                            .backoff_max_ms = trilha_job_unsigned(job, "maxBackoffMs"),
+                            .attempts_max = trilha_job_unsigned(job, "maxAttempts"),
+                            .scan_ms = trilha_job_unsigned(job, "pollIntervalMs"),
+                            .once = trilha_job_flag(job, "once"),
+                            .credential = trilha_job_string(job, "credential")};
+  if (o.timeout_ms == 0) o.timeout_ms = TIMEOUT_MS;
+  if (o.lease_ms == 0) o.lease_ms = o.timeout_ms + LEASE_BEYOND_TIMEOUT_MS;
+  return o;
+}
+
+static void read_retention(trilha_hosted *h) {
+  const char *url = trilha_job_string(&h->job, "retention.url");
+  const trilha_text user = trilha_job_text(&h->job, "retention.user");
+  h->purges = trilha_job_retention(&h->job, &h->retention);
+  h->purge_url = url != NULL ? url : h->outbox.url;
+  h->retention.purge.user = user.size > 0 ? user : TRILHA_TEXT("application");
+  h->retention.purge.reason = TRILHA_TEXT("scheduled purge");
+  if (h->retention.interval_ms == 0) h->retention.interval_ms = PURGE_INTERVAL_MS;
+}
+
+static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned lease_ms, trilha_error *err) {
+  trilha_job *job = &h->job;
+  size_t count;
+  const trilha_text *names = trilha_job_list(job, "destinations", &count),
+                    to_bus = trilha_job_text(job, "busDestination");
+  const trilha_transport common = {.guarantee = read_guarantee(job), .because = trilha_job_string(job, "because")};
+  h->transport_count = count + (to_bus.data != NULL);
+  if (h->transport_count > TRILHA_OUTBOX_DESTINATIONS_MAX)
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "a relay has at most %d destinations",
+                            TRILHA_OUTBOX_DESTINATIONS_MAX);
+  if (h->transport_count == 0 && !h->purges)
+    return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
+                            "a relay needs destinations with handlers, busDestination or retention");
+  if (to_bus.data != NULL && job->handle == NULL)
+    return trilha_error_set(err, TRILHA_USAGE, "LOG_NOT_OPEN",
+                            "busDestination needs the event log: open Trilha with the log");
+  trilha_status status = trilha_error_copy(err, &job->invalid);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    h->transports[i] = common;
+    h->transports[i].destination = names[i];
+    status = trilha_async_hosted_transport(job->caller.async, token, lease_ms, &h->transports[i], err);
+  }
+  if (to_bus.data != NULL)
+    h->transports[count] =
+        (trilha_transport){to_bus, trilha_send_to_bus, job->handle, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  return status;
+}
+
+static trilha_status limit_in_flight(trilha_hosted *h, trilha_error *err) {
+  size_t count;
+  const trilha_text *pairs = trilha_job_tuples(&h->job, "maxInFlight", 2, &count);
+  for (size_t i = 0; i + 1 < count; i += 2) {
+    const unsigned lanes = trilha_job_unsigned_item(&h->job, "maxInFlight", pairs[i + 1]);
+    if (trilha_relay_set_max_in_flight(h->relay, pairs[i], lanes, NULL) != TRILHA_OK)
+      return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID",
+                              "maxInFlight names '%s', which is not among the destinations", pairs[i].data);
+  }
+  return trilha_error_copy(err, &h->job.invalid);
+}
+
+static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *err) {
+  trilha_job *job = &h->job;
+  trilha_relay_options options = read_options(job);
+  const bool restarts =
+      (trilha_job_text(job, "restart").data == NULL || trilha_job_flag(job, "restart")) && !options.once;
+  options.outbox.diagnostics = trilha_hosted_diagnostics(h);
+  h->outbox = options.outbox;
+  h->once = options.once;
+  read_retention(h);
+  trilha_status status = trilha_error_copy(err, &job->invalid);
+  if (status == TRILHA_OK && (restarts || h->purges))
+    status = check_location("url", h->outbox.url, h->outbox.schema, err);
+  if (status == TRILHA_OK && h->purges) status = check_location("retention.url", h->purge_url, h->outbox.schema, err);
+  if (status == TRILHA_OK) status = make_transports(h, token, options.lease_ms, err);
+  options.transports = h->transports;
+  options.transport_count = h->transport_count;
+  if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
+  if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
+  return status == TRILHA_OK ? limit_in_flight(h, err) : status;
+}
+
+trilha_status trilha_async_start_relay(trilha_async *async, const char *options, uint64_t token, int64_t *ret_id,
+                                       trilha_error *error) {
+  trilha_status status = trilha_async_check_process(async, error);
+  if (status != TRILHA_OK) return status;
+  trilha_hosted *hosted = trilha_hosted_new(async);
+  if (hosted == NULL) return trilha_error_no_memory(error);
+  status = trilha_job_arguments_read(&hosted->job, &OPTIONS, options, error);
+  if (status == TRILHA_OK) status = configure(hosted, token, error);
+  if (status == TRILHA_OK) return trilha_async_run(async, &trilha_hosted_work, hosted, token, ret_id, error);
+  trilha_hosted_work.destroy(hosted);
+  return status;
+}
