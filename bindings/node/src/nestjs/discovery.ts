@@ -75,15 +75,25 @@ export function handlersOfEnhancers(modules: ModulesContainer): DeclaredHandler[
     .flatMap((enhancer) => handlersOf(enhancer, classOf(enhancer)?.prototype as object | undefined));
 }
 
+const IDENTITY = Symbol('trilha.identity');
+
+/** The same for an instance and its proxies: instrumentation gives each of its tokens another proxy. */
+function identityOf(instance: object): unknown {
+  if (!Object.hasOwn(instance, IDENTITY)) Reflect.defineProperty(instance, IDENTITY, { value: Symbol() });
+  return Object.getOwnPropertyDescriptor(instance, IDENTITY)?.value ?? instance; // a frozen one takes no property
+}
+
 /** @internal Those of values and of factories' results, once they exist. An instance with several tokens counts once. */
 export function handlersOfValues(modules: ModulesContainer): DeclaredHandler[] {
   const providers = providersOf(modules);
-  const seen = new Set<unknown>(providers.filter(classOf).map(({ instance }) => instance));
-  return providers.flatMap((provider) => {
+  const seen = new Set<unknown>();
+  return [...providers.filter(classOf), ...providers.filter((each) => !classOf(each))].flatMap((provider) => {
     const instance: unknown = provider.instance;
-    if (provider.isAlias || typeof instance !== 'object' || instance === null || seen.has(instance)) return [];
-    seen.add(instance);
-    return handlersOf(provider, Object.getPrototypeOf(instance) as object | null);
+    if (provider.isAlias || typeof instance !== 'object' || instance === null) return [];
+    const handlers = handlersOf(provider, Object.getPrototypeOf(instance) as object | null);
+    if (handlers.length === 0 || seen.has(identityOf(instance))) return [];
+    seen.add(identityOf(instance));
+    return classOf(provider) ? [] : handlers;
   });
 }
 

@@ -59,9 +59,9 @@ export class EventBusService
     return service;
   }
 
-  /** @internal False for a mock. */
+  /** @internal False for a mock. True for a proxy of the service, as instrumentation makes, which has no private fields. */
   static isOpened(value: unknown): value is EventBusService {
-    return typeof value === 'object' && value !== null && #budgetMs in value;
+    return (value as Partial<EventBusService> | undefined)?.declared instanceof DeclaredHandlers;
   }
 
   /** A new cursor that is created while the application starts begins before everything that it has published. */

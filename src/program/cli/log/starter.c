@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "cli/log/scripts.h"
+#include "input/input.h"
+#include "json/json.h"
 #include "redaction/redaction.h"
 #include "starter_files.h"
 
@@ -14,7 +16,7 @@
 #define SAY_NO_APPLICATION                                                \
   "there is no package.json here: run this in your application's folder", \
       "não há package.json aqui: execute na pasta da sua aplicação"
-#define LINES_TO_PASTE "  import { OrdersModule } from './orders.module.js';\n  imports: [OrdersModule],\n\n"
+#define LINES_TO_PASTE "  import { OrdersModule } from './orders.module%s';\n  imports: [OrdersModule],\n\n"
 #define SAY_NEXT                                             \
   "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE           \
   "In src/main.ts, call app.enableShutdownHooks().\n"        \
@@ -41,6 +43,22 @@ static trilha_status write_missing(trilha_cli *cli, const char *name, const char
   return status;
 }
 
+/* An ES module's imports need the suffix ".js", with which Jest finds no TypeScript file in a CommonJS package. A
+ * package.json that cannot be read counts as CommonJS, which is npm's default. */
+static bool is_es_module(void) {
+  const trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_input_decoder decoder = {0};
+  trilha_json_document *package = NULL;
+  trilha_error ignored = {0};
+  if (trilha_input_read("package.json", limits.bytes_max, &decoder, NULL, &text, &ignored) != TRILHA_OK ||
+      trilha_json_parse(trilha_buffer_text(&text), &limits, &package, NULL, &ignored) != TRILHA_OK)
+    return false;
+  const bool is_module = trilha_text_is(trilha_json_member_string(package->values, "type"), "module");
+  trilha_json_document_free(package);
+  return is_module;
+}
+
 int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
   for (size_t i = 0; i < args->given_count; i++) {
     const trilha_cli_option *option = args->given[i].option;
@@ -55,6 +73,6 @@ int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
       write_missing(cli, "types/order.placed.yaml", trilha_starter_files[0].data, &error) != TRILHA_OK ||
       write_missing(cli, "src/orders.module.ts", trilha_starter_files[1].data, &error) != TRILHA_OK)
     return trilha_cli_fail(cli, &error);
-  if (!cli->dry_run) trilha_cli_tell(cli, SAY_NEXT);
+  if (!cli->dry_run) trilha_cli_tell(cli, SAY_NEXT, is_es_module() ? ".js" : "");
   return TRILHA_EXIT_OK;
 }

@@ -1,0 +1,147 @@
+# nest-new: the README's steps for NestJS in the applications that `nest new` writes, and those applications' own tests.
+"""Arguments: the program, and the addon. The generator and the applications' packages are the pinned ones of this folder."""
+import contextlib
+import functools
+import http.server
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "release"))
+from deployment import ROOT, TIMEOUT_S, Deployment, tap, until
+
+MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
+SCRATCH = tempfile.TemporaryDirectory()
+STEPS = (ROOT / "README.md").read_text(encoding="utf-8").split("## From NestJS")[1].split("\n## ")[0]
+
+
+class Collector(http.server.BaseHTTPRequestHandler):
+    """Takes the telemetry of @nestjs/observe, whose default endpoint is on the internet."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+
+
+COLLECTOR = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Collector)
+ENV = {"PATH": f"{NODE}:{os.environ['PATH']}", "HOME": SCRATCH.name, "TMPDIR": SCRATCH.name, "NO_COLOR": "1", "npm_config_offline": "true",
+       "npm_config_update_notifier": "false", "OBSERVE_ENDPOINT": f"http://127.0.0.1:{COLLECTOR.server_port}"}
+
+
+def printed(beginning: str) -> str:
+    return re.findall(f"`({re.escape(beginning)}[^`]*)`", STEPS)[0]
+
+
+def shell(command: str, folder: Path) -> str:
+    done = subprocess.run(command, shell=True, cwd=folder, env=ENV, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=TIMEOUT_S, check=False)
+    assert done.returncode == 0, f"{command}\n{done.stdout}"
+    return done.stdout
+
+
+def edit(path: Path, old: str, new: str) -> None:
+    text = path.read_text(encoding="utf-8")
+    assert old in text, text
+    path.write_text(text.replace(old, new, 1), encoding="utf-8")
+
+
+def add_module(app: Path, name: str, import_line: str) -> None:
+    edit(app / "src/app.module.ts", "import ", f"{import_line}\nimport ")
+    edit(app / "src/app.module.ts", "imports: [", f"imports: [{name},")
+
+
+@functools.cache
+def workspace() -> Path:
+    """The applications' parent folder, in which Node finds the pinned packages."""
+    if len(sys.argv) < 3 or not (MODULES / ".installed").exists():
+        tap.skip("the addon or Nest's generator is missing: run tools/install-tools nest-new")
+    folder = Path(SCRATCH.name)
+    (folder / "node_modules").symlink_to(MODULES)
+    subprocess.run([ROOT / "bindings/node/scripts/pack", sys.argv[2], folder / "trilha-node.tgz", sys.argv[1]], env=ENV, check=True)
+    return folder
+
+
+def generate(name: str, flags: str = "") -> Path:
+    """Steps 2 to 4, without a download."""
+    shell(f"{MODULES}/.bin/{printed('nest new')} {name} {flags} --skip-install --skip-git --skip-skills --package-manager npm", workspace())
+    app = workspace() / name
+    assert "instrument: ObserveInstrument" in (app / "src/main.ts").read_text()
+    needed = [*json.loads((app / "package.json").read_text())["dependencies"], *printed("npm install").split()[3:]]
+    assert all((MODULES / each).exists() for each in needed), needed
+    shell("npm install --no-audit --no-fund --prefix only-trilha ../trilha-node.tgz && mv only-trilha/node_modules . && rm -r only-trilha", app)
+    (app / "node_modules/jest").symlink_to(MODULES / "jest")  # the scripts name its path
+    add_module(app, "OrdersModule", re.findall(r"^  (import .*)", shell(printed("npx trilha init"), app), re.M)[0])
+    edit(app / "src/main.ts", "await app.listen(process.env.PORT ?? 3000);",
+         printed("app.enableShutdownHooks") + "; await app.listen(0, '127.0.0.1'); console.log('listening at', await app.getUrl(), process.pid);")
+    return app
+
+
+@contextlib.contextmanager
+def after_an_order(app: Path, **variables: str) -> Iterator[str]:
+    """Step 5. Yields the running application's URL."""
+    log = app / "log"
+    with log.open("w") as out, subprocess.Popen(printed("npm start").split(), cwd=app, env=ENV | variables, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
+                                                start_new_session=True) as npm:
+        def wait_for(pattern: str) -> re.Match[str]:
+            found = until(lambda: re.search(pattern + "\n", log.read_text()) or npm.poll() is not None, f"the application prints {pattern}")
+            assert isinstance(found, re.Match), log.read_text()
+            return found
+
+        try:
+            url, pid = wait_for(r"listening at (\S+) (\d+)").groups()
+            assert "event_id" in shell(printed("curl").replace("localhost:3000", url), app), log.read_text()
+            wait_for(printed("mailed"))
+            wait_for(printed("billed"))
+            yield url
+            os.kill(int(pid), signal.SIGTERM)
+            npm.wait(TIMEOUT_S)
+        finally:
+            if npm.poll() is None:
+                os.killpg(npm.pid, signal.SIGKILL)
+    assert not re.search(r"\[(outbox|relay|handler|call)\.|ERROR", log.read_text()), log.read_text()
+
+
+def follow_the_steps(app: Path) -> None:
+    with after_an_order(app):
+        pass
+    for command in ("npm test", "npm run test:e2e"):
+        assert "1 passed" in shell(command, app)
+
+
+def use_the_other_providers(name: str, **variables: str) -> None:
+    app = generate(name)
+    shutil.copy(HERE / "features.module.ts.txt", app / "src/features.module.ts")
+    add_module(app, "FeaturesModule", "import { FeaturesModule } from './features.module.js';")
+    with after_an_order(app, **variables) as url:
+        answer = json.loads(shell(f"curl -sS -X POST {url}/features", app))
+        assert answer == {"calls": ["accepted", "committed", *["consumed"] * 2, *["subscribed"] * 2], "health": "up"}, (answer, (app / "log").read_text())
+
+
+def test_the_steps_and_the_generated_tests_pass_in_the_default_application() -> None:
+    follow_the_steps(generate("default"))
+
+
+def test_the_steps_and_the_generated_tests_pass_in_a_commonjs_application() -> None:
+    follow_the_steps(generate("commonjs", "--type cjs"))
+
+
+def test_proxied_providers_work_on_sqlite() -> None:
+    use_the_other_providers("sqlite")
+
+
+def test_proxied_providers_work_on_postgresql() -> None:
+    with Deployment("postgresql", sys.argv[1]) as site:
+        use_the_other_providers("postgresql", DATABASE_URL=site.url())
+
+
+threading.Thread(target=COLLECTOR.serve_forever, daemon=True).start()
+tap.run(globals())
