@@ -1,0 +1,10 @@
+# The tests of the .NET packages. Each builds its project with the SDK, into dotnet/ of the build folder.
+if get_option('tests') and get_option('b_sanitize') == 'none'
+  foreach name, arguments : {
+    'core' : ['Trilha.Tests', 'Suite!=processes'],
+    'processes' : ['Trilha.Tests', 'Suite=processes'],
+  }
+    test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : own_server,
+      protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
+  endforeach
+endif

@@ -1,0 +1,30 @@
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Migrations.Operations;
+
+namespace Trilha;
+
+/// <summary>Adds the outbox's installation, upgrades and routes to the differences of two models. It never removes an outbox or a message.</summary>
+internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink link) : IMigrationsModelDiffer
+{
+    private readonly ContextLink link = link.Decorating<IMigrationsModelDiffer>();
+
+    public bool HasDifferences(IRelationalModel? source, IRelationalModel? target) => inner.HasDifferences(source, target) || Compare(source, target).Count > 0;
+
+    // Trilha's come first: an upgrade must not wait for its locks while the migration holds the application's.
+    public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target) => [.. Compare(source, target), .. inner.GetDifferences(source, target)];
+
+    private List<MigrationOperation> Compare(IRelationalModel? source, IRelationalModel? target)
+    {
+        var (before, after) = (SchemaState.Of(source?.Model), SchemaState.Of(target?.Model));
+        var kept = before?.Schema == after?.Schema ? before : null;
+        MigrationBuilder builder = new(link.Context.Database.ProviderName);
+        if (after is not null)
+        {
+            if (kept is null || after.IsNewerThan(kept)) builder.InstallTrilha(after.Schema, after.Release, kept?.Release);
+            foreach (var route in after.Routes.Except(kept?.Routes ?? [])) builder.AddTrilhaRoute(after.Schema, route.Message, route.Destination);
+        }
+        foreach (var route in before?.Routes.Except(kept is null ? [] : after!.Routes) ?? []) builder.RemoveTrilhaRoute(before!.Schema, route.Message, route.Destination);
+        return builder.Operations;
+    }
+}

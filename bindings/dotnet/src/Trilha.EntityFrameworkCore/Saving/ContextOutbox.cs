@@ -1,0 +1,216 @@
+using System.Data;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>Writes one context's messages. A save stores its rows and messages together or not at all: in a transaction of its own, or in a savepoint of the caller's.</summary>
+internal sealed class ContextOutbox(DbContext context, Producer producer, Dialect? dialect)
+{
+    // Set between the write of a save and its end: the events that are due then.
+    private IReadOnlyList<PostCommitEvent>? written;
+
+    public DbContext Context => context;
+    public ModuleDefinition Module => producer.Module;
+    public PendingMessages Pending { get; } = new(context, producer);
+    public bool AllowsSeparateTransaction { get; set; }
+
+    /// <summary>Set during the save that Trilha makes just before its commit.</summary>
+    public bool IsFinalSave { get; set; }
+
+    /// <summary>Null for the InMemory provider.</summary>
+    public IRelationalConnection? Connection { get; } = dialect is null ? null : context.GetService<IRelationalConnection>();
+
+    public TransactionRecord? Record => (Connection?.CurrentTransaction as OutboxTransaction)?.Record;
+
+    public System.Transactions.Transaction? AmbientTransaction => Connection is ITransactionEnlistmentManager manager ? manager.EnlistedTransaction ?? manager.CurrentAmbientTransaction : null;
+
+    public void BeginSave(bool hasInterceptors)
+    {
+        written = null;
+        if (hasInterceptors) Pending.Expect();
+    }
+
+    public async Task<int> SaveAsync(IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    {
+        CheckWrite();
+        var batch = Pending.Collect();
+        if (Connection is null || (batch.IsEmpty && !IsFinalSave))
+        {
+            var rows = await saveRows().ConfigureAwait(false);
+            if (Connection is null) RecordInMemory(Map(batch.Durable, entries));
+            Pending.Saved(batch, null);
+            written = batch.Events;
+            return rows;
+        }
+
+        if (async) await Connection.OpenAsync(cancellationToken).ConfigureAwait(false);
+        else Connection.Open();
+        // Trilha's transaction or savepoint covers the rows too, and EF Core's would cost two round trips.
+        var savepoints = context.Database.AutoSavepointsEnabled;
+        context.Database.AutoSavepointsEnabled = false;
+        try
+        {
+            return await (Record is null && AmbientTransaction is null
+                ? SaveInNewTransactionAsync(batch, entries, saveRows, async, cancellationToken)
+                : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)).ConfigureAwait(false);
+        }
+        finally
+        {
+            context.Database.AutoSavepointsEnabled = savepoints;
+            if (async) await Connection.CloseAsync().ConfigureAwait(false);
+            else Connection.Close();
+        }
+    }
+
+    /// <summary>Runs after the changes are accepted and the connection is released.</summary>
+    public async Task EndSaveAsync(bool async, CancellationToken cancellationToken)
+    {
+        // EF Core skips the database when no row has changed. If rows are still unsaved, an interceptor has suppressed the save.
+        if (written is null && Pending.HasWork() && Pending.Entries().TrueForAll(entry => entry.State == EntityState.Unchanged))
+        {
+            var strategy = context.Database.CreateExecutionStrategy();
+            if (async) await strategy.ExecuteAsync(SaveMessages, cancellationToken).ConfigureAwait(false);
+            else strategy.Execute(() => Session.Completed(SaveMessages(cancellationToken)));
+        }
+        var due = written ?? [];
+        written = null;
+        await PostCommitEvent.RunAsync(due, async).ConfigureAwait(false);
+
+        Task<int> SaveMessages(CancellationToken token) => SaveAsync([], () => Task.FromResult(0), async, token);
+    }
+
+    public async Task EnqueueNowAsync(object message, object aggregate, EnqueueOptions? options, CancellationToken cancellationToken)
+    {
+        var messages = Map([Pending.Describe(message, aggregate, options)], []);
+        if (Connection is null) RecordInMemory(messages);
+        else await InOpenTransactionAsync("EnqueueAsync", session => producer.WriteAsync(session, Record, messages, [], WriteEnd.Open), cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task<bool> CancelDelayedAsync(string delayKey, string? tenantId, CancellationToken cancellationToken)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(delayKey);
+        var tenant = MessageHeaders.RequireTenant(Module, context, tenantId);
+        var wasStored = Connection is null && producer.Host.Recorder!.CancelDelayed(Module, tenant, delayKey);
+        if (Connection is not null)
+        {
+            await InOpenTransactionAsync("CancelDelayedAsync", async session =>
+            {
+                Record?.Involve(producer, enqueues: false);
+                wasStored = await session.Dialect.CancelDelayedAsync(session, Module.Schema, tenant, delayKey).ConfigureAwait(false);
+            }, cancellationToken).ConfigureAwait(false);
+        }
+        return Pending.RemoveDelayed(tenant, delayKey) || wasStored;
+    }
+
+    /// <summary>Refuses a write that would commit apart from the handler or the unit of work that it belongs to.</summary>
+    public void CheckWrite()
+    {
+        if (Record is { IsManaged: true } record && TransactionRecord.HasEnded(record.Transaction)) throw TransactionRecord.EndedEarly();
+        if (!AllowsSeparateTransaction) Delivery.RequireOwnTransaction(Record?.Transaction);
+    }
+
+    /// <summary>Has the commit of this transaction verified even if it gets no message.</summary>
+    public void Involve(TransactionRecord record) => record.Involve(producer, enqueues: false);
+
+    private async Task<int> SaveInNewTransactionAsync(SaveBatch batch, IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    {
+        if (context.Database.AutoTransactionBehavior == AutoTransactionBehavior.Never)
+        {
+            throw new InvalidOperationException("A save with messages or events needs a transaction, but AutoTransactionBehavior is Never. Call BeginTransaction, or use WhenNeeded.");
+        }
+        var transaction = (OutboxTransaction)(async ? await Connection!.BeginTransactionAsync(cancellationToken).ConfigureAwait(false) : Connection!.BeginTransaction());
+        try
+        {
+            var rows = await saveRows().ConfigureAwait(false);
+            await producer.WriteAsync(NewSession(async, cancellationToken), transaction.Record, Map(batch.Durable, entries), batch.Events, WriteEnd.Commit).ConfigureAwait(false);
+            written = await transaction.CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false);
+            Pending.Saved(batch, transaction.Record);
+            return rows;
+        }
+        finally
+        {
+            if (async) await transaction.DisposeAsync().ConfigureAwait(false);
+            else transaction.Dispose();
+        }
+    }
+
+    private async Task<int> SaveInSavepointAsync(SaveBatch batch, IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    {
+        var (record, session) = (Record, NewSession(async, cancellationToken));
+        if (record is not null) Involve(record);
+        // Npgsql sends this savepoint with the next command.
+        if (session.Transaction is { SupportsSavepoints: true }) session.Transaction.Save(Dialect.Savepoint);
+        else await session.QueryAsync($"SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
+        int rows;
+        try
+        {
+            rows = await saveRows().ConfigureAwait(false);
+            if (!batch.IsEmpty) await producer.WriteAsync(session, record, Map(batch.Durable, entries), batch.Events, WriteEnd.ReleaseSavepoint).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            if (DatabaseErrors.FindAborted(error) is { } aborted) throw aborted;
+            if (session.Connection.State == ConnectionState.Open) await UndoAsync(session, record).ConfigureAwait(false);
+            throw;
+        }
+        Pending.Saved(batch, record);
+        written = [];
+        return rows;
+    }
+
+    private async Task UndoAsync(Session session, TransactionRecord? record)
+    {
+        try
+        {
+            await (session with { CancellationToken = default }).QueryAsync($"ROLLBACK TO SAVEPOINT {Dialect.Savepoint};\nRELEASE SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            // The caller gets the save's own exception, and cannot commit rows that lack their messages.
+            record?.Doom();
+            AmbientTransaction?.Rollback(error);
+        }
+    }
+
+    private async Task InOpenTransactionAsync(string call, Func<Session, Task> work, CancellationToken cancellationToken)
+    {
+        // Microsoft.Data.Sqlite ignores a TransactionScope.
+        if (Record is { } record ? TransactionRecord.HasEnded(record.Transaction) : AmbientTransaction is null || dialect == Dialect.Sqlite)
+        {
+            throw new InvalidOperationException($"{call} writes at once, so it needs an open transaction. Call it inside ExecuteInTransactionAsync.");
+        }
+        CheckWrite();
+        await Connection!.OpenAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await work(NewSession(async: true, cancellationToken)).ConfigureAwait(false);
+        }
+        finally
+        {
+            await Connection.CloseAsync().ConfigureAwait(false);
+        }
+    }
+
+    private Session NewSession(bool async, CancellationToken cancellationToken) =>
+        new(dialect!, Connection!.DbConnection, Record?.Transaction, async, cancellationToken) { TimeoutSeconds = Connection.CommandTimeout };
+
+    private List<OutgoingMessage> Map(List<Raised> durable, IList<IUpdateEntry> saved)
+    {
+        var aggregates = durable.ConvertAll(each => EntityKeys.Of(each.Aggregate));
+        using GeneratedValues generated = new();
+        if (durable.Count > 0) generated.Show(saved);
+        return [.. durable.SelectMany((each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers))];
+    }
+
+    private void RecordInMemory(List<OutgoingMessage> messages)
+    {
+        foreach (var message in messages)
+        {
+            if (message.Headers.DelayKey is { } key) producer.Host.Recorder!.CancelDelayed(Module, message.Headers.TenantId, key);
+            producer.Host.Recorder!.Add(Module, [message]);
+        }
+    }
+}

@@ -1,0 +1,38 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Linq.Expressions;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Query;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>Adds the outbox to a save. Unlike an interceptor it runs inside the execution strategy, and before the changes are accepted.</summary>
+internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatabase
+{
+    private readonly ContextLink link = link.Decorating<IDatabase>();
+
+    public int SaveChanges(IList<IUpdateEntry> entries) => link.Outbox is { } outbox
+        ? Session.Completed(outbox.SaveAsync(entries, () => Task.FromResult(inner.SaveChanges(entries)), async: false, CancellationToken.None))
+        : inner.SaveChanges(entries);
+
+    public Task<int> SaveChangesAsync(IList<IUpdateEntry> entries, CancellationToken cancellationToken = default) => link.Outbox is { } outbox
+        ? outbox.SaveAsync(entries, () => inner.SaveChangesAsync(entries, cancellationToken), async: true, cancellationToken)
+        : inner.SaveChangesAsync(entries, cancellationToken);
+
+    public Func<QueryContext, TResult> CompileQuery<TResult>(Expression query, bool async)
+    {
+        var compiled = inner.CompileQuery<TResult>(query, async);
+        if (query is not MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate) or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete) }) return compiled;
+        // Contexts share compiled queries, so this must not capture the current one.
+        return running =>
+        {
+            running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
+            return compiled(running);
+        };
+    }
+
+    [Experimental("EF9100")]
+    public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) => inner.CompileQueryExpression<TResult>(query, async);
+}

@@ -1,0 +1,96 @@
+using System.Runtime.CompilerServices;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Trilha;
+
+/// <summary>Connects one context to its module and host. It resolves EF Core's services late, because many of them depend on it.</summary>
+internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options) : IResettableService, IDisposable
+{
+    public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
+    private const string InMemory = "Microsoft.EntityFrameworkCore.InMemory";
+    private static readonly ConditionalWeakTable<IServiceScopeFactory, TrilhaHost> HostsWithoutAddTrilha = [];
+    private static readonly ServiceProvider NoServices = new ServiceCollection().BuildServiceProvider();
+
+    private readonly HashSet<Type> decorated = [];
+
+    public DbContext Context => current.Context;
+
+    /// <summary>Null for a context that only shares an internal service provider with one that has Trilha.</summary>
+    public ModuleDefinition? Module { get; } = options.FindExtension<TrilhaOptionsExtension>()?.Module;
+
+    /// <summary>The outbox if it has been used since the context was created or taken from its pool.</summary>
+    public ContextOutbox? UsedOutbox { get; private set; }
+
+    public ContextOutbox? Outbox => UsedOutbox ??= Module is null ? null : Open(Module);
+
+    public static ContextLink Of(DbContext context)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        return context.GetInfrastructure().GetService<ContextLink>() is { Module: not null } link ? link : throw new InvalidOperationException(
+            $"The options of this {context.GetType().Name} have no Trilha. Call AddTrilha<{context.GetType().Name}>, and let the constructor pass DbContextOptions to its base. "
+            + "If you build the options yourself, call UseTrilha on them.");
+    }
+
+    public static ContextOutbox OutboxOf(DbContext context) => Of(context).Outbox!;
+
+    public static Dialect DialectOf(string? provider) => provider switch
+    {
+        "Npgsql.EntityFrameworkCore.PostgreSQL" => Dialect.Postgres,
+        Sqlite => Dialect.Sqlite,
+        InMemory => throw new NotSupportedException($"{InMemory} cannot store an outbox. In tests, call AddTrilhaTesting(), without keepRelay."),
+        _ => throw new NotSupportedException($"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."),
+    };
+
+    /// <summary>Each of Trilha's decorators calls this, so that it is known to be in use even when another library wraps it.</summary>
+    public ContextLink Decorating<TService>()
+    {
+        decorated.Add(typeof(TService));
+        return this;
+    }
+
+    public void RequireDecorated<TService>()
+        where TService : class
+    {
+        var service = Context.GetService<TService>();
+        if (service is OutboxTransactionFactory || decorated.Contains(typeof(TService))) return;
+        throw new InvalidOperationException($"{service.GetType().FullName} has replaced EF Core's {typeof(TService).Name}, which Trilha needs. Remove that ReplaceService call from this context.");
+    }
+
+    public void ResetState()
+    {
+        UsedOutbox?.Pending.Forget(warn: true);
+        UsedOutbox = null;
+    }
+
+    public Task ResetStateAsync(CancellationToken cancellationToken = default)
+    {
+        ResetState();
+        return Task.CompletedTask;
+    }
+
+    public void Dispose() => ResetState();
+
+    private ContextOutbox Open(ModuleDefinition module)
+    {
+        var application = options.FindExtension<CoreOptionsExtension>()?.ApplicationServiceProvider ?? NoServices;
+        var host = application.GetService<TrilhaHost>() ?? HostsWithoutAddTrilha.GetValue(
+            application.GetRequiredService<IServiceScopeFactory>(), scopes => new([], scopes, application.GetService<ILoggerFactory>()));
+        if (application == NoServices && options.FindExtension<CoreOptionsExtension>()?.LoggerFactory is { } loggers) host = new([], host.Scopes, loggers);
+        module = host.Modules.FirstOrDefault(registered => registered.Name == module.Name) ?? module;
+
+        var provider = Context.Database.ProviderName;
+        var dialect = provider == InMemory && host.Recorder is { KeepsRelay: false } ? null : DialectOf(provider);
+        RequireDecorated<IDatabase>();
+        if (dialect is not null)
+        {
+            RequireDecorated<IDbContextTransactionManager>();
+            RequireDecorated<IRelationalTransactionFactory>();
+        }
+        MessageJson.Check(module, type => Context.Model.FindEntityType(type) is { } entity && !entity.IsOwned() && entity.FindPrimaryKey() is not null);
+        return new(Context, new(host, module), dialect);
+    }
+}

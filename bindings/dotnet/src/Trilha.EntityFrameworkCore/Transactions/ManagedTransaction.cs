@@ -1,0 +1,92 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Storage;
+
+namespace Trilha;
+
+/// <summary>The transaction of a delivery or of ExecuteInTransactionAsync: Trilha begins it, saves at its end, and commits it.</summary>
+internal static class ManagedTransaction
+{
+    /// <param name="outbox">The context's outbox.</param>
+    /// <param name="retry">Whether the context's execution strategy applies. A delivery is retried by the relay, in a new scope.</param>
+    /// <param name="work">Gets the transaction's record, if it has one.</param>
+    /// <param name="cancellationToken">Cancels everything before the commit.</param>
+    public static async Task RunAsync(ContextOutbox outbox, bool retry, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    {
+        outbox.CheckWrite();
+        var isNested = outbox.Record is not null || outbox.AmbientTransaction is not null;
+        if (isNested && !retry)
+        {
+            throw new InvalidOperationException("The context already has a transaction when its delivery begins. Register it as scoped, and begin no transaction in middleware.");
+        }
+        if (isNested || outbox.Connection is null)
+        {
+            await JoinAsync(outbox, work, cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        var strategy = retry ? outbox.Context.Database.CreateExecutionStrategy() : new SingleAttempt(outbox.Context);
+        using var checkpoint = strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
+        var due = await strategy.ExecuteAsync(token => AttemptAsync(outbox, checkpoint, work, token), cancellationToken).ConfigureAwait(false);
+        await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
+    }
+
+    private static async Task<IReadOnlyList<PostCommitEvent>> AttemptAsync(
+        ContextOutbox outbox, TrackerCheckpoint? checkpoint, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    {
+        checkpoint?.BeginAttempt();
+        var transaction = (OutboxTransaction)await outbox.Connection!.BeginTransactionAsync(outbox.Module.IsolationLevel, cancellationToken).ConfigureAwait(false);
+        await using var ending = transaction.ConfigureAwait(false);
+        transaction.Record.IsManaged = true;
+        outbox.Involve(transaction.Record);
+        try
+        {
+            await work(transaction.Record).ConfigureAwait(false);
+            outbox.IsFinalSave = true;
+            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            // A dispatcher that runs after the save may have enqueued.
+            if (outbox.Pending.HasWork()) await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            checkpoint?.CheckAttempt();
+            return await transaction.CommitAndReleaseAsync(async: true, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            checkpoint?.Failure = error;
+            outbox.Pending.Failed();
+            throw;
+        }
+        finally
+        {
+            outbox.IsFinalSave = false;
+            transaction.Record.IsManaged = false;
+        }
+    }
+
+    private static async Task JoinAsync(ContextOutbox outbox, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    {
+        var record = outbox.Record;
+        var wasManaged = record?.IsManaged == true;
+        record?.IsManaged = true;
+        try
+        {
+            await work(record).ConfigureAwait(false);
+            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            record?.Doom();
+            outbox.AmbientTransaction?.Rollback(error);
+            outbox.Pending.Failed();
+            throw;
+        }
+        finally
+        {
+            record?.IsManaged = wasManaged;
+        }
+    }
+
+    /// <summary>While it runs, EF Core suspends the context's own strategy, which would refuse a transaction that it did not begin.</summary>
+    private sealed class SingleAttempt(DbContext context) : ExecutionStrategy(context, 0, TimeSpan.Zero)
+    {
+        protected override bool ShouldRetryOn(Exception exception) => false;
+    }
+}

@@ -1,0 +1,58 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata.Conventions.Infrastructure;
+using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Trilha;
+
+namespace Microsoft.Extensions.DependencyInjection;
+
+/// <summary>Registers Trilha for a <see cref="DbContext"/>.</summary>
+public static class TrilhaEntityFrameworkServiceCollectionExtensions
+{
+    /// <summary>Gives a context an outbox and an inbox. Call it before or after <c>AddDbContext</c>, a pool or a factory. A second call adds to the same module.</summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="module">The module's name: lower-case letters, digits and hyphens. It is stored, so do not change it later.</param>
+    /// <param name="configure">Declares the module's messages and handlers.</param>
+    public static IServiceCollection AddTrilha<TContext>(this IServiceCollection services, string module, Action<TrilhaBuilder<TContext>> configure)
+        where TContext : DbContext
+    {
+        services.AddModule(module, new ContextDatabase<TContext>(), configure);
+        // As an open generic it survives the usual test set-up, which removes the context's own configuration to change its provider.
+        services.TryAddEnumerable(ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(OptionsConfiguration<>)));
+        return services;
+    }
+
+    /// <summary>Adds Trilha's services to EF Core's internal ones. Call it after the provider's, and only if you use <c>UseInternalServiceProvider</c>.</summary>
+    public static IServiceCollection AddEntityFrameworkTrilha(this IServiceCollection services)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        if (services.Any(service => service.ServiceType == typeof(ContextLink))) return services;
+        services.AddScoped<ContextLink>().AddScoped<IResettableService>(Link).AddScoped<IInterceptor, SaveInterceptor>();
+        services.Decorate<IDatabase>((inner, provider) => new OutboxDatabase(inner, Link(provider)));
+        OutboxChangeTracker.Register(services);
+        if (!services.Any(service => service.ServiceType == typeof(IRelationalConnection))) return services;
+
+        services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
+        services.Decorate<IDbContextTransactionManager>((inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider)));
+        services.AddScoped<IConventionSetPlugin, SchemaConvention>();
+        services.Decorate<IModelCacheKeyFactory>((inner, _) => new SchemaCacheKeyFactory(inner));
+        services.Decorate<IMigrationsModelDiffer>((inner, provider) => new SchemaDiffer(inner, Link(provider)));
+        services.Decorate<IMigrationCommandExecutor>((inner, _) => new InstallCommandExecutor(inner));
+        return services;
+
+        static ContextLink Link(IServiceProvider provider) => provider.GetRequiredService<ContextLink>();
+    }
+
+    private static void Decorate<TService>(this IServiceCollection services, Func<TService, IServiceProvider, TService> wrap)
+        where TService : class
+    {
+        var inner = services.LastOrDefault(service => service.ServiceType == typeof(TService))
+            ?? throw new InvalidOperationException("Call AddEntityFrameworkTrilha() after AddEntityFrameworkNpgsql() or AddEntityFrameworkSqlite().");
+        var construct = inner.ImplementationType is { } type ? ActivatorUtilities.CreateFactory(type, []) : null;
+        services[services.IndexOf(inner)] = new(
+            typeof(TService), provider => wrap((TService)(inner.ImplementationInstance ?? construct?.Invoke(provider, null) ?? inner.ImplementationFactory!(provider)), provider), inner.Lifetime);
+    }
+}

@@ -1,0 +1,93 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace Trilha;
+
+/// <summary>Runs the deliveries that the C library offers, and reports how they ended. Claims, leases, order and retries are the library's.</summary>
+internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyDictionary<string, HandlerSlots> slots, CancellationToken stopping)
+{
+    private readonly ConcurrentDictionary<ulong, Call> calls = new();
+
+    /// <summary>The ends of the handlers that still run.</summary>
+    public List<Task> Running => [.. calls.Values.Select(call => call.Ended.Task)];
+
+    public void Start(ulong id, MessageContext message)
+    {
+        var destination = host.Destinations[message.Destination];
+        if (!destination.Takes(message))
+        {
+            handle.Acknowledge(id, new($"no handler for {message.Name} {message.Version}", Outcome: Native.Outcome.NoHandler));
+            if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
+            return;
+        }
+        var call = calls[id] = new(new(), new(TaskCreationOptions.RunContinuationsAsynchronously), new(TaskCreationOptions.RunContinuationsAsynchronously));
+        _ = Task.Run(async () =>
+        {
+            try
+            {
+                await RunInSlotAsync(id, destination, message, call).ConfigureAwait(false);
+            }
+            finally
+            {
+                calls.TryRemove(id, out _);
+                call.Ended.SetResult();
+            }
+        }, CancellationToken.None);
+    }
+
+    /// <summary>Cancels a handler's token. Its callbacks run on the thread pool.</summary>
+    public void Cancel(ulong id, bool abandoned)
+    {
+        if (!calls.TryGetValue(id, out var call)) return;
+        if (abandoned) call.Abandoned.TrySetResult();
+        _ = call.Cancellation.CancelAsync();
+    }
+
+    private static Failure Describe(Exception error, MessageContext message, bool overdue)
+    {
+        var masked = MaskedException.Of(error, message.Payload.Span);
+        var text = masked.InnerException is null ? masked.Message : $"{masked.Message} ---> {masked.GetBaseException().Message}";
+        return error switch
+        {
+            MessageRejectedException rejected => new(text, rejected.Code, Permanent: true),
+            DestinationUnavailableException down => new(text, Outcome: Native.Outcome.DestinationDown, RetryAfter: down.RetryAfter),
+            TrilhaException known => new(text, known.Code),
+            _ => new(text, overdue ? "HANDLER_TIMED_OUT" : null),
+        };
+    }
+
+    private async Task RunInSlotAsync(ulong id, Destination destination, MessageContext message, Call call)
+    {
+        var slot = slots[destination.Name];
+        using (var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping, call.Cancellation.Token))
+        {
+            if (stopping.IsCancellationRequested || !await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
+            {
+                handle.Withdraw(id);
+                return;
+            }
+        }
+        // A handler that hangs for good gives up its slot when the library gives up on it.
+        var handler = Task.Run(() => HandleAsync(id, destination, message, call), CancellationToken.None);
+        await Task.WhenAny(handler, call.Abandoned.Task).ConfigureAwait(false);
+        slot.Leave(message.TenantId);
+        await handler.ConfigureAwait(false);
+    }
+
+    private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call)
+    {
+        if (!handle.Begin(id, unlimited: Debugger.IsAttached)) return;
+        Failure? failure = null;
+        try
+        {
+            await new Delivery(host, destination, message, call.Cancellation.Token).RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.Task.IsCompleted).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            failure = Describe(error, message, call.Cancellation.IsCancellationRequested);
+        }
+        handle.Acknowledge(id, failure);
+    }
+
+    private sealed record Call(CancellationTokenSource Cancellation, TaskCompletionSource Abandoned, TaskCompletionSource Ended);
+}

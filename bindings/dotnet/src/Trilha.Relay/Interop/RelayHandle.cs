@@ -1,0 +1,186 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using Microsoft.Win32.SafeHandles;
+
+namespace Trilha;
+
+internal sealed record Failure(string Text, string? Code = null, Native.Outcome Outcome = default, bool Permanent = false, TimeSpan? RetryAfter = null);
+
+/// <summary>What the C library reports.</summary>
+internal abstract record RelayItem
+{
+    public sealed record Offered(ulong Id, MessageContext Message) : RelayItem;
+
+    /// <summary>The handler should stop, and its result still counts.</summary>
+    public sealed record Overdue(ulong Id) : RelayItem;
+
+    /// <summary>The handler should stop, and the message will come again.</summary>
+    public sealed record Abandoned(ulong Id) : RelayItem;
+
+    public sealed record Logged(LogLevel Level, Diagnostic Diagnostic) : RelayItem;
+
+    public sealed record Ended(string Schema, TrilhaException Error) : RelayItem;
+}
+
+/// <summary>A trilha_async handle. A handler or a request may outlive it, so their calls do nothing once it is closed.</summary>
+internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(ownsHandle: true)
+{
+    private readonly List<string> schemas = []; // by token
+
+    public static RelayHandle Open()
+    {
+        Native.Error error = default;
+        Native.AsyncOptions options = new() { size = sizeof(Native.AsyncOptions), diagnostics = 1, level = Native.LevelInfo, explicit_begin = 1 };
+        try
+        {
+            Check(Native.trilha_async_open_without_log(&options, out var opened, &error), &error);
+            return opened;
+        }
+        catch (DllNotFoundException missing)
+        {
+            throw new PlatformNotSupportedException($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. It runs on Linux, also in WSL 2 or a container; "
+                + "on another machine than the one that built them, use the packages of `make dist`. In tests, AddTrilhaTesting() needs no library.", missing);
+        }
+    }
+
+    public static void SetPassword(string connectionString, string password)
+    {
+        Native.Error error = default;
+        Check(Native.trilha_password_set(connectionString, password, &error), &error);
+    }
+
+    /// <summary>Call it before <see cref="Pump"/>.</summary>
+    public long StartRelay(RelayArguments arguments)
+    {
+        Native.Error error = default;
+        Check(Native.trilha_async_start_relay(this, JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web), (ulong)schemas.Count, out var id, &error), &error);
+        schemas.Add(arguments.Schema);
+        return id;
+    }
+
+    /// <summary>Runs a job, and blocks.</summary>
+    public TResult Call<TResult>(string job, object arguments)
+    {
+        Native.Error error = default;
+        Check(Native.trilha_async_call(this, job, JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web), 0, 0, out var json, &error), &error);
+        return TakeJson<TResult>(json);
+    }
+
+    public void Wake(long relay) => IfOpen(() => Native.trilha_async_wake_relay(this, relay));
+
+    public void Shutdown(TimeSpan drain) => IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
+
+    public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
+
+    /// <summary>Starts the handler's time limit. False means that the delivery is over.</summary>
+    public bool Begin(ulong delivery, bool unlimited)
+    {
+        var begun = false;
+        IfOpen(() => begun = Native.trilha_async_begin(this, delivery, unlimited ? 0 : -1, null, null) == 0);
+        return begun;
+    }
+
+    /// <summary>Reports a handler's end. Null is a success.</summary>
+    public void Acknowledge(ulong delivery, Failure? failure) => IfOpen(() =>
+    {
+        byte[] text = Encoding.UTF8.GetBytes(failure?.Text ?? ""), code = Encoding.UTF8.GetBytes(failure?.Code ?? "");
+        fixed (byte* textData = text, codeData = code)
+        {
+            Native.AsyncFailure report = new()
+            {
+                size = sizeof(Native.AsyncFailure),
+                message = new() { data = textData, size = text.Length },
+                code = new() { data = codeData, size = code.Length },
+                permanent = Convert.ToByte(failure?.Permanent == true),
+                retry_after_ms = Math.Max(0, (long?)failure?.RetryAfter?.TotalMilliseconds ?? 0),
+                outcome = failure?.Outcome ?? default,
+            };
+            _ = Native.trilha_async_ack(this, delivery, failure is null ? null : &report, null);
+        }
+    });
+
+    /// <summary>Passes on every item, and blocks until the shutdown is complete.</summary>
+    public void Pump(Action<RelayItem> take)
+    {
+        for (var closed = false; !closed;)
+        {
+            _ = Native.trilha_async_wait(this, Timeout.Infinite);
+            var first = Native.trilha_async_take(this, 0);
+            for (var item = first; item != null; item = item->next)
+            {
+                closed |= item->kind == Native.Kind.Closed;
+                if (Copy(item) is { } copy) take(copy);
+            }
+            Native.trilha_async_items_free(first);
+        }
+    }
+
+    protected override bool ReleaseHandle()
+    {
+        Native.trilha_async_close(handle);
+        return true;
+    }
+
+    private static void IfOpen(Action call)
+    {
+        try
+        {
+            call();
+        }
+        catch (ObjectDisposedException)
+        {
+            // The shutdown has given the deliveries back.
+        }
+    }
+
+    private static void Check(int status, Native.Error* error)
+    {
+        if (status != 0) throw ToException(error);
+    }
+
+    private static TrilhaException ToException(Native.Error* error) =>
+        new(Marshal.PtrToStringUTF8((nint)error->code)!, Marshal.PtrToStringUTF8((nint)error->text)!, isTransient: error->retriable != 0);
+
+    private static T TakeJson<T>(nint json)
+    {
+        var text = Marshal.PtrToStringUTF8(json) ?? throw new InsufficientMemoryException();
+        Native.trilha_free(json);
+        return JsonSerializer.Deserialize<T>(text, JsonSerializerOptions.Web)!;
+    }
+
+    private static MessageContext Copy(Native.Envelope* envelope, string schema) => new()
+    {
+        MessageId = Guid.Parse(envelope->message_id.Bytes),
+        Name = envelope->message_type.ToString(),
+        Version = envelope->version.ToString(),
+        Origin = envelope->origin.ToString(),
+        Destination = envelope->destination.ToString(),
+        TenantId = envelope->tenant_id.ToString(),
+        CompanyId = envelope->company_id.OrNull,
+        Aggregate = new(envelope->aggregate_type.ToString(), envelope->aggregate_key.ToString()),
+        Sequence = envelope->aggregate_sequence,
+        PreviousSequence = envelope->previous_sequence,
+        CorrelationId = Guid.Parse(envelope->correlation_id.Bytes),
+        CausationId = envelope->causation_id.size == 0 ? null : Guid.Parse(envelope->causation_id.Bytes),
+        TraceParent = envelope->traceparent.OrNull,
+        OccurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture),
+        Attempt = int.CreateSaturating(envelope->attempt),
+        Revision = int.CreateSaturating(envelope->revision),
+        Credential = envelope->credential.OrNull,
+        Payload = envelope->payload.Bytes.ToArray(),
+        Source = schema,
+    };
+
+    private RelayItem? Copy(Native.AsyncItem* item) => item->kind switch
+    {
+        Native.Kind.Delivery => new RelayItem.Offered(item->delivery, Copy(item->envelope, schemas[(int)item->token])),
+        Native.Kind.Overdue => new RelayItem.Overdue(item->delivery),
+        Native.Kind.Abandoned => new RelayItem.Abandoned(item->delivery),
+        Native.Kind.Diagnostic => new RelayItem.Logged(LogLevel.Debug + *item->diagnostic, TakeJson<Diagnostic>(Native.trilha_diagnostic_to_json(item->diagnostic))),
+        Native.Kind.Ended when item->error != null => new RelayItem.Ended(schemas[(int)item->token], ToException(item->error)),
+        _ => null,
+    };
+}

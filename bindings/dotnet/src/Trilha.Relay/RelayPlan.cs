@@ -1,0 +1,112 @@
+using System.Data.Common;
+using System.Globalization;
+
+namespace Trilha;
+
+/// <summary>Derives from the modules which outboxes this process reads, and how many handlers it runs.</summary>
+internal sealed class RelayPlan
+{
+    private const int DefaultConcurrency = 16, DefaultPoolSize = 100, LanesMin = 16, LanesMax = 256;
+
+    // Lanes wait while they are claimed and settled, so as many lanes as handlers would leave half of the handlers idle.
+    private const int LanesPerHandler = 4;
+
+    private static readonly string[] FileKeywords = ["Data Source", "DataSource", "Filename"];
+
+    private readonly TrilhaHost host;
+    private readonly Dictionary<ModuleDefinition, DatabaseAddress> addresses;
+    private readonly RelayOptions options;
+
+    public RelayPlan(TrilhaHost host, Dictionary<ModuleDefinition, DatabaseAddress> addresses, RelayOptions options)
+    {
+        (this.host, this.addresses, this.options) = (host, addresses, options);
+        if (host.Modules.Count == 0) throw new InvalidOperationException("AddTrilhaRelay() has no module to deliver to. Call AddTrilha.");
+        RelayOptions.Positive(options.MaxConcurrency, nameof(options.MaxConcurrency));
+        AssignSlots();
+        var own = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema) && (options.Retention is not null || RoutedHere(module).Any()));
+        Relays = [.. own.Select(SourceOf).Concat(options.Sources).Select(Describe).DistinctBy(relay => (relay.Url, relay.Schema)).Where(relay => relay.Destinations.Count > 0 || relay.Retention is not null)];
+        if (host.Destinations.Keys.Except(Relays.SelectMany(relay => relay.Destinations)).FirstOrDefault() is { } unserved)
+        {
+            throw new InvalidOperationException($"No outbox sends to \"{unserved}\". Route a message there with Message<T>(name, to: \"{unserved}\"), "
+                + "or add its producer's outbox to RelayOptions.Sources in AddTrilhaRelay, with that name in Destinations.");
+        }
+    }
+
+    public IReadOnlyList<RelayArguments> Relays { get; }
+
+    /// <summary>By destination.</summary>
+    public Dictionary<string, HandlerSlots> Slots { get; } = [];
+
+    /// <summary>The file or database that a connection string names, for comparing two of them.</summary>
+    public static string DatabaseOf(string connectionString) => FileOf(connectionString) ?? Setting(connectionString, "Database", "DB") ?? "";
+
+    private static string? Setting(string connectionString, params string[] keywords)
+    {
+        if (!connectionString.Contains('=', StringComparison.Ordinal)) return null; // a URL
+        DbConnectionStringBuilder settings = new() { ConnectionString = connectionString };
+        return keywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).FirstOrDefault();
+    }
+
+    // As Microsoft.Data.Sqlite resolves it. Opening a connection to ask would create the file, and EF Core would then skip its own set-up.
+    private static string? FileOf(string connectionString)
+    {
+        var file = Setting(connectionString, FileKeywords);
+        if (file is null or "" or ":memory:" || file.StartsWith("file:", StringComparison.OrdinalIgnoreCase)) return file;
+        return Path.GetFullPath(AppDomain.CurrentDomain.GetData("DataDirectory") is string { Length: > 0 } folder
+            ? Path.Combine(folder, file.Replace("|DataDirectory|", "", StringComparison.OrdinalIgnoreCase))
+            : file);
+    }
+
+    private static string UrlOf(RelaySource source)
+    {
+        if (FileOf(source.ConnectionString) is not { } file) return source.ConnectionString;
+        if (file.Contains(":memory:", StringComparison.Ordinal) || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase))
+        {
+            throw new NotSupportedException("The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay.");
+        }
+        DbConnectionStringBuilder settings = new() { ConnectionString = source.ConnectionString };
+        foreach (var keyword in FileKeywords.Where(settings.ContainsKey)) settings[keyword] = file;
+        return settings.ConnectionString;
+    }
+
+    private IEnumerable<string> RoutedHere(ModuleDefinition module) => module.Routes.Select(route => route.Destination).Where(host.Destinations.ContainsKey);
+
+    private RelaySource SourceOf(ModuleDefinition module) => addresses[module].ConnectionString is { Length: > 0 } connectionString
+        ? new(module.Schema, connectionString)
+        : throw new InvalidOperationException($"{module.ContextType.Name} has no connection string outside a request, so the relay cannot find its outbox. "
+            + $"In AddTrilhaRelay, call Sources.Add(new(\"{module.Schema}\", connectionString)) for each of its databases.", addresses[module].Fault);
+
+    private RelayArguments Describe(RelaySource source)
+    {
+        var owners = host.Modules.Where(module => module.Schema == source.Schema && (module.Routes.Count > 0 || !options.Sources.Contains(source))).ToList();
+        var named = host.Modules.Where(module => module.Handlers.Exists(handler => handler.Named is not null)).Select(module => module.Name);
+        List<string> destinations = [.. (source.Destinations ?? (owners.Count > 0 ? owners.SelectMany(RoutedHere) : named)).Distinct()];
+        if (destinations.Find(name => !Slots.ContainsKey(name)) is { } unknown)
+        {
+            throw new InvalidOperationException($"The source {source.Schema} names the destination \"{unknown}\", which has no Handle or Transport in this process.");
+        }
+        return new(
+            UrlOf(source),
+            source.Schema,
+            destinations,
+            (int)Math.Clamp(destinations.Select(name => (long)Slots[name].Count).DefaultIfEmpty().Max() * LanesPerHandler, LanesMin, LanesMax),
+            RelayOptions.Milliseconds(options.HandlerTimeout, nameof(options.HandlerTimeout)),
+            RelayOptions.Positive(options.MaxAttempts, nameof(options.MaxAttempts)),
+            RelayOptions.Milliseconds(options.InitialBackoff, nameof(options.InitialBackoff)),
+            RelayOptions.Milliseconds(options.MaxBackoff, nameof(options.MaxBackoff)),
+            RelayOptions.Milliseconds(options.PollInterval, nameof(options.PollInterval)),
+            options.Retention);
+    }
+
+    // Destinations with one connection string share its pool, or its file's write lock.
+    private void AssignSlots()
+    {
+        foreach (var sharers in host.Destinations.Values.GroupBy(destination => destination.Transport is null ? addresses[destination.Module].ConnectionString : null))
+        {
+            var oneWriter = sharers.Key is not null && FileOf(sharers.Key) is not null ? new HandlerSlots(1) : null;
+            var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size ? int.Parse(size, CultureInfo.InvariantCulture) : DefaultPoolSize;
+            var share = sharers.Key is null ? DefaultConcurrency : Math.Clamp(pool / 2 / sharers.Count(), 1, DefaultConcurrency);
+            foreach (var destination in sharers) Slots[destination.Name] = oneWriter ?? new(options.MaxConcurrency ?? share);
+        }
+    }
+}

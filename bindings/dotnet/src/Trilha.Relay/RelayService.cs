@@ -1,0 +1,150 @@
+using System.Collections.Concurrent;
+using System.Data.Common;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+
+namespace Trilha;
+
+/// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
+internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedService, IRelay, IDisposable
+{
+    private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly CancellationTokenSource stopping = new();
+    private readonly TaskCompletionSource closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ConcurrentDictionary<(string Schema, string Database, string DataSource), long[]> relaysOfProducers = new();
+    private Started? started;
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        if (host.Recorder is { KeepsRelay: false }) return;
+        ArgumentOutOfRangeException.ThrowIfLessThan(options.Value.ShutdownTimeout, TimeSpan.Zero, nameof(RelayOptions.ShutdownTimeout));
+        RelayPlan plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
+        var passwords = options.Value.PasswordProvider is { } provider ? new PasswordRefresh(provider, plan.Relays, host.Logger) : null;
+        var handle = RelayHandle.Open();
+        try
+        {
+            if (passwords is not null) await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            started = new(handle, plan.Relays.ToDictionary(handle.StartRelay), new(host, handle, plan.Slots, stopping.Token), passwords);
+        }
+        catch
+        {
+            handle.Dispose();
+            throw;
+        }
+        _ = passwords?.RunAsync(stopping.Token);
+        host.Relay = this;
+        // Without the starter's execution context, so that no handler inherits an AsyncLocal.
+        new Thread(() => Pump(started)) { IsBackground = true, Name = "Trilha relay" }.UnsafeStart();
+    }
+
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        if (started is null) return;
+        Shutdown(options.Value.ShutdownTimeout);
+        using (cancellationToken.Register(() => Shutdown(TimeSpan.Zero)))
+        {
+            await closed.Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (cancellationToken.IsCancellationRequested) Shutdown(TimeSpan.Zero);
+        }
+        await Task.WhenAll([closed.Task, .. started.Dispatcher.Running]).WaitAsync(RollbackTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (started.Dispatcher.Running.Count is > 0 and var count) host.Logger.HandlersStillRun(count);
+    }
+
+    public void Dispose()
+    {
+        if (started is null) return;
+        Shutdown(TimeSpan.Zero);
+        closed.Task.Wait(RollbackTimeout);
+    }
+
+    public void Wake(ModuleDefinition module, DbConnection connection)
+    {
+        foreach (var id in relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ => FindRelays(module, connection))) started!.Handle.Wake(id);
+    }
+
+    public IReadOnlyList<RelayFinding> CheckHealth()
+    {
+        if (host.Recorder is { KeepsRelay: false }) return [];
+        try
+        {
+            if (started is not null)
+            {
+                return [.. started.Relays.Values.SelectMany(
+                    relay => started.Handle.Call<HealthResult>("checkHealth", new HealthArguments(relay.Url, relay.Schema, "AddTrilhaRelay(o => o.Purge())")).Findings,
+                    (relay, finding) => finding with { Schema = relay.Schema })];
+            }
+        }
+        catch (ObjectDisposedException)
+        {
+            // The relay has stopped.
+        }
+        return [new("", "problem", "relay_failing", null, "the relay has not started, or has stopped")];
+    }
+
+    private void Shutdown(TimeSpan drain)
+    {
+        started!.Handle.Shutdown(drain);
+        stopping.Cancel();
+    }
+
+    private long[] FindRelays(ModuleDefinition module, DbConnection connection)
+    {
+        var database = RelayPlan.DatabaseOf(connection.ConnectionString);
+        var ofSchema = started!.Relays.Where(relay => relay.Value.Schema == module.Schema).ToList();
+        long[] found = [.. ofSchema.Where(relay => RelayPlan.DatabaseOf(relay.Value.Url) is var read && (read == database || read.Length == 0)).Select(relay => relay.Key)];
+        if (ofSchema.Count > 0 && found.Length == 0) host.Logger.DatabaseNotServed(module.Name, database);
+        return found;
+    }
+
+    private void Pump(Started relay)
+    {
+        relay.Handle.Pump(item =>
+        {
+            try
+            {
+                Take(relay, item);
+            }
+            catch (AggregateException)
+            {
+                // A log provider failed, as a test's does once the test is over. On this thread that would end the process.
+            }
+        });
+        relay.Handle.Dispose();
+        closed.SetResult();
+    }
+
+    private void Take(Started relay, RelayItem item)
+    {
+        switch (item)
+        {
+            case RelayItem.Offered(var id, var message):
+                relay.Dispatcher.Start(id, message);
+                break;
+            case RelayItem.Overdue(var id):
+                relay.Dispatcher.Cancel(id, abandoned: false);
+                break;
+            case RelayItem.Abandoned(var id):
+                relay.Dispatcher.Cancel(id, abandoned: true);
+                break;
+            case RelayItem.Ended(var schema, var error):
+                host.Logger.RelayEnded(error, schema);
+                break;
+            case RelayItem.Logged(var level, var (name, text, fields)):
+                if (name is "relay.failed" or "relay.store_away") relay.Passwords?.Request();
+                var (advised, json) = (text + Advice(fields.TryGetProperty("code", out var code) ? code.ToString() : null, relay), fields.GetRawText());
+                host.Logger.RelayDiagnostic(level, name, advised, json);
+                break;
+        }
+    }
+
+    // The library's own advice names its command line.
+    private static string Advice(string? code, Started relay) => code switch
+    {
+        "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" => $". In .NET: {DatabaseErrors.Migrate}",
+        "STORE_DENIED" when relay.Passwords is null => ". The relay cannot see a password that an NpgsqlDataSource holds: set RelayOptions.PasswordProvider in AddTrilhaRelay.",
+        _ => "",
+    };
+
+    private sealed record Started(RelayHandle Handle, Dictionary<long, RelayArguments> Relays, Dispatcher Dispatcher, PasswordRefresh? Passwords);
+}

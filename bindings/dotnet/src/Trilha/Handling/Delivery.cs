@@ -1,0 +1,148 @@
+using System.Data.Common;
+using System.Diagnostics;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Trilha;
+
+/// <summary>Takes one message through a new scope, the middleware, the inbox and the handlers. When and how often is the relay's decision.</summary>
+internal sealed class Delivery(TrilhaHost host, Destination destination, MessageContext context, CancellationToken cancellationToken)
+{
+    private static readonly ActivitySource Activities = new("Trilha", OutboxSchema.CurrentRelease);
+    private static readonly AsyncLocal<Delivery?> Ambient = new();
+
+    private TransactionRecord? transaction;
+    private bool ended;
+
+    /// <summary>The delivery that the caller runs in. A task or timer that outlives its handler has none.</summary>
+    public static Delivery? Current => Ambient.Value is { ended: false } running ? running : null;
+
+    public MessageContext Context => context;
+
+    private ModuleDefinition Module => destination.Module;
+
+    /// <summary>Refuses a handler's write outside its transaction, which a retry would repeat.</summary>
+    public static void RequireOwnTransaction(DbTransaction? used)
+    {
+        if (Current is not { transaction: { IsActive: true } own } delivery || own.Transaction == used) return;
+        throw new InvalidOperationException(
+            $"The handler of {delivery.Context.Name} writes outside its transaction, so a retry would repeat the write. Use the {delivery.Module.ContextType.Name} of the handler's own scope, "
+            + "or MessageContext.Transaction. If the write is meant to commit by itself, call AllowSeparateTransaction() on its context.");
+    }
+
+    /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
+    public async Task RunAsync(Func<bool> isWithdrawn)
+    {
+        Ambient.Value = this;
+        using var activity = StartActivity();
+        using var logScope = host.Logger.BeginScope(new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.TenantId });
+        var scope = host.Scopes.CreateAsyncScope();
+        await using var disposing = scope.ConfigureAwait(false);
+        context.Scope = scope.ServiceProvider;
+        context.Json = (host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module).Json;
+        try
+        {
+            await RunMiddlewareAsync(0).ConfigureAwait(false);
+        }
+        catch (Exception error) when (!isWithdrawn())
+        {
+            activity?.SetStatus(ActivityStatusCode.Error).SetTag("error.type", error.GetType().FullName);
+            Report(error);
+            throw;
+        }
+        finally
+        {
+            ended = true;
+        }
+    }
+
+    private Activity? StartActivity()
+    {
+        Activity.Current = null;
+        var name = $"process {context.Name}";
+        // Without a listener the trace must still reach the logs and the next message.
+        var activity = Activities.StartActivity(name, ActivityKind.Consumer, context.TraceParent)
+            ?? (context.TraceParent is null ? null : new Activity(name).SetParentId(context.TraceParent).Start());
+        return activity?.SetTag("messaging.system", "trilha").SetTag("messaging.operation.type", "process")
+            .SetTag("messaging.destination.name", destination.Name).SetTag("messaging.message.id", context.MessageId.ToString());
+    }
+
+    private async Task RunMiddlewareAsync(int index)
+    {
+        if (index == Module.Middleware.Count)
+        {
+            await (destination.Transport is { } transport
+                ? ((IOutboxTransport)context.Services.GetRequiredService(transport)).SendAsync(context, cancellationToken)
+                : HandleAsync()).ConfigureAwait(false);
+            return;
+        }
+        var type = Module.Middleware[index];
+        Task? rest = null;
+        await ((IMessageMiddleware)context.Services.GetRequiredService(type)).InvokeAsync(context, Next, cancellationToken).ConfigureAwait(false);
+        await (rest ?? throw new InvalidOperationException($"{type.Name} did not call next(). To refuse a message, throw MessageRejectedException.")).ConfigureAwait(false);
+
+        Task Next() => rest is null ? rest = RunMiddlewareAsync(index + 1) : throw new InvalidOperationException($"{type.Name} called next() twice. The relay retries, with a new scope.");
+    }
+
+    private async Task HandleAsync()
+    {
+        string? outcome = null;
+        // The second try replaces a pooled connection that the server has closed, at no cost in attempts.
+        for (var tries = 1; outcome is null; tries++)
+        {
+            try
+            {
+                await Module.Database.InTransactionAsync(Module, context.Services, async record =>
+                {
+                    outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
+                    if (outcome == "new") await RunHandlersAsync(record).ConfigureAwait(false);
+                }, cancellationToken).ConfigureAwait(false);
+            }
+            catch (Exception error) when (outcome is null && DatabaseErrors.IsUnavailable(error))
+            {
+                if (tries == 2) throw new DestinationUnavailableException($"The inbox of \"{Module.Name}\" cannot be reached.", error);
+            }
+            finally
+            {
+                context.OpenTransaction = null;
+            }
+        }
+        // A conflict is committed first, so that operators can see it.
+        if (outcome == "conflict") throw new MessageRejectedException("The inbox has this message with other content. Run `trilha inbox conflicts`.") { Code = "INBOX_CONFLICT" };
+        if (outcome == "held") throw new TrilhaException("INBOX_HELD", "The inbox lacks an earlier message of this aggregate. Send that one again.", isTransient: true);
+    }
+
+    private async Task<string> AcceptAsync(TransactionRecord record)
+    {
+        var session = record.Session(async: true, cancellationToken);
+        record.Involve(new(host, Module), enqueues: false);
+        var (outcome, state) = await session.Dialect.AcceptAsync(session, Module, context, Module.OrderedInbox && host.Recorder is not { KeepsRelay: false }).ConfigureAwait(false);
+        record.Wrote(state, null, []);
+        return outcome;
+    }
+
+    private async Task RunHandlersAsync(TransactionRecord? record)
+    {
+        transaction = record;
+        context.OpenTransaction = record?.Transaction;
+        foreach (var (message, handler, json) in destination.HandlersOf(context))
+        {
+            await handler.Invoke(context.Services.GetRequiredService(handler.Handler), context.Read(message.Type, json), context, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private void Report(Exception error)
+    {
+        host.Logger.HandlerFailed(MaskedException.Of(error, context.Payload.Span), destination.Name, context.Name, context.MessageId, context.TenantId, context.Attempt);
+        foreach (var hook in Module.FailureHooks)
+        {
+            try
+            {
+                hook(context, error);
+            }
+            catch (Exception own)
+            {
+                host.Logger.FailureHookFailed(MaskedException.Of(own, context.Payload.Span), Module.Name);
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+using System.Data.Common;
+using System.Text.Json;
+
+namespace Trilha;
+
+/// <summary>One delivery of a message. A unit test can create it with only the properties that its handler reads.</summary>
+public sealed class MessageContext
+{
+    /// <summary>The message's identity, which is the same in every attempt.</summary>
+    public Guid MessageId { get; init; }
+
+    /// <summary>The stored name, such as <c>purchasing.order.approved</c>.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>The message's semantic version.</summary>
+    public string Version { get; init; } = "1.0.0";
+
+    /// <summary>The module that produced it.</summary>
+    public string Origin { get; init; } = "";
+
+    /// <summary>The module or transport that gets it.</summary>
+    public string Destination { get; init; } = "";
+
+    /// <summary>The tenant.</summary>
+    public string TenantId { get; init; } = "default";
+
+    /// <summary>A subdivision of the tenant.</summary>
+    public string? CompanyId { get; init; }
+
+    /// <summary>The aggregate within which it is ordered.</summary>
+    public AggregateKey Aggregate { get; init; } = new("", "");
+
+    /// <summary>Its position among the aggregate's messages. Positions grow, and may have gaps.</summary>
+    public long Sequence { get; init; }
+
+    /// <summary>Links the messages of one flow.</summary>
+    public Guid CorrelationId { get; init; }
+
+    /// <summary>The message whose handler produced this one.</summary>
+    public Guid? CausationId { get; init; }
+
+    /// <summary>When it was enqueued, or when a delayed message was due.</summary>
+    public DateTimeOffset OccurredAt { get; init; }
+
+    /// <summary>The attempt's number, from 1.</summary>
+    public int Attempt { get; init; } = 1;
+
+    /// <summary>The payload's revision, which grows when an operator corrects it.</summary>
+    public int Revision { get; init; } = 1;
+
+    /// <summary>The service in whose name the relay delivers.</summary>
+    public string? Credential { get; init; }
+
+    /// <summary>The stored JSON, in UTF-8.</summary>
+    public ReadOnlyMemory<byte> Payload { get; init; }
+
+    /// <summary>The services of this delivery's scope.</summary>
+    public IServiceProvider Services
+    {
+        get => Scope ?? throw new InvalidOperationException("This context has no services. In a unit test, set Services.");
+        init => Scope = value;
+    }
+
+    /// <summary>The handler's transaction, for Dapper or a second context. Do not commit it or roll it back.</summary>
+    /// <exception cref="InvalidOperationException">Middleware, a transport and the InMemory provider have none.</exception>
+    public DbTransaction Transaction
+    {
+        get => OpenTransaction ?? throw new InvalidOperationException("Only a running handler on a relational database has a transaction.");
+        init => OpenTransaction = value;
+    }
+
+    internal IServiceProvider? Scope { get; set; }
+    internal DbTransaction? OpenTransaction { get; set; }
+    internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;
+    internal string Source { get; init; } = "";
+    internal long PreviousSequence { get; init; }
+    internal string? TraceParent { get; init; }
+
+    /// <summary>Reads the payload.</summary>
+    /// <exception cref="MessageRejectedException">It does not fit the type.</exception>
+    public TMessage Read<TMessage>() => (TMessage)Read(typeof(TMessage), Json);
+
+    internal object Read(Type type, JsonSerializerOptions options)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(Payload.Span, type, options) ?? throw new JsonException("The payload was read as null.");
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            throw new MessageRejectedException($"The payload cannot be read as {type.Name}. Change the type or correct the payload, then retry the dead letter.", error) { Code = "MESSAGE_UNREADABLE" };
+        }
+    }
+}

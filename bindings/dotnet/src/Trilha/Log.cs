@@ -1,0 +1,52 @@
+using Microsoft.Extensions.Logging;
+
+namespace Trilha;
+
+/// <summary>Every log message of the packages. Ids are stable, and no message takes a payload.</summary>
+internal static partial class Log
+{
+    public const string Category = "Trilha";
+
+    [LoggerMessage(1, LogLevel.Information, "Module {Module} uses the schema {Schema}. Durable: [{Messages}]. Best effort, after the commit: [{Events}]. Handled: [{Handlers}].")]
+    public static partial void ModuleStarted(this ILogger logger, string module, string schema, IEnumerable<string> messages, IEnumerable<string> events, IEnumerable<string> handlers);
+
+    [LoggerMessage(2, LogLevel.Warning, "Module {Module} collected and cleared an event of type {EventType}, which nothing takes. Declare it with Message, Map or AfterCommit.")]
+    public static partial void EventNotTaken(this ILogger logger, string module, Type eventType);
+
+    [LoggerMessage(3, LogLevel.Warning, "Messages of type {MessageTypes} were enqueued but not saved, and are forgotten. Call SaveChanges after Enqueue.")]
+    public static partial void MessagesNotSaved(this ILogger logger, IEnumerable<string> messageTypes);
+
+    [LoggerMessage(4, LogLevel.Warning, "Events of type {EventTypes} are not delivered to AfterCommit, because Trilha did not see their transaction commit. "
+        + "Use ExecuteInTransactionAsync, commit through DbContext.Database, or declare them with Message. Messages share the fate of the rows.")]
+    public static partial void EventsUndelivered(this ILogger logger, IEnumerable<string> eventTypes);
+
+    [LoggerMessage(5, LogLevel.Error, "An AfterCommit handler of {EventType} failed. The transaction is committed, and the handler is not called again.")]
+    public static partial void EventHandlerFailed(this ILogger logger, Exception exception, Type eventType);
+
+    [LoggerMessage(6, LogLevel.Error, "{Destination} failed to handle {MessageName} {MessageId} of tenant {TenantId}, in attempt {Attempt}.")]
+    public static partial void HandlerFailed(this ILogger logger, Exception exception, string destination, string messageName, Guid messageId, string tenantId, int attempt);
+
+    [LoggerMessage(7, LogLevel.Error, "The OnFailure hook of module {Module} failed.")]
+    public static partial void FailureHookFailed(this ILogger logger, Exception exception, string module);
+
+    [LoggerMessage(8, LogLevel.Warning, "This process has handlers but no relay, so they do not run here. Call AddTrilhaRelay(), unless another process does.")]
+    public static partial void NoRelay(this ILogger logger);
+
+    [LoggerMessage(9, LogLevel.Warning, "This process has no handler for {MessageName} at {Destination}. Add one with Handle or Transport, unless another process has it; until then those messages wait.")]
+    public static partial void NoHandler(this ILogger logger, string messageName, string destination);
+
+    [LoggerMessage(EventId = 10, Message = "{Diagnostic}: {Text} {Fields}")]
+    public static partial void RelayDiagnostic(this ILogger logger, LogLevel level, string diagnostic, string text, string fields);
+
+    [LoggerMessage(11, LogLevel.Error, "The relay of {Schema} has ended.")]
+    public static partial void RelayEnded(this ILogger logger, Exception exception, string schema);
+
+    [LoggerMessage(12, LogLevel.Error, "The password callback failed for {Schema}. The relay keeps the previous password.")]
+    public static partial void PasswordFailed(this ILogger logger, Exception exception, string schema);
+
+    [LoggerMessage(13, LogLevel.Warning, "Module {Module} enqueued in the database {Database}, which this process's relay does not read. Add it to RelayOptions.Sources, unless another process reads it.")]
+    public static partial void DatabaseNotServed(this ILogger logger, string module, string database);
+
+    [LoggerMessage(14, LogLevel.Warning, "{Count} handlers ignored their cancellation token and still run after the shutdown. They cannot commit, and their messages will be delivered again.")]
+    public static partial void HandlersStillRun(this ILogger logger, int count);
+}

@@ -1,0 +1,17 @@
+namespace Trilha;
+
+/// <summary>Where a module stores its data. The dialect is null for Entity Framework's InMemory provider, and after a fault in creating the context.</summary>
+internal sealed record DatabaseAddress(Dialect? Dialect, string? ConnectionString, Exception? Fault = null);
+
+/// <summary>How a module reaches its database: through a DbContext, or through plain connections.</summary>
+internal interface IModuleDatabase
+{
+    /// <summary>Checks the module's set-up, without connecting.</summary>
+    DatabaseAddress Check(ModuleDefinition module, IServiceProvider scope);
+
+    /// <summary>Runs work on an open connection, outside any delivery.</summary>
+    Task<T> ConnectAsync<T>(IServiceProvider scope, Func<Session, Task<T>> work, CancellationToken cancellationToken);
+
+    /// <summary>Runs work once in a new transaction, then saves and commits. The record is null for the InMemory provider.</summary>
+    Task InTransactionAsync(ModuleDefinition module, IServiceProvider scope, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken);
+}

@@ -1,0 +1,61 @@
+using System.Data;
+using System.Text.Json;
+
+namespace Trilha;
+
+internal sealed record MessageDefinition(Type Type, string Name, string Version)
+{
+    public string Major => MajorOf(Version);
+
+    public static string MajorOf(string version) => version.Split('.')[0];
+}
+
+internal sealed record Route(string Message, string Destination);
+
+internal sealed record Collector(Type Entity, Func<object, IEnumerable<object>?> Events, Action<object> Clear);
+
+internal sealed record Mapper(Type Event, Func<object, object?> Map);
+
+internal sealed record Listener(Type Event, Func<object, AfterCommitContext, Task> Handle);
+
+internal sealed record HandlerDefinition(Type Message, Type Handler, MessageDefinition? Named, Func<object, object, MessageContext, CancellationToken, Task> Invoke);
+
+/// <summary>What a module's builder has declared. It does not change once the application runs.</summary>
+internal sealed class ModuleDefinition(string module, Type contextType, IModuleDatabase database)
+{
+    public string Name { get; } = Names.Destination(module, nameof(module));
+    public Type ContextType => contextType;
+    public IModuleDatabase Database => database;
+    public string Schema { get => field ??= Names.Schema("outbox_" + Name.Replace('-', '_')); set; }
+    public JsonSerializerOptions Json { get; } = MessageJson.Defaults();
+    public IsolationLevel IsolationLevel { get; set; } = IsolationLevel.Unspecified;
+    public bool OrderedInbox { get; set; }
+    public Func<object, string?>? Tenant { get; set; }
+
+    public Dictionary<Type, MessageDefinition> Messages { get; } = [];
+    public HashSet<Route> Routes { get; } = [];
+    public List<Collector> Collectors { get; } = [];
+    public List<Mapper> Mappers { get; } = [];
+    public List<Listener> Listeners { get; } = [];
+    public List<HandlerDefinition> Handlers { get; } = [];
+    public Dictionary<string, Type> Transports { get; } = [];
+    public List<Type> Middleware { get; } = [];
+    public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];
+
+    /// <summary>The classes that a delivery resolves from its scope.</summary>
+    public IEnumerable<Type> Components => [.. Middleware, .. Handlers.Select(each => each.Handler), .. Transports.Values];
+
+    /// <summary>Whether the object is a message, or is mapped to messages.</summary>
+    public bool IsDurable(object raised) => Mappers.Exists(mapper => mapper.Event.IsInstanceOfType(raised)) || FindMessage(raised.GetType()) is not null;
+
+    public MessageDefinition? FindMessage(Type type)
+    {
+        if (Messages.TryGetValue(type, out var exact)) return exact;
+        var inherited = Messages.Values.FirstOrDefault(message => message.Type.IsAssignableFrom(type));
+        if (inherited is null || Json.GetTypeInfo(inherited.Type).PolymorphismOptions is not null) return inherited;
+        throw new InvalidOperationException($"{type.Name} derives from the message {inherited.Type.Name}, and would lose its own properties. Declare it with Message<{type.Name}>(name).");
+    }
+
+    public InvalidOperationException Undeclared(Type type) =>
+        new($"{type.Name} is not a message of the module \"{Name}\". Declare it with Message<{type.Name}>(name) in AddTrilha.");
+}

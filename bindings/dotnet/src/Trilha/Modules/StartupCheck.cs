@@ -1,0 +1,54 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Trilha;
+
+/// <summary>Stops the application's start on a mistake in the set-up, and logs what each module guarantees.</summary>
+internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) : IHostedService
+{
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await host.AddressesAsync().ConfigureAwait(false);
+        var destinations = host.Destinations;
+        var delivers = host.Recorder is not null || services.GetService<IRelay>() is not null;
+        if (!delivers && destinations.Count > 0) host.Logger.NoRelay();
+        foreach (var module in host.Modules)
+        {
+            var messages = module.Routes.Select(route => $"{route.Message} to {route.Destination}");
+            var events = module.Listeners.Select(listener => listener.Event.Name);
+            var handlers = module.Handlers.Select(each => $"{each.Message.Name} by {each.Handler.Name}");
+            host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
+            if (!delivers) continue;
+            foreach (var route in module.Routes.Where(route => destinations.GetValueOrDefault(route.Destination)?.Takes(route.Message) != true))
+            {
+                host.Logger.NoHandler(route.Message, route.Destination);
+            }
+            foreach (var component in module.Components) await CheckDependenciesAsync(component).ConfigureAwait(false);
+        }
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    // Creating every handler would run constructors that need a tenant, so only a suspect is created.
+    private async Task CheckDependenciesAsync(Type component)
+    {
+        if (services.GetService<IServiceProviderIsService>() is not { } known || component.GetConstructors() is not [var constructor]) return;
+        var missing = constructor.GetParameters().FirstOrDefault(parameter =>
+            !parameter.HasDefaultValue && !parameter.IsDefined(typeof(FromKeyedServicesAttribute), false) && !known.IsService(parameter.ParameterType));
+        if (missing is null) return;
+        var scope = host.Scopes.CreateAsyncScope();
+        await using var disposing = scope.ConfigureAwait(false);
+        try
+        {
+            scope.ServiceProvider.GetRequiredService(component);
+        }
+        catch (InvalidOperationException error) when (error.Message.Contains(missing.ParameterType.Name, StringComparison.Ordinal))
+        {
+            throw new InvalidOperationException($"{component.Name} needs {missing.ParameterType.Name}, which is not registered. Add it with AddScoped or AddSingleton.", error);
+        }
+        catch (Exception)
+        {
+            // The application's own factory creates it, and may need a delivery's tenant.
+        }
+    }
+}

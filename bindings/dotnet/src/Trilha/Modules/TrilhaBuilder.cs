@@ -1,0 +1,139 @@
+using System.Data;
+using System.Text.Json;
+
+namespace Trilha;
+
+/// <summary>Declares what one module produces and handles. A module has one outbox and one inbox, in its own database.</summary>
+/// <typeparam name="TContext">The module's <c>DbContext</c>, or <c>DbConnection</c> without Entity Framework Core.</typeparam>
+public sealed class TrilhaBuilder<TContext>
+    where TContext : class
+{
+    private readonly ModuleDefinition module;
+
+    internal TrilhaBuilder(ModuleDefinition module) => this.module = module;
+
+    /// <summary>Takes the events of tracked entities in every save, and clears them when it succeeds.</summary>
+    /// <typeparam name="TEntity">An entity, or a base class or interface of entities.</typeparam>
+    /// <param name="events">Returns the entity's events in the order raised, without removing them.</param>
+    /// <param name="clear">Removes them.</param>
+    public TrilhaBuilder<TContext> CollectFrom<TEntity>(Func<TEntity, IEnumerable<object>?> events, Action<TEntity> clear)
+        where TEntity : class
+    {
+        ArgumentNullException.ThrowIfNull(events);
+        ArgumentNullException.ThrowIfNull(clear);
+        module.Collectors.Add(new(typeof(TEntity), entity => events((TEntity)entity), entity => clear((TEntity)entity)));
+        return this;
+    }
+
+    /// <summary>Makes a type a durable message, and routes it. Repeat the call for each further destination. A new route needs a migration.</summary>
+    /// <param name="name">The stored name, such as <c>purchasing.order.approved</c>.</param>
+    /// <param name="to">The module or transport that gets it; by default this module.</param>
+    /// <param name="version">A semantic version. A handler takes only messages of its own major version.</param>
+    public TrilhaBuilder<TContext> Message<TMessage>(string name, string? to = null, string version = "1.0.0")
+        where TMessage : notnull
+    {
+        MessageDefinition message = new(typeof(TMessage), Names.Message(name), Names.Version(version));
+        if (module.Messages.Values.FirstOrDefault(other => other != message && (other.Type == message.Type || (other.Name == name && other.Major == message.Major))) is { } taken)
+        {
+            throw new ArgumentException($"Message<{typeof(TMessage).Name}>(\"{name}\") conflicts with Message<{taken.Type.Name}>(\"{taken.Name}\"), version {taken.Version}. "
+                + "Give each type one name and version, and each name and major version one type.", nameof(name));
+        }
+        module.Messages[message.Type] = message;
+        module.Routes.Add(new(name, Names.Destination(to ?? module.Name, nameof(to))));
+        return this;
+    }
+
+    /// <summary>Turns an event into messages. It runs after the rows are written, so entities have their generated keys, and may run again in a retry.</summary>
+    /// <param name="map">Returns a declared message, a sequence of them, or null. It must not change entities.</param>
+    public TrilhaBuilder<TContext> Map<TEvent>(Func<TEvent, object?> map)
+        where TEvent : notnull
+    {
+        ArgumentNullException.ThrowIfNull(map);
+        module.Mappers.Add(new(typeof(TEvent), raised => map((TEvent)raised)));
+        return this;
+    }
+
+    /// <summary>Passes collected events to a delegate after their transaction has committed. A crash or a failure loses them, so use a message for what must happen.</summary>
+    /// <typeparam name="TEvent">An event, or a base class or interface of events.</typeparam>
+    public TrilhaBuilder<TContext> AfterCommit<TEvent>(Func<TEvent, AfterCommitContext, Task> handler)
+        where TEvent : notnull
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        module.Listeners.Add(new(typeof(TEvent), (raised, context) => handler((TEvent)raised, context)));
+        return this;
+    }
+
+    /// <summary>Handles a message in this module's transaction and inbox. Several handlers of one message run in order, and commit together.</summary>
+    /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
+    /// <param name="version">With a name, the version whose major number this handler takes.</param>
+    public TrilhaBuilder<TContext> Handle<TMessage, THandler>(string? name = null, string version = "1.0.0")
+        where TMessage : notnull
+        where THandler : class, IMessageHandler<TMessage>
+    {
+        MessageDefinition? named = name is null ? null : new(typeof(TMessage), Names.Message(name), Names.Version(version));
+        module.Handlers.Add(new(typeof(TMessage), typeof(THandler), named,
+            (handler, message, context, token) => ((THandler)handler).HandleAsync((TMessage)message, context, token)));
+        return this;
+    }
+
+    /// <summary>Sends a destination's messages through a transport, without a transaction or an inbox.</summary>
+    public TrilhaBuilder<TContext> Transport<TTransport>(string destination)
+        where TTransport : class, IOutboxTransport
+    {
+        module.Transports[Names.Destination(destination, nameof(destination))] = typeof(TTransport);
+        return this;
+    }
+
+    /// <summary>Wraps this module's handlers and transports. Middleware runs in the order added, before the context is created.</summary>
+    public TrilhaBuilder<TContext> Use<TMiddleware>()
+        where TMiddleware : class, IMessageMiddleware
+    {
+        module.Middleware.Add(typeof(TMiddleware));
+        return this;
+    }
+
+    /// <summary>Passes the exception of each failed attempt to a hook, such as an error tracker. Unlike the log's copy, it may quote the payload.</summary>
+    public TrilhaBuilder<TContext> OnFailure(Action<MessageContext, Exception> hook)
+    {
+        ArgumentNullException.ThrowIfNull(hook);
+        module.FailureHooks.Add(hook);
+        return this;
+    }
+
+    /// <summary>Names the tenant of new messages. If it returns nothing outside a handler, the enqueue is refused. Without this call the tenant is <c>default</c>.</summary>
+    public TrilhaBuilder<TContext> TenantFrom(Func<TContext, string?> tenant)
+    {
+        ArgumentNullException.ThrowIfNull(tenant);
+        module.Tenant = context => context is TContext own ? tenant(own) : null;
+        return this;
+    }
+
+    /// <summary>Sets the outbox's schema, which is a table prefix on SQLite. The default is <c>outbox_</c> and the module's name.</summary>
+    public TrilhaBuilder<TContext> UseSchema(string schema)
+    {
+        module.Schema = Names.Schema(schema);
+        return this;
+    }
+
+    /// <summary>Changes how this module's messages are written and read. The defaults are those of ASP.NET Core, with public fields.</summary>
+    public TrilhaBuilder<TContext> UseJson(Action<JsonSerializerOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        configure(module.Json);
+        return this;
+    }
+
+    /// <summary>Sets the isolation level of handlers and of <c>ExecuteInTransactionAsync</c>. The default is the driver's.</summary>
+    public TrilhaBuilder<TContext> UseIsolationLevel(IsolationLevel level)
+    {
+        module.IsolationLevel = level;
+        return this;
+    }
+
+    /// <summary>Makes the inbox also refuse a message whose predecessor it lacks, as after a restore of only this module's database. Choose it before the first message.</summary>
+    public TrilhaBuilder<TContext> UseOrderedInbox()
+    {
+        module.OrderedInbox = true;
+        return this;
+    }
+}

@@ -1,0 +1,61 @@
+using System.Collections.Concurrent;
+using System.Data.Common;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Trilha;
+
+/// <summary>The relay, as producers see it.</summary>
+internal interface IRelay
+{
+    /// <summary>Reports that the module's messages were committed on this connection.</summary>
+    void Wake(ModuleDefinition module, DbConnection connection);
+}
+
+/// <summary>The modules of one service provider. Hosts in one process share nothing.</summary>
+internal sealed class TrilhaHost
+{
+    private readonly ConcurrentDictionary<object, bool> reported = new();
+    private readonly Lazy<Dictionary<string, Destination>> destinations;
+    private readonly Lazy<Task<Dictionary<ModuleDefinition, DatabaseAddress>>> addresses;
+
+    public TrilhaHost(IEnumerable<ModuleDefinition> modules, IServiceScopeFactory scopes, ILoggerFactory? loggers = null, MessageRecorder? recorder = null)
+    {
+        Modules = [.. modules];
+        Scopes = scopes;
+        Logger = loggers?.CreateLogger(Log.Category) ?? NullLogger.Instance;
+        Recorder = recorder;
+        destinations = new(() => Destination.AllOf(Modules));
+        addresses = new(CheckModulesAsync);
+    }
+
+    public IReadOnlyList<ModuleDefinition> Modules { get; }
+    public IServiceScopeFactory Scopes { get; }
+    public ILogger Logger { get; }
+    public MessageRecorder? Recorder { get; }
+    public IRelay? Relay { get; set; }
+
+    /// <summary>The destinations that this process can deliver to.</summary>
+    public IReadOnlyDictionary<string, Destination> Destinations => destinations.Value;
+
+    /// <summary>Each module's database. The first call checks the modules' set-up.</summary>
+    public Task<Dictionary<ModuleDefinition, DatabaseAddress>> AddressesAsync() => addresses.Value;
+
+    /// <summary>True once for each subject, for warnings that would otherwise repeat.</summary>
+    public bool IsFirstReport(object subject) => reported.TryAdd(subject, true);
+
+    public async Task<T> ConnectAsync<T>(ModuleDefinition module, Func<Session, Task<T>> work, CancellationToken cancellationToken)
+    {
+        var scope = Scopes.CreateAsyncScope();
+        await using var disposing = scope.ConfigureAwait(false);
+        return await module.Database.ConnectAsync(scope.ServiceProvider, work, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task<Dictionary<ModuleDefinition, DatabaseAddress>> CheckModulesAsync()
+    {
+        var scope = Scopes.CreateAsyncScope();
+        await using var disposing = scope.ConfigureAwait(false);
+        return Modules.ToDictionary(module => module, module => module.Database.Check(module, scope.ServiceProvider));
+    }
+}

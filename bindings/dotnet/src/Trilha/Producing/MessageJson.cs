@@ -1,0 +1,107 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Trilha;
+
+/// <summary>The JSON of messages, and the check that a handler reads what the producer wrote.</summary>
+internal static class MessageJson
+{
+    private static readonly ConditionalWeakTable<ModuleDefinition, object> Checked = [];
+
+    public static JsonSerializerOptions Defaults() => new(JsonSerializerDefaults.Web)
+    {
+        IncludeFields = true,
+        // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(RequireParameters),
+    };
+
+    /// <summary>Checks the module's message types, once.</summary>
+    public static void Check(ModuleDefinition module, Func<Type, bool> isEntity)
+    {
+        if (Checked.TryGetValue(module, out _)) return;
+        module.Json.MakeReadOnly(populateMissingResolver: true);
+        foreach (var type in module.Messages.Keys.Concat(module.Handlers.Where(each => each.Named is not null).Select(each => each.Message)))
+        {
+            var fault = module.Json.GetTypeInfo(type).Kind == JsonTypeInfoKind.Enumerable || Type.GetTypeCode(type) != TypeCode.Object
+                ? "it is not a JSON object. Wrap it in a record."
+                : FindFault(type, type.Name, module.Json, isEntity, []);
+            if (fault is not null) throw new InvalidOperationException($"{type.Name} cannot be a message: {fault}");
+        }
+        Checked.TryAdd(module, module.Name);
+    }
+
+    // Without this, a renamed property would be read as 0 or null from the messages that still wait.
+    private static void RequireParameters(JsonTypeInfo type)
+    {
+        if (type.Options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault) return;
+        foreach (var property in type.Properties)
+        {
+            if (property is { Get: not null, ShouldSerialize: null, AssociatedParameter: { HasDefaultValue: false, IsNullable: false } })
+            {
+                property.Set ??= (_, _) => { };
+                property.IsRequired = true;
+            }
+        }
+    }
+
+    private static string? FindFault(Type type, string path, JsonSerializerOptions options, Func<Type, bool> isEntity, HashSet<Type> seen)
+    {
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        if (!seen.Add(type)) return null;
+        var info = options.GetTypeInfo(type);
+        if (info.Kind == JsonTypeInfoKind.None) return null;
+        if (isEntity(type)) return $"{path} is an entity. Declare a record with the values that handlers need, and create it with Map.";
+        if (info.ElementType is { } element) return CollectionFault(info, path) ?? FindFault(element, path, options, isEntity, seen);
+
+        var derived = info.PolymorphismOptions?.DerivedTypes ?? [];
+        if (derived.Count == 0 && ConstructorFault(info, path) is { } unconstructible) return unconstructible;
+        var properties = type.IsAbstract ? [] : info.Properties.Where(property => property.Get is not null);
+        return properties.Select(PropertyFault).Concat(derived.Select(each => FindFault(each.DerivedType, path, options, isEntity, seen))).FirstOrDefault(fault => fault is not null);
+
+        string? PropertyFault(JsonPropertyInfo property)
+        {
+            var name = $"{path}.{(property.AttributeProvider as MemberInfo)?.Name ?? property.Name}";
+            var isRead = property.Set is not null || property.AssociatedParameter is not null
+                || (property.ObjectCreationHandling ?? info.PreferredPropertyObjectCreationHandling ?? options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate;
+            if (isRead || isEntity(property.PropertyType)) return property.CustomConverter is null ? FindFault(property.PropertyType, name, options, isEntity, seen) : null;
+            return HoldsState(property.AttributeProvider)
+                ? $"{name} is written but cannot be read back. Give it an init accessor or a constructor parameter, or mark it with [JsonInclude] or [JsonIgnore]."
+                : null;
+        }
+    }
+
+    private static string? CollectionFault(JsonTypeInfo info, string path)
+    {
+        try
+        {
+            JsonSerializer.Deserialize(info.Kind == JsonTypeInfoKind.Dictionary ? "{}" : "[]", info);
+            return null;
+        }
+        catch (NotSupportedException)
+        {
+            return $"{path} is a collection that cannot be created from JSON. Use an array, IReadOnlyList or IReadOnlyDictionary.";
+        }
+    }
+
+    private static string? ConstructorFault(JsonTypeInfo info, string path)
+    {
+        if (info.CreateObject is not null) return null;
+        if (info.Type.IsAbstract || info.ConstructorAttributeProvider is not ConstructorInfo constructor)
+        {
+            return $"{path} cannot be created from JSON. Use a class with one public constructor, mark one with [JsonConstructor], or add a converter with UseJson.";
+        }
+        var unbound = constructor.GetParameters().FirstOrDefault(parameter => !info.Properties.Any(property => property.AssociatedParameter?.Position == parameter.Position));
+        return unbound is null ? null : $"the constructor of {path} has the parameter {unbound.Name}. Give it a property of the same name and type.";
+    }
+
+    // A computed property loses nothing when it is not read.
+    private static bool HoldsState(ICustomAttributeProvider? member) =>
+        member is not PropertyInfo { SetMethod: null, DeclaringType: { } owner } property
+        || owner.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Any(field =>
+            field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase));
+}

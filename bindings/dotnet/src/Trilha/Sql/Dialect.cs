@@ -1,0 +1,82 @@
+using System.Data.Common;
+using System.Globalization;
+using System.Security.Cryptography;
+
+namespace Trilha;
+
+/// <summary>A transaction as its database sees it. Only PostgreSQL has the id, and the time at which its server started.</summary>
+internal sealed record TransactionState(long Mark, string? Id = null, string? ServerStart = null);
+
+/// <summary>Calls the SQL API of one kind of database.</summary>
+internal abstract class Dialect
+{
+    public const string Savepoint = "trilha_save";
+    protected const string ResetConfirmation = "'delete all messages'";
+
+    public static readonly Dialect Postgres = new PostgresDialect();
+    public static readonly Dialect Sqlite = new SqliteDialect();
+
+    protected static readonly Column[] MessageColumns =
+    [
+        new("tenant_id", "text", message => message.Headers.TenantId),
+        new("aggregate_type", "text", message => message.Aggregate.Type),
+        new("aggregate_key", "text", message => message.Aggregate.Key),
+        new("message_type", "text", message => message.Definition.Name),
+        new("version", "text", message => message.Definition.Version),
+        new("payload", "text", message => message.Payload),
+        new("correlation_id", "uuid", message => message.Headers.CorrelationId.ToString()),
+        new("message_id", "uuid", message => message.Id.ToString()),
+        new("company_id", "text", message => message.Headers.CompanyId),
+        new("causation_id", "uuid", message => message.Headers.CausationId?.ToString()),
+        new("traceparent", "text", message => message.Headers.TraceParent),
+    ];
+
+    protected static readonly Column[] DelayedColumns =
+    [
+        .. MessageColumns,
+        new("due_at", "timestamptz", message => message.Headers.DueAt?.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture)),
+        new("delay_key", "text", message => message.Headers.DelayKey),
+    ];
+
+    public abstract string Name { get; }
+
+    public static Dialect Of(DbConnection connection) => connection.GetType().FullName switch
+    {
+        "Npgsql.NpgsqlConnection" => Postgres,
+        "Microsoft.Data.Sqlite.SqliteConnection" => Sqlite,
+        var other => throw new NotSupportedException($"Trilha needs a connection of Npgsql or Microsoft.Data.Sqlite, but got {other}."),
+    };
+
+    /// <summary>What stands before the name of an outbox's table or function.</summary>
+    public abstract string Prefix(string schema);
+
+    public abstract string RouteSql(string schema, string routine, Route route);
+
+    public abstract string ResetSql(string schema);
+
+    /// <summary>Selects the schema and the name of each table of the outbox and inbox.</summary>
+    public abstract string TablesSql(string schema);
+
+    /// <summary>Enqueues in list order, and sets the mark if one is given. The result has the mark from before.</summary>
+    public abstract Task<TransactionState> WriteAsync(
+        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, long? mark, bool releaseSavepoint);
+
+    public abstract Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key);
+
+    /// <summary>Returns new, duplicate, conflict or held.</summary>
+    public abstract Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered);
+
+    public abstract Task<TransactionState> ReadStateAsync(Session session);
+
+    /// <summary>Returns only if the transaction is committed. After any exception but COMMIT_UNKNOWN, it is not.</summary>
+    public abstract Task CommitAsync(Session session, string schema, TransactionState state);
+
+    protected static object[] InboxArguments(ModuleDefinition module, MessageContext message, bool ordered)
+    {
+        object[] identity = [message.TenantId, module.Name, message.MessageId.ToString(), Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span))];
+        // Two modules may have a table of the same name, and each numbers its aggregates by itself.
+        return ordered ? [.. identity, $"{message.Source}.{message.Aggregate.Type}", message.Aggregate.Key, message.Sequence, message.PreviousSequence] : identity;
+    }
+
+    protected sealed record Column(string Name, string Type, Func<OutgoingMessage, string?> Value);
+}

@@ -1,0 +1,49 @@
+using System.IO.Compression;
+using System.Text.RegularExpressions;
+
+namespace Trilha;
+
+/// <summary>The SQL with which each release installs an outbox, exactly as that release's program exports it.</summary>
+internal static partial class OutboxSchema
+{
+    private const string Placeholder = "schema_placeholder";
+
+    public static readonly string CurrentRelease = typeof(OutboxSchema).Assembly.GetName().Version!.ToString(3);
+
+    /// <summary>A script for a database that has <paramref name="fromRelease"/>, or no outbox. PostgreSQL's finds out by itself what is missing.</summary>
+    public static string Script(Dialect dialect, string schema, string release, string? fromRelease)
+    {
+        var sql = Read(dialect, schema, release);
+        // One statement is atomic even where the tool that runs it begins no transaction.
+        if (dialect == Dialect.Postgres) return $"DO $trilha_install$ BEGIN\n{sql}END $trilha_install$;";
+        return fromRelease is null ? sql : Without(sql, [.. Parts().Split(Read(dialect, schema, fromRelease)).Select(NameOf)]);
+    }
+
+    /// <summary>Applies what the database lacks of a release. It has no time limit, because an upgrade waits for the application's transactions.</summary>
+    public static async Task InstallAsync(Session session, string schema, string release)
+    {
+        var sql = Script(session.Dialect, schema, release, null);
+        if (session.Dialect == Dialect.Sqlite)
+        {
+            var createTable = Parts().Split(sql)[0];
+            var applied = await session.QueryAsync($"{createTable}SELECT name FROM {schema}_outbox_migration").ConfigureAwait(false);
+            sql = Without(sql, [.. applied.Select(row => (string)row[0])]);
+        }
+        await (session with { TimeoutSeconds = 0 }).QueryAsync(sql).ConfigureAwait(false);
+    }
+
+    private static string Without(string sql, HashSet<string> applied) => string.Concat(Parts().Split(sql).Where((part, index) => index == 0 || !applied.Contains(NameOf(part))));
+
+    private static string NameOf(string part) => part[..part.IndexOf('\n', StringComparison.Ordinal)].Split(' ')[^1];
+
+    private static string Read(Dialect dialect, string schema, string release)
+    {
+        using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream($"{release}-{dialect.Name}.sql.gz")
+            ?? throw new InvalidOperationException($"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages.");
+        using StreamReader reader = new(new GZipStream(stream, CompressionMode.Decompress));
+        return reader.ReadToEnd().Replace(Placeholder, Names.Schema(schema), StringComparison.Ordinal);
+    }
+
+    [GeneratedRegex(@"^(?=-- migration \d{14}_\w+$)", RegexOptions.Multiline)]
+    private static partial Regex Parts();
+}

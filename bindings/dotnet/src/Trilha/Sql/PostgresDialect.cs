@@ -1,0 +1,71 @@
+using System.Globalization;
+
+namespace Trilha;
+
+internal sealed class PostgresDialect : Dialect
+{
+    public const string ServerStart = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
+
+    // The mark is a setting local to the transaction, so ROLLBACK TO restores it and RELEASE keeps it.
+    private const string State = $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}";
+
+    public override string Name => "postgresql";
+
+    public override string Prefix(string schema) => $"\"{schema}\".";
+
+    // An idempotent script puts the statement inside PL/pgSQL, which refuses a bare SELECT.
+    public override string RouteSql(string schema, string routine, Route route) =>
+        $"DO $route$ BEGIN PERFORM {Prefix(schema)}{routine}('{route.Message}', '{route.Destination}'); END $route$;";
+
+    public override string ResetSql(string schema) => $"SELECT {Prefix(schema)}outbox_reset({ResetConfirmation})::text";
+
+    public override string TablesSql(string schema) =>
+        $"SELECT schemaname::text, tablename::text FROM pg_catalog.pg_tables WHERE schemaname = '{schema}' AND tablename ~ '^(out|in)box_'";
+
+    public override async Task<TransactionState> WriteAsync(
+        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, long? mark, bool releaseSavepoint)
+    {
+        List<string> statements = [];
+        List<object> parameters = [];
+        AddEnqueue("outbox_enqueue", MessageColumns, immediate);
+        AddEnqueue("outbox_enqueue_delayed", DelayedColumns, delayed);
+        var stateRow = statements.Count;
+        statements.Add(State);
+        if (mark is { } next) statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
+        if (releaseSavepoint) statements.Add($"RELEASE SAVEPOINT {Savepoint}");
+        return StateOf((await session.QueryAsync(string.Join(";\n", statements), parameters).ConfigureAwait(false))[stateRow]);
+
+        string Parameter(object value)
+        {
+            parameters.Add(value);
+            return $"@p{parameters.Count - 1}";
+        }
+
+        void AddEnqueue(string function, Column[] columns, List<OutgoingMessage> messages)
+        {
+            if (messages.Count == 0) return;
+            var arguments = string.Join(", ", columns.Select(column => $"{column.Name} => m.{column.Name}::{column.Type}"));
+            var arrays = string.Join(", ", columns.Select(column => Parameter(messages.Select(column.Value).ToArray())));
+            var names = string.Join(", ", columns.Select(column => column.Name));
+            statements.Add($"SELECT count({Prefix(module.Schema)}{function}(origin => '{module.Name}', {arguments})) FROM unnest({arrays}) m({names})");
+        }
+    }
+
+    public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>
+        await session.QueryAsync($"SELECT {Prefix(schema)}outbox_cancel_delayed(@p0, @p1)", tenant, key).ConfigureAwait(false) is [[true]];
+
+    public override async Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered)
+    {
+        var call = ordered ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)" : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
+        var rows = await session.QueryAsync($"SELECT outcome FROM {Prefix(module.Schema)}{call};\n{State}", InboxArguments(module, message, ordered)).ConfigureAwait(false);
+        return ((string)rows[0][0], StateOf(rows[1]));
+    }
+
+    public override async Task<TransactionState> ReadStateAsync(Session session) => StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
+
+    public override Task CommitAsync(Session session, string schema, TransactionState state) =>
+        PostgresCommit.RunAsync(session, $"SELECT {Prefix(schema)}outbox_require_standby()", state);
+
+    private static TransactionState StateOf(object[] row) =>
+        new(row[0] is string { Length: > 0 } mark ? long.Parse(mark, CultureInfo.InvariantCulture) : 0, row[1] as string, (string)row[2]);
+}

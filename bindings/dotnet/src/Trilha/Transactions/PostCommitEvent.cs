@@ -1,0 +1,55 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Trilha;
+
+/// <summary>An event that waits in memory for its transaction's commit.</summary>
+internal sealed record PostCommitEvent(Producer Producer, object Event, string? TenantId)
+{
+    private const int DepthMax = 16;
+    private static readonly AsyncLocal<int> Depth = new();
+
+    /// <summary>Runs the handlers in the order of the events. It never throws, because the commit has succeeded.</summary>
+    public static Task RunAsync(IReadOnlyList<PostCommitEvent> events, bool async)
+    {
+        if (events.Count == 0) return Task.CompletedTask;
+        if (async) return RunAllAsync(events);
+        // A handler must not wait for the synchronization context that its caller blocks.
+        (SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default ? RunAllAsync(events) : Task.Run(() => RunAllAsync(events))).GetAwaiter().GetResult();
+        return Task.CompletedTask;
+    }
+
+    public static void ReportUndelivered(IReadOnlyList<PostCommitEvent> events)
+    {
+        if (events.Count > 0) events[0].Producer.Host.Logger.EventsUndelivered([.. events.Select(each => each.Event.GetType().Name).Distinct()]);
+    }
+
+    private static async Task RunAllAsync(IReadOnlyList<PostCommitEvent> events)
+    {
+        Depth.Value++;
+        foreach (var each in events)
+        {
+            foreach (var listener in each.Producer.Module.Listeners.Where(listener => listener.Event.IsInstanceOfType(each.Event)))
+            {
+                await each.RunAsync(listener).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task RunAsync(Listener listener)
+    {
+        try
+        {
+            if (Depth.Value > DepthMax) throw new TrilhaException("NESTED_TOO_DEEP", $"AfterCommit handlers raised events for each other {DepthMax} times in a row. Break the cycle.");
+            var scope = Producer.Host.Scopes.CreateAsyncScope();
+            await using var disposing = scope.ConfigureAwait(false);
+            await listener.Handle(Event, new(scope.ServiceProvider, TenantId)).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            var type = Event.GetType();
+            var isMessage = Producer.Module.Messages.ContainsKey(type);
+            Producer.Host.Logger.EventHandlerFailed(isMessage ? MaskedException.Of(error, JsonSerializer.SerializeToUtf8Bytes(Event, type, Producer.Module.Json)) : error, type);
+        }
+    }
+}

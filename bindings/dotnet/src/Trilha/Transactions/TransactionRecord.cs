@@ -1,0 +1,187 @@
+using System.Data;
+using System.Data.Common;
+using System.Runtime.CompilerServices;
+
+namespace Trilha;
+
+internal enum TransactionStatus
+{
+    Open,
+
+    /// <summary>Work that had joined failed or rolled back, so the transaction can only roll back.</summary>
+    Doomed,
+
+    Committed,
+
+    /// <summary>It rolled back, or ended where Trilha could not see the result.</summary>
+    Ended,
+}
+
+/// <summary>What Trilha knows of one physical transaction. All contexts that share the transaction share its record.</summary>
+/// <remarks>
+/// A save with events stores a new number, the mark, where ROLLBACK TO restores it, and remembers the previous one. The mark at the commit thus leads to
+/// exactly the saves that survived, whoever made the savepoints. Marks are unique in the process, so one that an earlier transaction left leads nowhere.
+/// </remarks>
+internal sealed class TransactionRecord
+{
+    // By connection, because Npgsql gives one transaction object to every user of a pooled session.
+    private static readonly ConditionalWeakTable<DbConnection, TransactionRecord> Records = [];
+    private static long lastMark;
+
+    private readonly Dialect dialect;
+    private readonly DbConnection connection;
+    private readonly bool adopted;
+    private readonly Dictionary<long, (long Previous, IReadOnlyList<PostCommitEvent> Events)> marked = [];
+    private readonly List<PostCommitEvent> unmarked = [];
+    private readonly HashSet<Producer> enqueuers = [];
+    private string? schema; // null while Trilha has done nothing in the transaction
+    private TransactionState? state;
+    private int sharers;
+
+    private TransactionRecord(Dialect dialect, DbConnection connection, DbTransaction transaction, bool adopted)
+    {
+        this.dialect = dialect;
+        this.connection = connection;
+        this.adopted = adopted;
+        Transaction = transaction;
+        Records.AddOrUpdate(connection, this);
+    }
+
+    public DbTransaction Transaction { get; }
+    public TransactionStatus Status { get; private set; }
+    public bool IsActive => Status is TransactionStatus.Open or TransactionStatus.Doomed;
+
+    /// <summary>Whether a delivery or ExecuteInTransactionAsync is running in it. The application's own transactions then join.</summary>
+    public bool IsManaged { get => field && IsActive; set; }
+
+    /// <summary>The application's transactions that have joined and not ended, outermost first.</summary>
+    public List<object> Joined { get; } = [];
+
+    public int? TimeoutSeconds { get; set; }
+
+    public static TransactionRecord Begin(Dialect dialect, DbConnection connection, DbTransaction transaction) => new(dialect, connection, transaction, adopted: false);
+
+    /// <summary>Returns the record of a transaction that other code began. Call <see cref="Leave"/> afterwards.</summary>
+    public static TransactionRecord Share(Dialect dialect, DbConnection connection, DbTransaction transaction)
+    {
+        var record = Find(connection, transaction) ?? new(dialect, connection, transaction, adopted: true);
+        record.sharers++;
+        return record;
+    }
+
+    public static TransactionRecord? Find(DbConnection connection, DbTransaction transaction) =>
+        Records.TryGetValue(connection, out var record) && record.IsActive && record.Transaction == transaction ? record : null;
+
+    public static long NewMark() => Interlocked.Increment(ref lastMark);
+
+    /// <summary>ADO.NET has no such property: Microsoft.Data.Sqlite forgets the connection, and Npgsql refuses to give the isolation level.</summary>
+    public static bool HasEnded(DbTransaction transaction)
+    {
+        try
+        {
+            _ = transaction.IsolationLevel;
+            return transaction.Connection is null;
+        }
+        catch (InvalidOperationException)
+        {
+            return true;
+        }
+    }
+
+    public static TrilhaException EndedEarly() => new("TRANSACTION_ENDED",
+        "The transaction ended before its work did: its connection broke and the error was caught, or code committed or rolled it back directly. "
+        + "Let such errors propagate, and leave the commit to Trilha.");
+
+    public Session Session(bool async, CancellationToken cancellationToken) => new(dialect, connection, Transaction, async, cancellationToken) { TimeoutSeconds = TimeoutSeconds };
+
+    /// <summary>From now on the commit is verified.</summary>
+    public void Involve(Producer producer, bool enqueues)
+    {
+        schema ??= producer.Module.Schema;
+        if (enqueues) enqueuers.Add(producer);
+    }
+
+    /// <summary>Takes the state that a statement returned, and the events of the mark that it set. Events without a mark end only with the whole transaction.</summary>
+    public void Wrote(TransactionState returned, long? mark, IReadOnlyList<PostCommitEvent> events)
+    {
+        state = returned;
+        if (mark is { } number) marked[number] = (returned.Mark, events);
+        else unmarked.AddRange(events);
+    }
+
+    public void Doom()
+    {
+        if (IsActive) Status = TransactionStatus.Doomed;
+    }
+
+    /// <summary>Commits, and returns the events that are due. A COMMIT that has been sent is not cancelled.</summary>
+    public async Task<IReadOnlyList<PostCommitEvent>> CommitAsync(bool async, CancellationToken cancellationToken)
+    {
+        if (Status == TransactionStatus.Doomed || Joined.Count > 0)
+        {
+            throw new TrilhaException("TRANSACTION_DOOMED", "An inner transaction failed, rolled back or was never committed, so the whole transaction rolls back. Use a savepoint for work that may fail.");
+        }
+        if (schema is null || !IsActive || HasEnded(Transaction))
+        {
+            if (IsManaged && schema is not null) throw EndedEarly();
+            if (async) await Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            else Transaction.Commit();
+            Status = TransactionStatus.Committed;
+            return [];
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        var session = Session(async, CancellationToken.None);
+        // The owner of an adopted transaction may have begun another one on the same object.
+        if (state is null || adopted || marked.Count > 0) state = await dialect.ReadStateAsync(session).ConfigureAwait(false);
+        var due = SurvivingEvents(state.Mark);
+        try
+        {
+            await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
+        }
+        catch (TrilhaException error) when (error.Code == "COMMIT_UNKNOWN")
+        {
+            EndUnseen();
+            throw;
+        }
+        catch when (HasEnded(Transaction))
+        {
+            RolledBack();
+            throw;
+        }
+        Status = TransactionStatus.Committed;
+        foreach (var producer in enqueuers) producer.Host.Relay?.Wake(producer.Module, connection);
+        return due;
+    }
+
+    public void RolledBack()
+    {
+        if (IsActive) Status = TransactionStatus.Ended;
+    }
+
+    /// <summary>Call it before disposing the transaction, which rolls back unless someone has ended it directly.</summary>
+    public void End()
+    {
+        if (IsActive && marked.Count > 0 && connection.State == ConnectionState.Open && HasEnded(Transaction)) EndUnseen();
+        RolledBack();
+    }
+
+    public void Leave()
+    {
+        if (--sharers == 0 && adopted) EndUnseen();
+    }
+
+    public void EndUnseen()
+    {
+        if (!IsActive) return;
+        Status = TransactionStatus.Ended;
+        PostCommitEvent.ReportUndelivered([.. marked.Values.SelectMany(save => save.Events), .. unmarked]);
+    }
+
+    private List<PostCommitEvent> SurvivingEvents(long mark)
+    {
+        Stack<IReadOnlyList<PostCommitEvent>> saves = [];
+        for (; marked.TryGetValue(mark, out var save); mark = save.Previous) saves.Push(save.Events);
+        return [.. saves.SelectMany(events => events), .. unmarked];
+    }
+}

@@ -1,0 +1,98 @@
+using System.Collections.Concurrent;
+using System.Data.Common;
+using System.Diagnostics;
+using System.Reflection;
+using Dapper;
+using Microsoft.Data.Sqlite;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Npgsql;
+
+namespace Trilha.Tests;
+
+public enum Store { Sqlite, Postgres }
+
+/// <summary>A database of one test, on the private server or in a temporary folder.</summary>
+public sealed record TestDatabase(Store Store, string ConnectionString) : IDisposable
+{
+    private static readonly ConcurrentDictionary<Store, Lazy<TestDatabase>> Templates = new();
+
+    public static string Server => FromUrl(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")
+        ?? throw new InvalidOperationException("Run the tests with `make test T=dotnet-core`, which starts PostgreSQL."));
+
+    private string Name => Store == Store.Sqlite ? new SqliteConnectionStringBuilder(ConnectionString).DataSource : new NpgsqlConnectionStringBuilder(ConnectionString).Database!;
+
+    public static string FromUrl(string url)
+    {
+        Uri parts = new(url.Trim());
+        var login = parts.UserInfo.Split(':');
+        return $"Host={parts.Host};Port={parts.Port};Username={login[0]};Password={login[1]};Database={parts.AbsolutePath[1..]};SSL Mode=Disable;GSS Encryption Mode=Disable";
+    }
+
+    /// <summary>Names a database that does not exist yet.</summary>
+    public static TestDatabase Missing(Store store) => new(store, store == Store.Sqlite
+        ? $"Data Source={Directory.CreateTempSubdirectory("trilha joão ").FullName}/app.db"
+        : new NpgsqlConnectionStringBuilder(Server) { Database = $"dotnet_{Guid.NewGuid():N}" }.ConnectionString);
+
+    public static TestDatabase Empty(Store store)
+    {
+        var database = Missing(store);
+        if (store == Store.Postgres) OnServer($"CREATE DATABASE {database.Name}");
+        return database;
+    }
+
+    /// <summary>Copies a database that has both modules of <see cref="App"/>.</summary>
+    public static TestDatabase Installed(Store store)
+    {
+        var (template, copy) = (Templates.GetOrAdd(store, _ => new(() => Template(store))).Value, Missing(store));
+        if (store == Store.Sqlite) File.Copy(template.Name, copy.Name);
+        else OnServer($"CREATE DATABASE {copy.Name} TEMPLATE {template.Name}");
+        return copy;
+    }
+
+    public static void Create(IServiceProvider services)
+    {
+        using var scope = services.CreateScope();
+        scope.ServiceProvider.GetRequiredService<PurchasingDb>().Database.EnsureCreated();
+        scope.ServiceProvider.GetRequiredService<BudgetDb>().GetService<IRelationalDatabaseCreator>().CreateTables();
+    }
+
+    /// <summary>The checkout's folder ("Root") or that of the C build ("Build").</summary>
+    public static string Folder(string key) => typeof(App).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(each => each.Key == key).Value!;
+
+    public static string Run(string program, params string[] arguments)
+    {
+        using var process = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true })!;
+        var output = process.StandardOutput.ReadToEnd();
+        process.WaitForExit();
+        Assert.True(process.ExitCode == 0, $"{program} failed: {output}");
+        return output;
+    }
+
+    public DbConnection Connect() => Store == Store.Sqlite ? new SqliteConnection(ConnectionString + ";Pooling=False") : new NpgsqlConnection(ConnectionString + ";Enlist=false");
+
+    /// <summary>Runs SQL in which `outbox_NAME.` stands for an outbox's schema or prefix.</summary>
+    public List<string> Query(string sql)
+    {
+        using var connection = Connect();
+        var own = Store == Store.Sqlite ? System.Text.RegularExpressions.Regex.Replace(sql, @"(outbox_\w+)\.", "$1_") : sql;
+        return [.. connection.Query(own).Select(row => string.Join('|', ((IDictionary<string, object>)row).Values))];
+    }
+
+    public void Dispose()
+    {
+        if (Store == Store.Sqlite) Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
+        else OnServer($"DROP DATABASE IF EXISTS {Name} WITH (FORCE)");
+    }
+
+    private static void OnServer(string sql) => new TestDatabase(Store.Postgres, Server + ";Command Timeout=300").Query(sql);
+
+    private static TestDatabase Template(Store store)
+    {
+        var template = Missing(store);
+        using var host = new App(template) { Settings = ";Pooling=False" }.Build();
+        Create(host.Services);
+        AppDomain.CurrentDomain.ProcessExit += (_, _) => template.Dispose();
+        return template;
+    }
+}

@@ -1,0 +1,183 @@
+using System.Transactions;
+using Microsoft.EntityFrameworkCore.Storage;
+using Npgsql;
+
+namespace Trilha.Tests;
+
+public class TransactionTests
+{
+    private const string Undelivered = "Events of type Approved are not delivered to AfterCommit";
+
+    [Theory, EveryCase]
+    public async Task A_commit_after_a_caught_error_fails(bool async, bool withEvent)
+    {
+        await using App app = new(Store.Postgres);
+        var db = app.Db();
+        using var transaction = db.Database.BeginTransaction();
+        if (withEvent) await db.Save(Order.Approved("a"), async);
+        else await db.EnqueueAsync(new Approved("a"), new AggregateKey("order", "1"));
+        Assert.Throws<PostgresException>(() => db.Database.ExecuteSqlRaw("SELECT 1 / 0"));
+        await transaction.Commit(async).FailsWith("TRANSACTION_ABORTED");
+        transaction.Rollback();
+        app.AssertSaved();
+    }
+
+    [Theory, EveryCase]
+    public async Task Only_the_saves_that_survive_have_messages_and_events(Store store, bool async, bool savepoints)
+    {
+        await using App app = new(store);
+        var (db, order) = (app.Db(), Order.Approved("1"));
+        db.Database.AutoSavepointsEnabled = savepoints;
+        using var transaction = db.Database.BeginTransaction();
+        await db.Save(order, async);
+
+        db.Database.ExecuteSqlRaw("UPDATE orders SET version = 5");
+        order.Name = "2";
+        order.Raise(new Approved("2"));
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.Save(async));
+        db.Entry(order).OriginalValues.SetValues(db.Entry(order).GetDatabaseValues()!);
+        await db.Save(async);
+
+        db.Database.ExecuteSqlRaw("SAVEPOINT mine");
+        await db.Save(Order.Approved("3"), async);
+        db.Database.ExecuteSqlRaw("ROLLBACK TO mine");
+        db.ChangeTracker.Clear();
+        await db.Save(Order.Approved("4"), async);
+        Assert.Empty(app.Events);
+        await transaction.Commit(async);
+        Assert.Equal(["2", "4"], app.Orders);
+        Assert.Equal(["1", "2", "4"], app.Messages);
+        Assert.Equal(["1", "2", "4"], app.Events);
+    }
+
+    [Theory, EveryCase]
+    public async Task Contexts_that_share_a_transaction_share_its_commit(Store store, bool async)
+    {
+        await using App app = new(store);
+        var (first, third) = (app.Db(), app.Db());
+        // SQLite has one writer, so there the separate transaction cannot overlap.
+        using var separate = third.Database.BeginTransaction();
+        await third.Save(Order.Approved("separate"), async);
+        if (store == Store.Sqlite) separate.Rollback();
+
+        using var transaction = first.Database.BeginTransaction();
+        using (var second = app.Get<BudgetDb>())
+        {
+            second.Database.SetDbConnection(first.Database.GetDbConnection());
+            second.Database.UseTransaction(transaction.GetDbTransaction());
+            second.Add(new Reservation { Note = "shared" }).Entity.Raise(new Reserved("shared"));
+            await second.Save(async);
+        }
+        await first.ExecuteInTransactionAsync(_ => first.Save(Order.Approved("nested"), async));
+        app.AssertSaved();
+        await transaction.Commit(async);
+        separate.Dispose();
+        Assert.Equal(["shared", "nested"], app.Events);
+        Assert.Equal(["nested"], app.Messages);
+        Assert.Single(app.Database.Query("SELECT 1 FROM outbox_budget.outbox_message"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_failed_nested_call_dooms_the_transaction(Store store)
+    {
+        await using App app = new(store);
+        var db = app.Db();
+        await db.ExecuteInTransactionAsync(async token =>
+        {
+            await db.Save(Order.Approved("a"));
+            await Assert.ThrowsAsync<TimeoutException>(() => db.ExecuteInTransactionAsync(_ => throw new TimeoutException(), token));
+        }).FailsWith("TRANSACTION_DOOMED");
+        app.AssertSaved();
+    }
+
+    [Theory, EveryCase]
+    public async Task A_cancelled_transaction_stores_nothing(Store store)
+    {
+        await using App app = new(store);
+        using CancellationTokenSource source = new();
+        var db = app.Db();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => db.ExecuteInTransactionAsync(async _ =>
+        {
+            await db.Save(Order.Approved("a"));
+            await source.CancelAsync();
+        }, source.Token));
+        app.AssertSaved();
+    }
+
+    [Theory, EveryCase]
+    public async Task In_a_TransactionScope_messages_share_the_fate_of_the_rows(bool async, bool completes)
+    {
+        await using App app = new(Store.Postgres);
+        using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
+        {
+            await app.Db().Save(Order.Approved("a"), async);
+            if (completes) scope.Complete();
+        }
+        Assert.Equal(completes ? ["a"] : [], app.Orders);
+        Assert.Equal(app.Orders, app.Messages);
+        Assert.Empty(app.Events);
+        Assert.True(app.Logged(Undelivered));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(Store store, bool async, bool begunByContext)
+    {
+        await using App app = new(store);
+        using (var db = app.Db())
+        {
+            db.Database.OpenConnection();
+            var transaction = begunByContext ? db.Database.BeginTransaction() : db.Database.UseTransaction(db.Database.GetDbConnection().BeginTransaction())!;
+            await db.Save(Order.Approved("a"), async);
+            transaction.GetDbTransaction().Commit();
+        }
+        Assert.Equal(["a"], app.Messages);
+        Assert.Empty(app.Events);
+        Assert.True(app.Logged(Undelivered));
+    }
+
+    [Theory, EveryCase]
+    public async Task Events_of_a_direct_rollback_do_not_follow_the_next_commit(Store store)
+    {
+        await using App app = new(store);
+        var db = app.Db();
+        db.Database.OpenConnection();
+        foreach (var name in new[] { "undone", "kept" })
+        {
+            using var transaction = db.Database.GetDbConnection().BeginTransaction();
+            db.Database.UseTransaction(transaction);
+            db.ChangeTracker.Clear();
+            await db.Save(Order.Approved(name));
+            if (name == "kept") db.Database.CommitTransaction();
+        }
+        app.AssertSaved("kept");
+    }
+
+    [Theory, EveryCase]
+    public async Task A_save_that_was_not_accepted_is_repeated_with_its_messages(Store store)
+    {
+        await using App app = new(store);
+        var db = app.Db();
+        await db.Save(Order.Approved("a"));
+        db.Orders.Local.Single().Raise(new Approved("b"));
+        db.Add(new Order { Name = "b" });
+        foreach (var commits in new[] { false, true })
+        {
+            using var transaction = db.Database.BeginTransaction();
+            db.SaveChanges(acceptAllChangesOnSuccess: false);
+            if (commits) transaction.Commit();
+        }
+        db.ChangeTracker.AcceptAllChanges();
+        db.SaveChanges();
+        app.AssertSaved("a", "b");
+    }
+
+    [Theory, EveryCase]
+    public async Task An_immediate_enqueue_needs_a_transaction(Store store)
+    {
+        await using App app = new(store);
+        var db = app.Db();
+        await db.EnqueueAsync(new Approved("a"), new AggregateKey("order", "1")).IsRefused("ExecuteInTransactionAsync");
+        await db.ExecuteInTransactionAsync(token => db.EnqueueAsync(new Approved("b"), db.Add(new Order()).Entity, cancellationToken: token)).IsRefused("has no key yet");
+        app.AssertSaved();
+    }
+}
