@@ -12,10 +12,10 @@ import threading
 import time
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(TESTS / "program/cli"), str(TESTS / "program/serve"),
-                 str(TESTS.parent / "build-tools/test/lib/python{}.{}/site-packages".format(*sys.version_info))]
+sys.path[1:1] = [str(TESTS / "program/cli"), str(TESTS / "program/serve")]
 program = importlib.import_module("program")
 tap = program.tap
+importlib.import_module("pinned_python").activate()
 
 
 def library(name):

@@ -1,24 +1,37 @@
 # standards: webhooks as the official Standard Webhooks verifier and the CloudEvents SDK read them, and their options.
+import datetime
 import json
 import pathlib
 import subprocess
+import urllib.parse
 
-from rig import Receiver, certificate, in_namespaces, library, program, tap, tls
+from rig import Receiver, certificate, in_namespaces, program, tap, tls
 from outbox import SECRET, Outbox, failure
 from server import Server
 
 
+def read_with(package: str, headers: dict[str, str], body: bytes, secret: str = "") -> dict | None:
+    if not (program.ROOT / "tools/node/node_modules" / package).exists():
+        tap.skip(f"{package} is not installed (tools/install-tools test)")
+    request = json.dumps({"headers": headers, "body": body.decode(), "secret": secret}).encode()
+    return json.loads(subprocess.check_output(["node", pathlib.Path(__file__).with_name("webhook_readers.cjs"), package], input=request))
+
+
 def verified(request, secret=SECRET):
-    return library("standardwebhooks").Webhook(secret).verify(request.body, request.headers)
+    """The payload, or None if the verifier refuses the request."""
+    return read_with("standardwebhooks", request.headers, request.body, secret)
 
 
 def cloudevent(headers, body):
-    binding = library("cloudevents.core.bindings.http")
-    return binding.from_http_event(binding.HTTPMessage(headers, body))
+    """The SDK makes up an id, a version or a time that is missing, so those are also checked as they were sent."""
+    event = read_with("cloudevents", headers, body)
+    sent = {name.removeprefix("ce-"): value for name, value in headers.items()} if "ce-id" in headers else json.loads(body)
+    assert (sent["id"], sent["specversion"]) == (event["id"], "1.0")
+    assert datetime.datetime.fromisoformat(urllib.parse.unquote(sent["time"])).tzinfo is not None
+    return event
 
 
 def test_the_official_verifier_and_the_sdk_read_both_modes():
-    refused = library("standardwebhooks").WebhookVerificationError
     older = "whsec_" + "b2xk" * 8
     with Outbox() as outbox, Receiver() as receiver:
         for mode in ((), ("--structured",)):
@@ -29,15 +42,10 @@ def test_the_official_verifier_and_the_sdk_read_both_modes():
         assert structured.body.endswith(',"data":{"texto": "ção"}}'.encode()), "data comes last, byte for byte"
         for request in receiver.requests:
             event = cloudevent(request.headers, request.body)
-            assert (event.get_id(), event.get_source(), event.get_type()) == (request.headers["webhook-id"], "billing", "invoice.issued")
-            assert (event.get_subject(), event.get_extension("tenantid"), event.get_data()) == ('nº 1 "50%"', "São Paulo", {"texto": "ção"})
-            assert event.get_time().tzinfo is not None
+            assert (event["id"], event["source"], event["type"]) == (request.headers["webhook-id"], "billing", "invoice.issued")
+            assert (event["subject"], event["tenantid"], event["data"]) == ('nº 1 "50%"', "São Paulo", {"texto": "ção"})
         structured.body = structured.body.replace(b"Paulo", b"Pedro")
-        try:
-            verified(structured)
-        except refused:
-            return
-        raise AssertionError("in structured mode the signature covers the tenant")
+        assert verified(structured) is None, "in structured mode the signature covers the tenant"
 
 
 def test_invoice_42_and_customer_42_differ():
@@ -46,7 +54,7 @@ def test_invoice_42_and_customer_42_differ():
         outbox.enqueue(aggregate="customer")
         outbox.deliver(receiver.url)
         events = [cloudevent(request.headers, request.body) for request in receiver.requests]
-        assert {(each.get_extension("aggregatetype"), each.get_subject(), each.get_extension("partitionkey"), each.get_extension("sequence"))
+        assert {(each["aggregatetype"], each["subject"], each["partitionkey"], each["sequence"])
                 for each in events} == {("invoice", "42", "42", "1"), ("customer", "42", "42", "1")}
 
 
@@ -59,10 +67,10 @@ def test_the_api_answers_the_batch_type_with_events_that_the_sdk_reads():
         answer = server.get("/api/events", Accept=batch)
         assert answer.headers["content-type"] == batch, answer
         event = cloudevent({"content-type": single}, json.dumps(answer.json()[0]).encode())
-        assert (event.get_extension("aggregatetype"), event.get_subject(), event.get_data()) == ("pedido", "42", {"pedido": "P-1"})
+        assert (event["aggregatetype"], event["subject"], event["data"]) == ("pedido", "42", {"pedido": "P-1"})
         for accept, wanted in ((batch, batch), (f"{batch}, {single};q=0.05", single), (f"{single};q=0.0, {batch}", batch),
                                (f"{batch}; q=0", "application/json")):
-            one = server.get("/api/events/" + event.get_id(), Accept=accept)
+            one = server.get("/api/events/" + event["id"], Accept=accept)
             assert one.headers["content-type"] == wanted and isinstance(one.json(), list) == (wanted == batch), (accept, one)
 
 

@@ -5,13 +5,16 @@ import json
 import secrets
 import socket
 import subprocess
-import sys
 import threading
 import urllib.request
 
 from rig import Scene, parsed, program, tap, wait_until
 
-sys.path.append(str(program.ROOT / "build-tools/test/lib/python{}.{}/site-packages".format(*sys.version_info)))
+# isort: split
+import pinned_python
+
+if __name__ == "__main__":
+    pinned_python.activate()
 KEY, SECRET = "archiver", secrets.token_urlsafe(24) + "/+:"
 servers = contextlib.ExitStack()
 

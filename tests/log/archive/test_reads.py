@@ -10,9 +10,11 @@ import uuid
 from mock_bucket import Bucket
 from rig import Log, program, tap
 
-sys.path[:0] = [str(program.ROOT / "tests/program/serve"), str(program.ROOT / "build-tools/test/lib/python{}.{}/site-packages".format(*sys.version_info))]
-from server import Server  # noqa: E402
+sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
+import pinned_python
+from server import Server
 
+pinned_python.activate()
 resources = contextlib.ExitStack()
 COLUMNS = "event_id, tipo, versao_schema, timestamp, origem, payload, criado_em, tenant_id, aggregate_type, aggregate_key, aggregate_sequence"
 
