@@ -1,5 +1,5 @@
 """A real broker for the tests, and services around it. TRILHA_TEST_KAFKA may name the folder of a running
-`tools/private-kafka start DIR --secure`; otherwise one is started on first use."""
+`tools/private-kafka start DIR --secure`; otherwise one is started on first use, or a mock if Apache Kafka does not install."""
 import atexit
 import contextlib
 import fcntl
@@ -7,6 +7,7 @@ import functools
 import json
 import os
 import pathlib
+import runpy
 import secrets
 import signal
 import socket
@@ -22,6 +23,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program
 from program import ROOT, TIMEOUT_S, Folder, environment, tap
 
 # isort: split
+import mock_broker
 from postgres import query
 from stores import parsed
 from test_postgres import Database
@@ -55,9 +57,16 @@ def start_cluster(*options):
     return folder
 
 
+def start_broker_or_mock() -> pathlib.Path:
+    """A broker that is installed and fails to start is never replaced by the mock."""
+    if subprocess.run([ROOT / "tools/install-tools", "kafka"], stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False).returncode == 0:
+        return start_cluster("--secure")
+    return mock_broker.start(runpy.run_path(TOOL)["free_port"](set()))
+
+
 @functools.cache
 def cluster():
-    folder = pathlib.Path(os.environ.get("TRILHA_TEST_KAFKA") or start_cluster("--secure"))
+    folder = pathlib.Path(os.environ.get("TRILHA_TEST_KAFKA") or start_broker_or_mock())
     return {**json.loads((folder / "cluster.json").read_text()), "folder": folder}
 
 

@@ -149,7 +149,7 @@ def run_script(installation, history):
 
 def generate(installation, seed, stores, count=STEPS, excluded=frozenset(), included=frozenset(), wanted=()):
     """`excluded` has names of operations and options that must not be drawn. With `wanted` pairs, the history aims at some of them."""
-    available = {"node": installation.addon, "upgrade": installation.releases, "bucket": installation.has_minio}
+    available = {"node": installation.addon, "upgrade": installation.releases, "bucket": installation.has_minio, "kafka": installation.has_kafka}
     excluded |= {name for name, is_there in available.items() if not is_there}
     usable = {name: each for name, each in OPERATIONS.items() if set(stores) & set(each.stores) and not excluded & {name, *each.options}}
     wanted = [pair for pair in wanted if usable.keys() >= set(pair)]

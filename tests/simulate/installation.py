@@ -58,6 +58,7 @@ class Installation(contextlib.ExitStack):
             subprocess.run([self.package / "scripts/compile"], check=True)
         self.releases = {each.release: each for each in map(Program, releases) if not each.has(self.program.release)}
         self.has_minio = not subprocess.run([INSTALL_MINIO, "--find"], capture_output=True, check=False).returncode
+        self.has_kafka = bool(os.environ.get("TRILHA_TEST_KAFKA")) or (INSTALL_MINIO.parents[1] / "build-tools/kafka/installed").exists()
         memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) and os.statvfs("/dev/shm").f_bavail > 1 << 18 else None
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="trilha-simulate-", dir=memory)))
         self.shared, self.patience_s = {}, 60

@@ -106,6 +106,8 @@ def main():
         KNOWN.update(arguments.known.read_text().splitlines())
     seen, count, failed = set(), 0, 0
     with Installation(arguments.program, arguments.release, arguments.addon, arguments.package) as installation:
+        if "kafka" in arguments.included and not installation.has_kafka:
+            sys.exit("--with kafka needs a broker: run `tools/install-tools kafka`, or set TRILHA_TEST_KAFKA")
         for label, result in histories(installation, arguments, pairs):
             if result.is_void and not arguments.scripts:
                 print(f"{label}: not counted, because release {result.setup.release} broke {result.violation}", flush=True)
