@@ -131,7 +131,8 @@ fault-kafka: ## 100,000 messages through three brokers, while brokers, workers a
 
 simulate: ## random histories of the whole system against a model (SEED=N, HISTORIES=N, PROGRAM=PATH, FLAGS=…; tests/simulate/README.md)
 	@tools/install-deps build test
-	@tools/install-tools core kafka
+	@tools/install-tools core
+	@tools/install-tools kafka || echo "going on: no history uses a Kafka topic"
 	@tools/install-minio >/dev/null || echo "going on: no history uses a bucket"
 	@test -f $(TEST_BUILD)/build.ninja || meson setup $(TEST_BUILD) -Dfault_points=true -Ddebug=false -Doptimization=2 $(MESON_FLAGS) >/dev/null
 	@$(if $(PROGRAM),,ninja -C $(TEST_BUILD) --quiet trilha bindings/node/trilha.node)
@@ -205,10 +206,10 @@ node-package: ## build the npm package for this machine and its libraries (build
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
-dist: ## build the self-contained npm package, program and C library into build/dist (T=linux-x64: one)
+dist: ## build the self-contained npm package, program and C library into build/dist (T=linux-x64: one; SOURCES=FILE: from a sources archive)
 	@tools/install-deps build dist
 	@tools/install-tools dist
-	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(T)
+	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(if $(SOURCES),--sources $(SOURCES)) $(T)
 
 test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu; inspect those for macOS
 	@tools/install-deps core roots

@@ -24,7 +24,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
 import macos
 import postgres
 import tap
-from roots import NODE, PACKAGE, PROGRAM, TIMEOUT_S, Root, run
+from roots import PACKAGE, PROGRAM, TIMEOUT_S, Root, run
 
 from dist_steps.toolchain import ROOT, TARGETS, programs  # isort: skip
 
@@ -77,14 +77,14 @@ def the_packages_tests_pass(root):
         suites = {"sqlite": [*suites["sqlite"], "threads", "concurrency", "nestjs"], "postgresql": ["bus", "signals"]}
     for store, names in suites.items():
         for name in names:
-            output = root.run(NODE, "--test-reporter=tap", f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
+            output = root.node("--test-reporter=tap", f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
             assert re.search(r"^# pass [1-9]", output, re.MULTILINE), output
 
 
 def yaml_patterns_host_names_and_sealed_fields_work(root):
     shutil.copy(pathlib.Path(__file__).with_name("bundled.cjs"), root.path / "tmp")
     for store in stores():
-        assert json.loads(root.run(NODE, "bundled.cjs", store)) == [["stored", *["PAYLOAD_INVALID"] * 2], [{"host": "ação.example", "twice": "é-é"}]]
+        assert json.loads(root.node("bundled.cjs", store)) == [["stored", *["PAYLOAD_INVALID"] * 2], [{"host": "ação.example", "twice": "é-é"}]]
 
 
 def the_program_publishes_archives_and_replays(root):
@@ -101,7 +101,7 @@ def the_program_publishes_archives_and_replays(root):
 
 
 def the_package_finds_its_program(root):
-    program = root.run(NODE, f"{PACKAGE}/dist/src/program.js").strip()
+    program = root.node(f"{PACKAGE}/dist/src/program.js").strip()
     assert f"/{root.target.name}/" in program and root.run(program, "--version") == root.run(PROGRAM, "--version")
 
 
@@ -109,7 +109,7 @@ def the_self_tests_pass(root):
     assert "problems: 0, warnings: 0, skipped: 0, passed: 4" in root.run(PROGRAM, "doctor", "--self-test")
     if not root.emulated:
         script = f"require('{PACKAGE}/dist/src/testing.js').selfTest().then((all) => console.log(JSON.stringify(all)))"
-        findings = json.loads(root.run(NODE, "-e", script))
+        findings = json.loads(root.node("-e", script))
         assert [finding["level"] for finding in findings] == ["ok"] * 4, findings
 
 
