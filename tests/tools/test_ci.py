@@ -13,7 +13,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
 import tap
-from ci_steps import catalogue, changes, durations, full, gate, runner
+from ci_steps import catalogue, changes, durations, full, gate, runner, unavailable
 from ci_steps.catalogue import Variant
 from ci_steps.changes import Program
 
@@ -174,6 +174,18 @@ def test_a_skip_is_a_failure_unless_it_is_allowed():
         assert call()[1:3] == (["log"], (3, 1))
         write(TESTS["log"], "echo '1..0 # SKIP no such processor'")
         assert call()[1:3] == ([], (3, 0))
+
+
+def test_a_listed_tool_excuses_only_its_own_skips_and_only_while_it_is_missing() -> None:
+    with project():
+        write(".ci/unavailable", "[Broker]\nregistry = Far\ninstalled = build/broker-*\nskips = no broker\nuntested = nothing is sent\n")
+        write(TESTS["log"], "echo '1..0 # SKIP no server'")
+        write(TESTS["relay"], "echo '1..0 # SKIP no broker'")
+        assert call()[1] == ["log"]
+        assert unavailable.notices() == ["unavailable: Broker (from Far) is not installed, so nothing is sent"]
+        write("build/broker-1", "")
+        write(TESTS["log"], "echo '1..0 # SKIP no broker'")
+        assert call()[1] == ["log"] and not unavailable.notices()
 
 
 def test_a_call_stops_in_time_keeps_its_passes_and_the_next_one_goes_on():

@@ -10,6 +10,8 @@ import subprocess
 import time
 from pathlib import Path
 
+from . import unavailable
+
 LOGS = Path("build-ci")
 STEP_LIMIT_S = 7200
 WIND_DOWN_S = 10  # before the deadline, for interrupted tests and their server to end
@@ -30,9 +32,10 @@ class Step:
 
 
 def unexpected_skips(lines: list[str]) -> list[str]:
-    """The "skipped: " lines that .ci/allowed-skips does not cover."""
+    """The "skipped: " lines that neither .ci/allowed-skips nor .ci/unavailable covers."""
     always, _, without_shared = Path(".ci/allowed-skips").read_text(encoding="utf-8").partition("[without ../shared]")
     allowed = [line for line in (always + ("" if os.path.isdir("../shared") else without_shared)).splitlines() if line and line[0] != "#"]
+    allowed += [tool["skips"] for tool in unavailable.missing()]
     return [line for line in lines if line.startswith("skipped: ") and not any(re.search(pattern, line) for pattern in allowed)]
 
 
