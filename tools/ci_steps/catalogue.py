@@ -49,6 +49,7 @@ def long_steps() -> dict[Program, str]:
     """The commands of the steps that are not Meson's tests. Fuzzing and clang-tidy are cut into pieces of a few minutes."""
     steps = {Program("lint", tuple(path for path in changes.files() if not path.endswith((*C_SUFFIXES, ".md", ".sql")))): LINT,
              Program("install", parallel=False): "tools/try-install",
+             Program("year-ahead"): "tools/test-ahead build-test",
              Program("portability"): "tools/check-portability build-test"}
     folders: dict[str, list[str]] = {}
     for path in changes.files():
