@@ -1,11 +1,13 @@
 # release: the released JSON members, routes and SQL functions are still there, in the output of the real program.
-"""test_surface.py STORE PROGRAM"""
+"""test_surface.py STORE PROGRAM SHARED_LIBRARY"""
 import sys
 
+import jobs
+import positional
 import surface
 from deployment import Deployment, tap
 
-STORE, PROGRAM = sys.argv[1:3]
+STORE, PROGRAM, LIBRARY = sys.argv[1:4]
 
 
 def test_released_json_members_routes_and_sql_functions_are_still_there():
@@ -19,6 +21,24 @@ def test_released_json_members_routes_and_sql_functions_are_still_there():
         site.execute("ALTER FUNCTION {p}inbox_finish RENAME TO inbox_done" if site.postgres else "DROP VIEW {p}inbox_finish")
         gone = surface.missing({fact for fact in released if fact.startswith("sql ")}, surface.sql(site))
         assert gone and all("inbox_finish" in fact for fact in gone), gone
+
+
+def test_released_jobs_take_their_arguments_and_give_their_results() -> None:
+    released = surface.released(f"jobs-{STORE}")
+    with Deployment(STORE, PROGRAM) as site:
+        gone = surface.missing(released, jobs.facts(site, LIBRARY))
+    assert released and not gone, "\n".join(gone)
+
+
+def test_no_migration_changes_columns_that_a_released_program_uses_by_position() -> None:
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.4.0")
+        released = positional.columns(site)
+        assert all(released.values()), released
+        site.upgrade()
+        assert not (tables := positional.changed(site, released)), f"a running 0.4.0 would fail on {tables}: add a table instead of a column"
+        site.execute("ALTER TABLE {core}kafka_unread ADD COLUMN added_later integer")
+        assert positional.changed(site, released) == [site.expand("{core}kafka_unread")]
 
 
 def test_a_removed_or_retyped_json_member_is_found_and_an_added_one_is_not():

@@ -74,8 +74,9 @@ def install(folder: Any, url: str) -> None:
 
 
 @contextlib.contextmanager
-def postgres() -> Iterator[Check]:
-    pq = library("pq", PQconnectdb=Pointer, PQprepare=Pointer, PQdescribePrepared=Pointer, PQfname=ctypes.c_char_p, PQerrorMessage=ctypes.c_char_p)
+def postgres(migration: str = "") -> Iterator[Check]:
+    pq = library("pq", PQconnectdb=Pointer, PQexec=Pointer, PQprepare=Pointer, PQdescribePrepared=Pointer, PQfname=ctypes.c_char_p,
+                 PQerrorMessage=ctypes.c_char_p)
     scripts, steps = sections_of("postgres"), steps_of("postgres")
 
     def check(statement: Statement) -> Iterator[str]:
@@ -95,13 +96,15 @@ def postgres() -> Iterator[Check]:
         install(folder, database.url)
         connection = pq.PQconnectdb(database.url.encode())
         try:
+            pq.PQclear(pq.PQexec(connection, migration.encode()))
+            assert not pq.PQerrorMessage(connection), pq.PQerrorMessage(connection)
             yield check
         finally:
             pq.PQfinish(connection)
 
 
 @contextlib.contextmanager
-def sqlite() -> Iterator[Check]:
+def sqlite(migration: str = "") -> Iterator[Check]:
     lite = library("sqlite3", sqlite3_errmsg=ctypes.c_char_p, sqlite3_column_name=ctypes.c_char_p, sqlite3_column_decltype=ctypes.c_char_p)
     scripts, steps = sections_of("sqlite"), steps_of("sqlite")
     db = Pointer()
@@ -136,6 +139,7 @@ def sqlite() -> Iterator[Check]:
         install(folder, "sqlite:app.db")
         assert lite.sqlite3_open(bytes(folder.path / "app.db"), ctypes.byref(db)) == 0
         try:
+            assert lite.sqlite3_exec(db, migration.encode(), None, None, None) == 0, lite.sqlite3_errmsg(db)
             yield check
         finally:
             lite.sqlite3_close(db)
@@ -160,6 +164,18 @@ def test_sqlite_agrees_with_every_declaration() -> None:
     with sqlite() as check:
         verify(check)
         assert list(check(dataclasses.replace(STATEMENTS["retirements"], params=Shape("none")))) == ["?1 is not declared"]
+
+
+def test_every_statement_bears_a_column_that_a_later_release_adds() -> None:
+    """Finds a SELECT * whose width matters. A migration that widens a table which a trigger fills by position must replace that trigger."""
+    for store, compiler in (("postgres", postgres), ("sqlite", sqlite)):
+        schema = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "sql" / store).glob("*schema.sql"))
+        tables = set(re.findall(r'(?m)^CREATE TABLE "?((?:core|billing)[._]\w+)', schema))
+        if store == "sqlite":
+            tables -= set(re.findall(r"INTO (\w+)\s+(?:VALUES|SELECT)", schema))
+        assert len(tables) > 50
+        with compiler("".join(f"ALTER TABLE {table} ADD COLUMN added_later integer;" for table in tables)) as check:
+            verify(check)
 
 
 def test_a_wrong_declaration_is_refused_with_its_place() -> None:

@@ -42,6 +42,14 @@ def test_queries_keep_their_bytes_and_lose_comments_and_the_last_semicolon():
         assert out.decode("utf-8") == "one=[SELECT '?\\\"é\t1']\ntwo=[SELECT 1, ';'\n-- inside\nFROM t]\n", out
 
 
+def test_an_insert_for_sqlite_must_name_its_columns() -> None:
+    for rest, status in (("(a) VALUES (1)", 0), ("VALUES (1)", 1), ("AS x -- all\nSELECT 1", 1)):
+        with tempfile.TemporaryDirectory() as folder:
+            write(folder, "q.sql", "-- name: one\nINSERT OR REPLACE INTO {{p}}t " + rest)
+            done = embed(folder, "embed-sql", "queries", "sqlite_outbox", "o.c", "o.h", "q.sql")
+            assert done.returncode == status and ("name the columns" in done.stdout) == bool(status), done
+
+
 def test_migrations_keep_every_byte_their_order_and_their_digest():
     with tempfile.TemporaryDirectory() as folder:
         texts = {"0002_b.sql": "-- two\nCREATE TABLE b();\n", "0001_a.sql": "CREATE TABLE a(x text DEFAULT '\\0??/');\n\n"}

@@ -15,7 +15,7 @@ WITH survey AS (
     SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, k.asked_at FROM core.kafka_partition k WHERE $2::text IS NULL
     UNION ALL SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, pg_catalog.clock_timestamp()
     FROM pg_catalog.jsonb_populate_recordset(NULL::core.kafka_partition, $2::text::jsonb) k),
-unread AS (SELECT u.topic, u.part, u.record_offset, pg_catalog.min(u.since_us) AS since_us FROM (SELECT * FROM core.kafka_unread
+unread AS (SELECT u.topic, u.part, u.record_offset, pg_catalog.min(u.since_us) AS since_us FROM (SELECT k.topic, k.part, k.record_offset, k.since_us FROM core.kafka_unread k
     UNION ALL SELECT g.topic, g.part, j.key::int8, j.value::int8
     FROM pg_catalog.jsonb_to_recordset($2::text::jsonb) g (topic text, part int8, unread jsonb), pg_catalog.jsonb_each_text(g.unread) j) u GROUP BY 1, 2, 3),
 placed AS (SELECT * FROM core.kafka_position p WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0),

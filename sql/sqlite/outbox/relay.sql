@@ -198,13 +198,15 @@ FROM {{p}}outbox_tenant_breaker WHERE destination = ?1 AND tenant_id = ?2;
 -- name: breaker_write
 -- This and the following statements take: ?1 destination, ?2 tenant, ?3 state, ?4 code, ?5 cause, ?6 failures, ?7 lanes, ?8 probes, and the times ?9 now,
 -- ?10 failing since, ?11 opened, ?12 probe, ?13 retry, ?14 throttled until, ?15 slow until, ?16 revive since. Index: the primary key.
-INSERT INTO {{p}}outbox_breaker VALUES (?1, 1, ?10, ?6, ?7, ?11, ?8, ?12, ?13, 0, iif(?10, ?4, NULL), iif(?10, ?5, NULL))
+INSERT INTO {{p}}outbox_breaker (destination, version, failing_since_us, failures, lanes, opened_us, probes, probe_us, retry_us, requested, error_code,
+    error_text)
+VALUES (?1, 1, ?10, ?6, ?7, ?11, ?8, ?12, ?13, 0, iif(?10, ?4, NULL), iif(?10, ?5, NULL))
 ON CONFLICT (destination) DO UPDATE SET version = version + 1, failing_since_us = ?10, failures = ?6, lanes = ?7, opened_us = ?11, probes = ?8, probe_us = ?12,
     retry_us = ?13, requested = 0, error_code = iif(?10, coalesce(?4, error_code), NULL), error_text = iif(?10, coalesce(?5, error_text), NULL);
 
 -- name: hold_write
 -- Index: the primary key.
-INSERT OR REPLACE INTO {{p}}outbox_breaker_hold VALUES (?1, ?10, ?9);
+INSERT OR REPLACE INTO {{p}}outbox_breaker_hold (destination, failing_since_us, probed_us) VALUES (?1, ?10, ?9);
 
 -- name: hold_delete
 -- Index: the primary key.

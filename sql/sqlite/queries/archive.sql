@@ -115,7 +115,7 @@ SELECT id FROM core_archive_clearance;
 
 -- name: record_clearance
 -- Index: the table itself.
-INSERT OR IGNORE INTO core_archive_clearance VALUES (1);
+INSERT OR IGNORE INTO core_archive_clearance (id) VALUES (1);
 
 -- name: prepare
 -- Lets a row leave and return while core_archived_event has it, keeps archived ids unique, and replaces the foreign key of the dead letters, which cannot
@@ -171,7 +171,7 @@ WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned' AND ?6 = 
 
 -- name: remove
 -- ?1 first sequence of a verified part, ?2 limit. Moves its oldest events to core_archived_event and returns its state. Index: the tables themselves.
-INSERT INTO core_archived_event
+INSERT INTO core_archived_event (sequence_number, criado_em, aggregate, event_id, correlacao_id, tipo)
 SELECT sequence_number, criado_em, iif(aggregate_sequence IS NULL, NULL, json_array(origem, tenant_id, aggregate_type, aggregate_key, aggregate_sequence)),
     event_id, correlacao_id, tipo
 FROM core_event_log WHERE sequence_number BETWEEN ?1 AND (SELECT last_sequence FROM core_archive_part WHERE first_sequence = ?1 AND state = 'verified')

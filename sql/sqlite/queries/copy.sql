@@ -59,7 +59,8 @@ DELETE FROM {{p}}outbox_attempt WHERE NOT ?1;
 DELETE FROM {{p}}outbox_lost WHERE NOT ?1;
 DELETE FROM {{p}}outbox_message WHERE NOT ?1;
 DELETE FROM {{p}}outbox_purge_queue WHERE NOT ?1;
-INSERT INTO {{p}}outbox_purge_queue SELECT 'aggregate', last_created_us, aggregate_id, 0 FROM {{p}}outbox_aggregate WHERE NOT ?1;
+INSERT INTO {{p}}outbox_purge_queue (stage, at_us, aggregate_id, aggregate_sequence)
+SELECT 'aggregate', last_created_us, aggregate_id, 0 FROM {{p}}outbox_aggregate WHERE NOT ?1;
 DELETE FROM {{p}}outbox_worker WHERE NOT ?1;
 DELETE FROM {{p}}outbox_tenant_breaker WHERE NOT ?1;
 UPDATE {{p}}outbox_revision SET payload = NULL WHERE NOT ?1 AND payload IS NOT NULL;

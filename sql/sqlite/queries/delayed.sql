@@ -9,7 +9,8 @@ SELECT min(due_us) - ?20 FROM {{p}}outbox_delayed WHERE NOT (SELECT s.dispatch_h
 PRAGMA secure_delete = ON;
 CREATE TEMP TABLE trilha_promoted AS SELECT id, message_id, tenant_id, aggregate_type, aggregate_key, message_type FROM {{p}}outbox_delayed
 WHERE due_us <= ?20 AND NOT (SELECT s.dispatch_held FROM {{p}}outbox_state s) ORDER BY due_us, id LIMIT ?1;
-INSERT INTO {{p}}outbox_delayed_promote SELECT * FROM temp.trilha_promoted ORDER BY rowid;
+INSERT INTO {{p}}outbox_delayed_promote (id, message_id, tenant_id, aggregate_type, aggregate_key, message_type)
+SELECT * FROM temp.trilha_promoted ORDER BY rowid;
 SELECT count(*) FROM temp.trilha_promoted;
 DROP TABLE temp.trilha_promoted;
 

@@ -36,7 +36,8 @@ SELECT json_group_object(tipo, json_array(events, last)) FROM (SELECT tipo, coun
 
 -- name: expiry_fingerprints
 -- Index: the primary key.
-INSERT OR IGNORE INTO core_archive_fingerprint SELECT p.last_sequence, json_extract(v.value, '$[0]'), json_extract(v.value, '$[1]')
+INSERT OR IGNORE INTO core_archive_fingerprint (last_sequence, first_bucket, fingerprints)
+SELECT p.last_sequence, json_extract(v.value, '$[0]'), json_extract(v.value, '$[1]')
 FROM core_archive_part p, json_each(?3) v WHERE p.last_sequence = ?1 AND p.sha256 = ?2;
 
 -- name: expiry_mark
@@ -92,7 +93,7 @@ SELECT changes();
 -- Index: both tables' event_id.
 UPDATE core_archive_part SET keys_swept_to = min(keys_swept_to, json_extract(?1, '$[0].sequence_number') - 1)
 WHERE ?2 AND last_sequence = (SELECT min(last_sequence) FROM core_archive_part WHERE last_sequence >= json_extract(?1, '$[0].sequence_number'));
-INSERT OR IGNORE INTO core_archived_event
+INSERT OR IGNORE INTO core_archived_event (sequence_number, criado_em, aggregate, event_id, correlacao_id, tipo)
 SELECT json_extract(r.value, '$.sequence_number'), json_extract(r.value, '$.criado_em'), iif(json_extract(r.value, '$.aggregate_sequence') IS NULL, NULL,
         json_array(json_extract(r.value, '$.origem'), json_extract(r.value, '$.tenant_id'), json_extract(r.value, '$.aggregate_type'),
             json_extract(r.value, '$.aggregate_key'), json_extract(r.value, '$.aggregate_sequence'))),
@@ -125,4 +126,4 @@ SELECT id FROM core_expiry_clearance;
 
 -- name: record_expiry_clearance
 -- Index: the table itself.
-INSERT OR IGNORE INTO core_expiry_clearance VALUES (1);
+INSERT OR IGNORE INTO core_expiry_clearance (id) VALUES (1);

@@ -6,7 +6,7 @@ SELECT EXISTS (SELECT 1 FROM core_kafka_position WHERE colonia = ?1 AND grupo = 
 
 -- name: seed_colony
 -- Needs the write transaction, like all statements that write. Index: core_kafka_colony's own.
-INSERT INTO core_kafka_colony VALUES (?1, ?2) ON CONFLICT DO NOTHING;
+INSERT INTO core_kafka_colony (colonia, inbox_grupo) VALUES (?1, ?2) ON CONFLICT DO NOTHING;
 
 -- name: forget_types
 -- Index: core_kafka_type's own.
@@ -14,7 +14,8 @@ DELETE FROM core_kafka_type WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3;
 
 -- name: seed_earlier_types
 -- The types of positions that release 0.2.0 stored. ?5 the group's mark; ?6 a type of this consumer, taken if no earlier ones are known.
-INSERT OR IGNORE INTO core_kafka_type SELECT ?1, ?2, ?3, part, tipo, 0, 1 FROM (SELECT part FROM core_kafka_position WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3),
+INSERT OR IGNORE INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)
+SELECT ?1, ?2, ?3, part, tipo, 0, 1 FROM (SELECT part FROM core_kafka_position WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3),
     (SELECT tipo FROM core_kafka_earlier_type WHERE colonia = ?1 AND group_mark = ?5
         UNION ALL SELECT ?6 WHERE NOT EXISTS (SELECT 1 FROM core_kafka_earlier_type WHERE colonia = ?1 AND group_mark = ?5));
 
@@ -28,7 +29,7 @@ SELECT 1 FROM core_kafka_type WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 A
 
 -- name: put_type
 -- ?5 type, ?6 offset, ?7 active.
-INSERT OR REPLACE INTO core_kafka_type VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7);
+INSERT OR REPLACE INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_offset, active) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7);
 
 -- name: position
 -- Index: core_kafka_position's own.

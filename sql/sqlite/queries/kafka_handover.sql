@@ -3,7 +3,7 @@
 
 -- name: kafka_note_sources
 -- Needs the write transaction. Index: the primary keys.
-INSERT OR IGNORE INTO core_kafka_source SELECT DISTINCT colonia, tipo, topic FROM core_kafka_type
+INSERT OR IGNORE INTO core_kafka_source (colonia, tipo, topic) SELECT DISTINCT colonia, tipo, topic FROM core_kafka_type
 WHERE colonia = ?1 AND (active OR tipo NOT IN (SELECT tipo FROM core_kafka_type WHERE colonia = ?1 AND active UNION SELECT tipo FROM core_kafka_source WHERE colonia = ?1));
 
 -- name: kafka_type_offsets
@@ -18,7 +18,8 @@ FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, 
 -- name: kafka_carry
 -- Needs the write transaction. Index: the primary keys.
 DELETE FROM core_kafka_type WHERE (colonia, grupo, topic) = (?1, ?2, ?3) AND NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic) = (?1, ?2, ?3));
-INSERT INTO core_kafka_type SELECT ?1, ?2, ?3, json_extract(value, '$.part'), json_extract(value, '$.tipo'), json_extract(value, '$.next_offset'), 0 FROM json_each(?4)
+INSERT INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)
+SELECT ?1, ?2, ?3, json_extract(value, '$.part'), json_extract(value, '$.tipo'), json_extract(value, '$.next_offset'), 0 FROM json_each(?4)
 WHERE EXISTS (SELECT 1 FROM core_kafka_type WHERE (colonia, grupo, topic) = (?1, ?2, ?3))
     OR NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic) = (?1, ?2, ?3))
 ON CONFLICT DO UPDATE SET next_offset = max(next_offset, excluded.next_offset) WHERE NOT active;
@@ -31,14 +32,14 @@ DELETE FROM core_consumer_retirement WHERE (colonia, grupo, tipo) = (?1, ?2, 'ka
 -- Needs the write transaction. Index: the primary keys.
 UPDATE core_kafka_position SET token = token + 1 WHERE (colonia, grupo) = (?1, ?2) AND member IS NOT NULL
     AND (topic, part) IN (SELECT topic, part FROM core_kafka_type WHERE (colonia, grupo, tipo) = (?1, ?2, ?3) AND active);
-INSERT OR IGNORE INTO core_consumer_retirement SELECT ?1, ?2, 'kafka:' || topic FROM core_kafka_type
+INSERT OR IGNORE INTO core_consumer_retirement (colonia, grupo, tipo) SELECT ?1, ?2, 'kafka:' || topic FROM core_kafka_type
 WHERE ?4 AND (colonia, grupo) = (?1, ?2) AND active GROUP BY topic HAVING min(tipo = ?3);
 UPDATE core_kafka_type AS t SET next_offset = max(t.next_offset, p.next_offset), active = 0 FROM core_kafka_position p
 WHERE (t.colonia, t.grupo, t.tipo) = (?1, ?2, ?3) AND t.active AND (p.colonia, p.grupo, p.topic, p.part) = (?1, ?2, t.topic, t.part);
 
 -- name: kafka_take_over
 -- Needs the write transaction. Index: the primary keys.
-INSERT OR REPLACE INTO core_kafka_handover VALUES (?1, ?4, ?3, ?2, ?20);
+INSERT OR REPLACE INTO core_kafka_handover (colonia, grupo, tipo, from_grupo, at_us) VALUES (?1, ?4, ?3, ?2, ?20);
 UPDATE OR REPLACE core_kafka_pending SET grupo = ?4
 WHERE (colonia, grupo, tipo) = (?1, ?2, ?3) AND (topic, part) IN (SELECT topic, part FROM core_kafka_position WHERE (colonia, grupo) = (?1, ?4));
 UPDATE OR REPLACE core_kafka_window SET grupo = ?4
@@ -56,7 +57,8 @@ SELECT h.from_grupo, h.tipo FROM core_kafka_handover h WHERE (h.colonia, h.grupo
 UPDATE core_fencing SET token = max(token + 1, ?20) WHERE id = 1;
 UPDATE core_consumer_lease SET token = (SELECT f.token FROM core_fencing f)
 WHERE colonia = ?1 AND substr(grupo, 1, 5) <> 'live ' AND ?2 IN (SELECT value FROM json_each(types)) AND NOT (boot_id IS ?21 AND boot_us > ?22);
-INSERT INTO core_kafka_feed VALUES (?1, ?2, ?3, ?4 * ?5, ?20) ON CONFLICT DO UPDATE SET ids_kept_s = min(ids_kept_s, ?4);
+INSERT INTO core_kafka_feed (colonia, tipo, log_sequence, ids_kept_s, since_us)
+VALUES (?1, ?2, ?3, ?4 * ?5, ?20) ON CONFLICT DO UPDATE SET ids_kept_s = min(ids_kept_s, ?4);
 
 -- name: kafka_feed_end
 -- Needs the write transaction. Index: the primary key.
@@ -76,6 +78,6 @@ WITH j AS MATERIALIZED (SELECT json_extract(value, '$.item') AS item, json_extra
 SELECT j.item FROM j
 WHERE coalesce((SELECT e.sequence_number <= j.passed OR EXISTS (SELECT 1 FROM core_consumer_progress p
         WHERE (p.colonia, p.tipo, p.sequence_number) = (?1, j.tipo, e.sequence_number) AND p.finished) FROM core_event_position e WHERE e.event_id = j.id),
-    j.log_sequence BETWEEN 1 AND min(j.passed, (SELECT * FROM core_archive_horizon))
+    j.log_sequence BETWEEN 1 AND min(j.passed, (SELECT last_sequence FROM core_archive_horizon))
         AND NOT EXISTS (SELECT 1 FROM core_event_position e WHERE e.sequence_number = j.log_sequence)
         AND j.recorded <= (SELECT a.recorded_at FROM core_cursor_anchor a WHERE (a.colonia, a.tipo) = (?1, j.tipo)));

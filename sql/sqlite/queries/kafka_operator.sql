@@ -10,7 +10,7 @@ WITH survey AS MATERIALIZED (
     SELECT topic, part, first_offset, end_offset, expiring_offset, code, reason, asked_us FROM core_kafka_partition WHERE ?2 IS NULL
     UNION ALL SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'), json_extract(value, '$.code'),
         json_extract(value, '$.reason'), ?20 FROM json_each(?2)),
-unread AS (SELECT topic, part, record_offset, min(since_us) AS since_us FROM (SELECT * FROM core_kafka_unread
+unread AS (SELECT topic, part, record_offset, min(since_us) AS since_us FROM (SELECT topic, part, record_offset, since_us FROM core_kafka_unread
     UNION ALL SELECT json_extract(g.value, '$.topic'), json_extract(g.value, '$.part'), CAST(j.key AS INTEGER), j.value FROM json_each(?2) g, json_each(g.value, '$.unread') j) GROUP BY 1, 2, 3),
 placed AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE (?1 IS NULL OR colonia = ?1) AND next_offset >= 0),
 listed AS (SELECT colonia, grupo, topic, part FROM placed
@@ -36,9 +36,10 @@ ORDER BY x.colonia, x.grupo, x.topic, x.part;
 -- name: kafka_note_survey
 -- Needs the write transaction. Reads all of core_kafka_position. Index: core_kafka_partition's own.
 DELETE FROM core_kafka_partition WHERE topic IN (SELECT json_extract(value, '$.topic') FROM json_each(?1) WHERE json_extract(value, '$.part') = 0);
-INSERT OR REPLACE INTO core_kafka_partition SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'),
+INSERT OR REPLACE INTO core_kafka_partition (topic, part, first_offset, end_offset, expiring_offset, code, reason, asked_us)
+SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'),
     json_extract(value, '$.code'), json_extract(value, '$.reason'), ?20 FROM json_each(?1);
-INSERT OR IGNORE INTO core_kafka_unread
+INSERT OR IGNORE INTO core_kafka_unread (topic, part, record_offset, since_us)
 SELECT json_extract(g.value, '$.topic'), json_extract(g.value, '$.part'), CAST(j.key AS INTEGER), j.value FROM json_each(?1) g, json_each(g.value, '$.unread') j;
 DELETE FROM core_kafka_unread WHERE (topic, part, record_offset) NOT IN (
     SELECT p.topic, p.part, p.next_offset FROM core_kafka_position p JOIN core_kafka_partition k USING (topic, part) WHERE k.end_offset > p.next_offset);
@@ -61,7 +62,8 @@ UPDATE core_kafka_position SET moved_from = coalesce(moved_from, max(next_offset
 -- Needs the write transaction. Index: core_kafka_pending's own, core_kafka_set_aside's unique one.
 DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part, record_offset, record_us) IN
     (SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.was') FROM json_each(?5) WHERE json_extract(value, '$.was') IS NOT NULL);
-INSERT OR IGNORE INTO core_kafka_pending SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.record_us'), json_extract(value, '$.key_hash'), json_extract(value, '$.tipo'),
+INSERT OR IGNORE INTO core_kafka_pending (colonia, grupo, topic, part, record_offset, record_us, key_hash, tipo, versao, at_us, attempt)
+SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.record_us'), json_extract(value, '$.key_hash'), json_extract(value, '$.tipo'),
     json_extract(value, '$.versao'), ?20, 0 FROM json_each(?5) WHERE json_extract(value, '$.key_hash') IS NOT NULL;
 UPDATE core_kafka_pending SET attempt = json_extract(?5, '$[0].attempt') WHERE json_extract(?5, '$[0].attempt') IS NOT NULL
     AND (colonia, grupo, topic, part, record_offset) = (?1, ?2, ?3, ?4, json_extract(?5, '$[0].record_offset'));
@@ -162,7 +164,8 @@ SELECT count(*) FROM json_each(?6) r WHERE (SELECT finished FROM core_kafka_wind
 
 -- name: kafka_window_store
 -- Needs the write transaction. Index: core_kafka_window's and core_kafka_position's own.
-INSERT INTO core_kafka_window SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.event_id'), json_extract(value, '$.tipo'),
+INSERT INTO core_kafka_window (colonia, grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt)
+SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.event_id'), json_extract(value, '$.tipo'),
     json_extract(value, '$.finished'), json_extract(value, '$.failed_calls'), json_extract(value, '$.attempt')
 FROM json_each(?6) WHERE EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5))
 ON CONFLICT DO UPDATE SET finished = finished OR excluded.finished, failed_calls = excluded.failed_calls, attempt = excluded.attempt;
@@ -177,7 +180,8 @@ DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3,
 
 -- name: kafka_note_topics
 -- Needs the write transaction. Reads core_kafka_topic whole.
-INSERT OR REPLACE INTO core_kafka_topic SELECT j.key, coalesce(j.value, k.compacted, 0), ?20 FROM json_each(?1) j LEFT JOIN core_kafka_topic k ON k.topic = j.key;
+INSERT OR REPLACE INTO core_kafka_topic (topic, compacted, asked_us)
+SELECT j.key, coalesce(j.value, k.compacted, 0), ?20 FROM json_each(?1) j LEFT JOIN core_kafka_topic k ON k.topic = j.key;
 DELETE FROM core_kafka_topic WHERE topic NOT IN (SELECT key FROM json_each(?1));
 
 -- name: kafka_topics

@@ -185,7 +185,8 @@ INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason)
 SELECT ?20, CASE WHEN ?2 THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name, ?3, ?4 FROM {{p}}outbox_destination d
 WHERE d.name = ?1 AND ?2 <> EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = d.destination);
 SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
-INSERT OR IGNORE INTO {{p}}outbox_pause SELECT d.destination, ?20, ?3, ?4 FROM {{p}}outbox_destination d WHERE d.name = ?1 AND ?2;
+INSERT OR IGNORE INTO {{p}}outbox_pause (destination, paused_us, user_name, reason)
+SELECT d.destination, ?20, ?3, ?4 FROM {{p}}outbox_destination d WHERE d.name = ?1 AND ?2;
 DELETE FROM {{p}}outbox_pause WHERE NOT ?2 AND destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1);
 
 -- name: destination_probe

@@ -62,7 +62,7 @@ JOIN {{p}}outbox_destination d ON d.destination = x.destination WHERE x.content 
 -- Needs the write transaction. Index: the one on message_id, and the primary keys. Freed pages must keep no copy of the payload. ?7 is the time, and
 -- identifies the operation that this call adds.
 PRAGMA secure_delete = ON;
-INSERT INTO {{p}}outbox_subject_erase
+INSERT INTO {{p}}outbox_subject_erase (message_id, aggregate_id, aggregate_sequence, destinations, revision, payload, diff, user_name, reason, at_us)
 SELECT m.message_id, m.aggregate_id, m.aggregate_sequence, m.destinations, ?2 + (?3 IS NOT NULL), ?3, ?4, ?5, ?6, ?7 FROM {{p}}outbox_message m
 WHERE m.message_id = ?1 AND (?2 > 1 OR ?3 IS NOT NULL)
     AND ?2 = (SELECT coalesce(max(r.revision), 1) FROM {{p}}outbox_revision r WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence)
@@ -105,5 +105,6 @@ WHERE CASE WHEN NOT EXISTS (SELECT 1 FROM {{p}}outbox_subject_erasure x WHERE x.
 
 -- name: person_applied
 -- Needs the write transaction. Index: the primary key.
-INSERT INTO {{p}}outbox_subject_erasure SELECT json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]') FROM json_each(?1) j WHERE true
+INSERT INTO {{p}}outbox_subject_erasure (subject_id, erased_us)
+SELECT json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]') FROM json_each(?1) j WHERE true
 ON CONFLICT (subject_id) DO UPDATE SET erased_us = max(erased_us, excluded.erased_us);

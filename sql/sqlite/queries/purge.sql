@@ -4,7 +4,7 @@
 -- name: purge_claim
 -- An interval of 0 renews the claim, and a negative one gives it up.
 DELETE FROM {{p}}outbox_purge_schedule WHERE ?1 < 0;
-INSERT INTO {{p}}outbox_purge_schedule SELECT 1, ?20, ?2 WHERE ?1 >= 0 ON CONFLICT (id) DO UPDATE SET at_us = ?20, settings = ?2
+INSERT INTO {{p}}outbox_purge_schedule (id, at_us, settings) SELECT 1, ?20, ?2 WHERE ?1 >= 0 ON CONFLICT (id) DO UPDATE SET at_us = ?20, settings = ?2
 WHERE ?1 = 0 OR settings <> ?2 OR at_us NOT BETWEEN ?20 - ?1 * 1000 AND ?20;
 SELECT changes();
 
@@ -25,7 +25,7 @@ SELECT NOT EXISTS (SELECT 1 FROM {{p}}outbox_purge_schedule WHERE id = 1)
 -- name: purge_messages
 -- Cursor: a time and an aggregate; it stays after a full batch, since those aggregates may have more. A message goes only with every earlier one of its
 -- aggregate, and a discarded one leaves no mark. Indexes: outbox_delivery_due and the primary keys.
-INSERT INTO {{p}}outbox_purge_page SELECT 'due', x.aggregate_id, 0, x.at_us FROM (
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us) SELECT 'due', x.aggregate_id, 0, x.at_us FROM (
     SELECT * FROM (SELECT delivered_us AS at_us, aggregate_id FROM {{p}}outbox_delivery WHERE (delivered_us, aggregate_id) > (?2, ?3) AND delivered_us < ?8 - ?1 * 1000 ORDER BY 1, 2 LIMIT ?4)
     UNION ALL SELECT * FROM (SELECT at_us, aggregate_id FROM {{p}}outbox_purge_queue WHERE stage = 'message' AND (at_us, aggregate_id) > (?2, ?3) AND at_us < ?8 - ?1 * 1000
         ORDER BY 1, 2 LIMIT ?4)
@@ -33,7 +33,8 @@ INSERT INTO {{p}}outbox_purge_page SELECT 'due', x.aggregate_id, 0, x.at_us FROM
 WITH stop AS MATERIALIZED (SELECT d.aggregate_id, coalesce((SELECT x.aggregate_sequence FROM (SELECT s.aggregate_sequence, s.settled_us
         FROM {{p}}outbox_message_settled s WHERE s.aggregate_id = d.aggregate_id ORDER BY s.aggregate_sequence LIMIT ?4) x WHERE x.settled_us >= ?8 - ?1 * 1000 LIMIT 1),
     9223372036854775807) AS kept FROM (SELECT DISTINCT aggregate_id FROM {{p}}outbox_purge_page) d)
-INSERT INTO {{p}}outbox_purge_page SELECT 'message', m.aggregate_id, m.aggregate_sequence, m.created_us FROM stop CROSS JOIN {{p}}outbox_message m
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us)
+SELECT 'message', m.aggregate_id, m.aggregate_sequence, m.created_us FROM stop CROSS JOIN {{p}}outbox_message m
 WHERE m.aggregate_id = stop.aggregate_id AND m.aggregate_sequence < stop.kept LIMIT ?4;
 INSERT INTO {{p}}outbox_purged (aggregate_id, destination, last_sequence)
 SELECT m.aggregate_id, d.destination, max(m.aggregate_sequence) FROM {{p}}outbox_purge_page p CROSS JOIN {{p}}outbox_message m CROSS JOIN {{p}}outbox_destination d
@@ -68,7 +69,8 @@ LEFT JOIN (SELECT * FROM page ORDER BY aggregate_id DESC, aggregate_sequence DES
 -- name: purge_receipts
 -- Cursor: a receipt. Ids rise with time, so it ends at the first receipt that is too young. It passes over those dated in the future, and those whose
 -- message is kept.
-INSERT INTO {{p}}outbox_purge_page SELECT iif(f.recorded_us < ?8 - ?1 * 1000 AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us)
+SELECT iif(f.recorded_us < ?8 - ?1 * 1000 AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m
     WHERE m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence), 'receipt', 'kept'), 0, f.id, f.recorded_us
 FROM (SELECT r.id, r.aggregate_id, r.aggregate_sequence, r.recorded_us FROM {{p}}outbox_receipt r WHERE r.id > ?2 AND r.id < coalesce(
     (SELECT y.id FROM (SELECT id, recorded_us FROM {{p}}outbox_receipt WHERE id > ?2 ORDER BY id LIMIT ?4) y WHERE y.recorded_us BETWEEN ?8 - ?1 * 1000 AND ?20 LIMIT 1),
@@ -99,19 +101,20 @@ SELECT changes() > 0;
 -- name: purge_aggregates
 -- Deletes old marks, after which that destination's next message has no previous one, and then the aggregates that have neither marks nor messages. An
 -- aggregate that is in use keeps its marks, so that the next purge finds it again. Cursor: a time and an aggregate. Indexes: outbox_purged_due and the primary keys.
-INSERT INTO {{p}}outbox_purge_page SELECT 'due', x.aggregate_id, 0, x.at_us FROM (
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us) SELECT 'due', x.aggregate_id, 0, x.at_us FROM (
     SELECT * FROM (SELECT delivered_us AS at_us, aggregate_id FROM {{p}}outbox_purged WHERE (delivered_us, aggregate_id) > (?2, ?3) AND delivered_us < ?8 - ?1 * 1000 ORDER BY 1, 2 LIMIT ?4)
     UNION ALL SELECT * FROM (SELECT at_us, aggregate_id FROM {{p}}outbox_purge_queue WHERE stage = 'aggregate' AND (at_us, aggregate_id) > (?2, ?3) AND at_us < ?8 - ?1 * 1000
         ORDER BY 1, 2 LIMIT ?4)
     ORDER BY 1, 2 LIMIT ?4) x;
-INSERT INTO {{p}}outbox_purge_page SELECT DISTINCT 'free', p.aggregate_id, 0, 0 FROM {{p}}outbox_purge_page p
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us) SELECT DISTINCT 'free', p.aggregate_id, 0, 0 FROM {{p}}outbox_purge_page p
 WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_aggregate_in_use u WHERE u.aggregate_id = p.aggregate_id);
 DELETE FROM {{p}}outbox_purged AS p WHERE p.aggregate_id IN (SELECT aggregate_id FROM {{p}}outbox_purge_page WHERE kind = 'free') AND +p.delivered_us < ?8 - ?1 * 1000
     AND (SELECT v.delivered_us FROM {{p}}outbox_purged_last v WHERE v.aggregate_id = p.aggregate_id AND v.destination = p.destination) < ?8 - ?1 * 1000;
-INSERT INTO {{p}}outbox_purge_page SELECT 'marks', 0, 0, 0 WHERE changes() > 0;
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us) SELECT 'marks', 0, 0, 0 WHERE changes() > 0;
 DELETE FROM {{p}}outbox_purge_queue WHERE stage = 'aggregate' AND at_us BETWEEN ?2 AND (SELECT max(at_us) FROM {{p}}outbox_purge_page WHERE kind = 'due')
     AND +aggregate_id IN (SELECT aggregate_id FROM {{p}}outbox_purge_page WHERE kind = 'free');
-INSERT INTO {{p}}outbox_purge_page SELECT 'aggregate', a.aggregate_id, a.last_sequence, a.last_created_us FROM {{p}}outbox_purge_page p CROSS JOIN {{p}}outbox_aggregate a
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us)
+SELECT 'aggregate', a.aggregate_id, a.last_sequence, a.last_created_us FROM {{p}}outbox_purge_page p CROSS JOIN {{p}}outbox_aggregate a
 WHERE p.kind = 'free' AND a.aggregate_id = p.aggregate_id AND a.last_created_us < ?8 - ?1 * 1000
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = a.aggregate_id)
     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_purged k WHERE k.aggregate_id = a.aggregate_id);
@@ -138,7 +141,8 @@ FROM {{p}}outbox_aggregate a WHERE a.aggregate_id > ?2 ORDER BY a.aggregate_id L
 
 -- name: purge_inbox_marks
 -- A mark that must stay is dated now, which takes it out of the scan, so there is no cursor. Index: inbox_purged_due.
-INSERT INTO {{p}}outbox_purge_page SELECT 'mark', 0, 0, accepted_us FROM (SELECT * FROM {{p}}inbox_mark WHERE accepted_us < ?8 - ?1 * 1000 ORDER BY accepted_us, tenant_id, consumer, aggregate_type, aggregate_key LIMIT ?4) WHERE idle;
+INSERT INTO {{p}}outbox_purge_page (kind, aggregate_id, number, at_us)
+SELECT 'mark', 0, 0, accepted_us FROM (SELECT * FROM {{p}}inbox_mark WHERE accepted_us < ?8 - ?1 * 1000 ORDER BY accepted_us, tenant_id, consumer, aggregate_type, aggregate_key LIMIT ?4) WHERE idle;
 DELETE FROM {{p}}inbox_order WHERE (tenant_id, consumer, aggregate_type, aggregate_key) IN (SELECT tenant_id, consumer, aggregate_type, aggregate_key
     FROM (SELECT * FROM {{p}}inbox_mark WHERE accepted_us < ?8 - ?1 * 1000 ORDER BY accepted_us, tenant_id, consumer, aggregate_type, aggregate_key LIMIT ?4) WHERE idle);
 UPDATE {{p}}inbox_purged AS p SET accepted_us = iif(k.idle, -1, ?8)

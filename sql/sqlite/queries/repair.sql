@@ -33,8 +33,8 @@ UPDATE core_fencing SET token = max(token + 1, ?20) WHERE id = 1;
 UPDATE core_consumer_lease SET token = (SELECT f.token FROM core_fencing f)
 WHERE colonia = ?1 AND substr(grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM json_each(types) t WHERE t.value IN (SELECT c.tipo FROM temp.trilha_chosen c));
 UPDATE core_kafka_position SET token = token + 1 WHERE colonia = ?1 AND member IS NOT NULL AND (grupo, 'kafka:' || topic) IN (SELECT * FROM temp.trilha_chosen)
-    AND (colonia, grupo, 'kafka:' || topic) NOT IN (SELECT * FROM core_consumer_retirement);
-INSERT OR IGNORE INTO core_consumer_retirement SELECT ?1, c.grupo, c.tipo FROM temp.trilha_chosen c;
+    AND (colonia, grupo, 'kafka:' || topic) NOT IN (SELECT r.colonia, r.grupo, r.tipo FROM core_consumer_retirement r);
+INSERT OR IGNORE INTO core_consumer_retirement (colonia, grupo, tipo) SELECT ?1, c.grupo, c.tipo FROM temp.trilha_chosen c;
 SELECT iif(EXISTS (SELECT 1 FROM temp.trilha_chosen), changes(), -1);
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata) SELECT ?3, ?4, ?5, ?6, ?7, ?8 WHERE changes() > 0;
 DROP TABLE temp.trilha_chosen;
@@ -44,7 +44,7 @@ DROP TABLE temp.trilha_chosen;
 WITH chosen (grupo, tipo) AS (SELECT json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]') FROM json_each(?2) j),
 kafka AS (SELECT DISTINCT k.tipo, (k.grupo, 'kafka:' || k.topic) IN (SELECT * FROM chosen) AS is_chosen FROM core_kafka_type k
     WHERE k.colonia = ?1 AND ((k.grupo, 'kafka:' || k.topic) IN (SELECT * FROM chosen)
-        OR (k.colonia, k.grupo, 'kafka:' || k.topic) NOT IN (SELECT * FROM core_consumer_retirement))),
+        OR (k.colonia, k.grupo, 'kafka:' || k.topic) NOT IN (SELECT r.colonia, r.grupo, r.tipo FROM core_consumer_retirement r))),
 letters AS MATERIALIZED (SELECT d.id, coalesce((SELECT tipo FROM core_event_position WHERE sequence_number = d.sequence_number), '') AS tipo
     FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = ?1)
 SELECT e.id FROM letters e WHERE (?3 OR e.tipo IN (SELECT c.tipo FROM chosen c UNION SELECT k.tipo FROM kafka k))
@@ -55,7 +55,7 @@ ORDER BY e.id;
 
 -- name: answers_store
 -- Needs the write transaction. Index: the primary keys.
-INSERT OR REPLACE INTO {{p}}outbox_answer
+INSERT OR REPLACE INTO {{p}}outbox_answer (aggregate_id, aggregate_sequence, destination, at_us, error_code, status, duration_ms, body)
 WITH a AS MATERIALIZED (SELECT json_extract(j.value, '$.aggregate') AS aggregate_id, json_extract(j.value, '$.sequence') AS aggregate_sequence,
     json_extract(j.value, '$.token') AS token, json_extract(j.value, '$.code') AS code, json_extract(j.value, '$.status') AS status,
     json_extract(j.value, '$.duration_ms') AS duration_ms, json_extract(j.value, '$.body') AS body FROM json_each(?2) j)

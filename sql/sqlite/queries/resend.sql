@@ -55,7 +55,8 @@ FROM json_each(?2) j CROSS JOIN {{p}}outbox_delivered v
 WHERE v.aggregate_id = json_extract(j.value, '$[0]') AND v.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND v.aggregate_sequence >= json_extract(j.value, '$[1]')
 GROUP BY v.aggregate_id;
 DELETE FROM {{p}}outbox_purged WHERE (aggregate_id, destination) IN (SELECT o.aggregate_id, o.destination FROM {{p}}outbox_resend_recent o WHERE o.at_us = ?5 AND o.head IS NULL);
-DELETE FROM {{p}}outbox_lost WHERE (destination, aggregate_id, aggregate_sequence) IN (SELECT x.* FROM {{p}}outbox_resend_recent o CROSS JOIN {{p}}outbox_lost x
+DELETE FROM {{p}}outbox_lost WHERE (destination, aggregate_id, aggregate_sequence) IN (SELECT x.destination, x.aggregate_id, x.aggregate_sequence
+    FROM {{p}}outbox_resend_recent o CROSS JOIN {{p}}outbox_lost x
     WHERE o.at_us = ?5 AND x.destination = o.destination AND x.aggregate_id = o.aggregate_id
         AND coalesce(x.aggregate_sequence >= o.head, x.aggregate_sequence <= o.aggregate_sequence));
 UPDATE {{p}}outbox_fencing SET token = max(token + 1, ?5) WHERE id = 1;
@@ -106,7 +107,8 @@ SELECT m.message_id, m.aggregate_id, m.aggregate_sequence, d.destination,
     'Unknown', ?20, ?20, 'query', ?3, 'lost by the destination'
 FROM {{p}}outbox_destination d CROSS JOIN json_each(?2) j CROSS JOIN {{p}}outbox_message m
 WHERE d.name = ?1 AND json_extract(j.value, '$[2]') AND m.aggregate_id = json_extract(j.value, '$[0]') AND m.aggregate_sequence = json_extract(j.value, '$[1]');
-DELETE FROM {{p}}outbox_lost WHERE (destination, aggregate_id, aggregate_sequence) IN (SELECT x.* FROM json_each(?2) j CROSS JOIN {{p}}outbox_lost x
+DELETE FROM {{p}}outbox_lost WHERE (destination, aggregate_id, aggregate_sequence) IN (SELECT x.destination, x.aggregate_id, x.aggregate_sequence
+    FROM json_each(?2) j CROSS JOIN {{p}}outbox_lost x
     WHERE NOT json_extract(j.value, '$[2]') AND x.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND x.aggregate_id = json_extract(j.value, '$[0]')
         AND x.aggregate_sequence <= json_extract(j.value, '$[1]') AND (x.aggregate_sequence = json_extract(j.value, '$[1]')
             OR json_extract(j.value, '$[1]') = (SELECT p.last_sequence FROM {{p}}outbox_purged p WHERE p.aggregate_id = x.aggregate_id AND p.destination = x.destination)));

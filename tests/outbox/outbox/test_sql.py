@@ -51,7 +51,8 @@ def refusal(site: Deployment, sql: str, role: str = "owner") -> str:
 
 
 def routes(site: Deployment) -> set[tuple[str, str]]:
-    return {(row["type_pattern"], row["name"]) for row in site.query("SELECT type_pattern, name FROM {p}outbox_route JOIN {p}outbox_destination USING (destination)")}
+    rows = site.query("SELECT type_pattern, name FROM {p}outbox_route JOIN {p}outbox_destination USING (destination)")
+    return {(row["type_pattern"], row["name"]) for row in rows}
 
 
 def contents(site: Deployment) -> dict[str, list[str]]:
