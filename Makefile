@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -36,7 +36,7 @@ RUN_TESTS = tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_p
   $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS) $(if $(SHARE),--share=gcc)
 TEST_ALL_ADDS = make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18
 
-test: ## install what is missing; test the library, the program and the npm package on both stores (T=NAME: any one test)
+test: ## install what is missing; test the library, the program and the npm and .NET packages on both stores (T=NAME: any one test)
 	@tools/install-deps build core
 	@tools/install-tools core || echo "going on: the tests that need those are skipped"
 	@$(RUN_TESTS) $(or $(T),--part=core "--note=$(TEST_ALL_ADDS)")
@@ -206,7 +206,15 @@ node-package: ## build the npm package for this machine and its libraries (build
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
-dist: ## build the self-contained npm package, program and C library into build/dist (T=linux-x64: one; SOURCES=FILE: from a sources archive)
+dotnet-package: ## build the NuGet packages for this machine and its libraries (build/nuget); installs the .NET SDK unless the system has it
+	@tools/install-deps build
+	@tools/install-dotnet >/dev/null
+	@echo "building the library and the program; the first time, this takes a few minutes"
+	@$(MAKE) --no-print-directory build
+	@bindings/dotnet/scripts/pack $(BUILD) $(BUILD)/nuget
+	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget'   # then follow bindings/dotnet/README.md"
+
+dist: ## build the self-contained npm and NuGet packages, program and C library into build/dist (T=linux-x64: one; SOURCES=FILE: from a sources archive)
 	@tools/install-deps build dist
 	@tools/install-tools dist
 	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(if $(SOURCES),--sources $(SOURCES)) $(T)
@@ -215,11 +223,12 @@ test-dist: dist ## run them in root file systems that hold nothing else, arm64 u
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
 
-test-dotnet: ## lint, build and test examples/dotnet; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
+test-dotnet: ## test examples/dotnet and the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
 	@tools/install-deps core
 	@tools/install-dotnet >/dev/null
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example
 	@PATH=$$(tools/install-dotnet):$$PATH tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_example.py $(BUILD)/example/dist
+	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
 
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'

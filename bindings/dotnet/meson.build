@@ -7,4 +7,6 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
     test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : own_server,
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
   endforeach
+  test('dotnet-package', python, args : [files('../../tests/dotnet/test_package.py'), meson.project_build_root()],
+    protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 900, priority : 2)
 endif

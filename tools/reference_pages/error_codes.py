@@ -1,4 +1,4 @@
-"""The error codes that the C, SQL and TypeScript sources can report."""
+"""The error codes that the C, SQL, TypeScript and C# sources can report."""
 import json
 import pathlib
 import re
@@ -47,6 +47,9 @@ def codes(root: pathlib.Path) -> dict[str, list[str]]:
             found.setdefault(code, ["", ""])
     for path in (root / "bindings/node/src").rglob("*.ts"):
         for code in IN_TYPESCRIPT.findall(path.read_text(encoding="utf-8")):
+            found.setdefault(code, ["", ""])
+    for path in (root / "bindings/dotnet/src").rglob("*.cs"):
+        for code in NAMED.findall(path.read_text(encoding="utf-8")):
             found.setdefault(code, ["", ""])
     for rule in json.loads((root / "sql/errors.json").read_text(encoding="utf-8"))["rules"]:
         found.setdefault(rule["code"], ["", ""])

@@ -33,7 +33,13 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         services.AddScoped<ContextLink>().AddScoped<IResettableService>(Link).AddScoped<IInterceptor, SaveInterceptor>();
         services.Decorate<IDatabase>((inner, provider) => new OutboxDatabase(inner, Link(provider)));
         OutboxChangeTracker.Register(services);
-        if (!services.Any(service => service.ServiceType == typeof(IRelationalConnection))) return services;
+        if (!services.Any(service => service.ServiceType == typeof(IRelationalConnection)))
+        {
+            // The InMemory provider's creator casts the database to its own class.
+            return services.Decorate<IDatabaseCreator>((inner, provider) => provider.GetService<IDatabase>() is OutboxDatabase database
+                ? (IDatabaseCreator)ActivatorUtilities.CreateInstance(provider, inner.GetType(), database.Inner)
+                : inner);
+        }
 
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
         services.Decorate<IDbContextTransactionManager>((inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider)));
@@ -46,7 +52,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         static ContextLink Link(IServiceProvider provider) => provider.GetRequiredService<ContextLink>();
     }
 
-    private static void Decorate<TService>(this IServiceCollection services, Func<TService, IServiceProvider, TService> wrap)
+    private static IServiceCollection Decorate<TService>(this IServiceCollection services, Func<TService, IServiceProvider, TService> wrap)
         where TService : class
     {
         var inner = services.LastOrDefault(service => service.ServiceType == typeof(TService))
@@ -54,5 +60,6 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         var construct = inner.ImplementationType is { } type ? ActivatorUtilities.CreateFactory(type, []) : null;
         services[services.IndexOf(inner)] = new(
             typeof(TService), provider => wrap((TService)(inner.ImplementationInstance ?? construct?.Invoke(provider, null) ?? inner.ImplementationFactory!(provider)), provider), inner.Lifetime);
+        return services;
     }
 }

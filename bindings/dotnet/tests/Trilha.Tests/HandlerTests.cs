@@ -57,7 +57,7 @@ public class HandlerTests
         await app.SendAsync(new Approved("b"));
         await app.DeliveredAsync();
         TestDatabase.Run($"{TestDatabase.Folder("Build")}/trilha", "outbox", "resend", "--store", app.Database.ConnectionString, "--schema", "outbox_purchasing",
-            "--destination", "budget", "--since", "1h", "--reason", "test");
+            "--destination", "budget", "--since", "1h", "--reason", "test", "--yes");
         await app.UntilAsync(() => app.Database.Query("SELECT 1 FROM outbox_budget.inbox_repeat").Count == 2);
         Assert.Equal(["a", "b"], app.Reservations);
     }
@@ -135,7 +135,8 @@ public class HandlerTests
             if (how == "caught disconnection")
             {
                 Assert.Throws<PostgresException>(() => database.ExecuteSqlRaw("SELECT pg_terminate_backend(pg_backend_pid())"));
-                database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('alone')");
+                Record.Exception(database.OpenConnection);
+                Record.Exception(() => database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('alone')"));
             }
             if (how != "caught error") call.Reserve();
         };

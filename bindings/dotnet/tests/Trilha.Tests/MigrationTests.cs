@@ -15,8 +15,8 @@ public class MigrationTests
     private static readonly string Current = typeof(TrilhaException).Assembly.GetName().Version!.ToString(3);
 
     [Theory]
-    [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.4.0", "SQLITEHASH")]
-    [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.4.0", "PGHASH")]
+    [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.4.0", "e20f80db9cfc6152")]
+    [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.4.0", "e9d3496ae002a7ad")]
     public void The_SQL_of_a_released_migration_never_changes(string provider, string release, string digest)
     {
         MigrationBuilder builder = new(provider);

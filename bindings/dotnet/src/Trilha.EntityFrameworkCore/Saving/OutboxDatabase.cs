@@ -13,6 +13,8 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
 {
     private readonly ContextLink link = link.Decorating<IDatabase>();
 
+    public IDatabase Inner => inner;
+
     public int SaveChanges(IList<IUpdateEntry> entries) => link.Outbox is { } outbox
         ? Session.Completed(outbox.SaveAsync(entries, () => Task.FromResult(inner.SaveChanges(entries)), async: false, CancellationToken.None))
         : inner.SaveChanges(entries);

@@ -1,0 +1,188 @@
+"""test_package.py BUILD [PACKAGES]: follows the README of the .NET packages as it is printed, outside the checkout and from the packed files.
+
+Without the folder PACKAGES, it packs the library of BUILD."""
+import contextlib
+import functools
+import json
+import os
+import pathlib
+import re
+import secrets
+import shutil
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+import zipfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tests/release")]
+import postgres
+import previous
+import tap
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+README = (ROOT / "bindings/dotnet/README.md").read_text()
+CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)
+PROGRAM = re.search(r"(?s)```csharp\n(.*?)```", README)[1]
+SCRATCH = tempfile.TemporaryDirectory(prefix="João Silva ")
+TIMEOUT_S = 120
+
+
+def shell(script, folder, status=0):
+    done = subprocess.run(["bash", "-ec", script], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert (done.returncode == 0) == (status == 0), done.stdout[-4000:]
+    return done.stdout
+
+
+@functools.cache
+def packages():
+    sdk = subprocess.run([ROOT / "tools/install-dotnet", "--find"], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
+    if not sdk:
+        tap.skip("the .NET 10 SDK is not installed")
+    folder = pathlib.Path(sys.argv[2] if sys.argv[2:] else BUILD / "nuget").resolve()
+    if not sys.argv[2:]:
+        subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, folder], stdout=sys.stderr, check=True)
+    # NuGet never unpacks a version twice, so the user's cache could hold other files than these.
+    cache = BUILD / "nuget-cache"
+    for stale in cache.glob("trilha*"):
+        shutil.rmtree(stale)
+    os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(folder), NUGET_PACKAGES=str(cache), DOTNET_CLI_HOME=str(cache / "home"),
+                      DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false",
+                      DOTNET_BUNDLE_EXTRACT_BASE_DIR=SCRATCH.name)
+    return folder
+
+
+class Shop:
+    """The README's application on one store."""
+
+    def __init__(self, store):
+        packages()
+        self.store, self.folder, self.name = store, pathlib.Path(SCRATCH.name, store, "Shop"), f"shop_{secrets.token_hex(6)}"
+        self.folder.parent.mkdir()
+        create, program, self.url = CREATE, PROGRAM, f"sqlite:{self.folder}/shop.db"
+        if store == "postgresql":
+            server = urllib.parse.urlsplit(os.environ.get("TRILHA_TEST_POSTGRES_URL") or tap.skip("no PostgreSQL server"))
+            self.server, self.url = server.geturl(), server._replace(path=self.name).geturl()
+            create = create.replace("Microsoft.EntityFrameworkCore.Sqlite", "Npgsql.EntityFrameworkCore.PostgreSQL")
+            program = program.replace('UseSqlite("Data Source=shop.db")',
+                                      f'UseNpgsql("Host={server.hostname};Port={server.port};Username={server.username};Password={server.password};Database={self.name}")')
+        shell(create, self.folder.parent)
+        (self.folder / "Program.cs").write_text(program)
+        self.run(MIGRATE)
+
+    def run(self, script, status=0):
+        return shell(script, self.folder, status)
+
+    def edit(self, old, new):
+        path = self.folder / "Program.cs"
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+
+    def calls(self, migration):
+        return re.findall(r"migrationBuilder\.(\w+)", next(self.folder.glob(f"Migrations/*_{migration}.cs")).read_text())
+
+    def empty(self):
+        for path in self.folder.glob("shop.db*"):
+            path.unlink()
+        if self.store == "postgresql":
+            postgres.query(self.server, f"DROP DATABASE {self.name} WITH (FORCE)")
+            postgres.query(self.server, f"CREATE DATABASE {self.name}")
+
+    def invoices_after_an_order(self, count=1):
+        log = self.folder.parent / "log"
+        with log.open("w") as output, subprocess.Popen(["bin/Debug/net10.0/Shop", "--urls", "http://127.0.0.1:0"], cwd=self.folder, stdout=output, stderr=output) as app:
+            def until(get):
+                deadline = time.monotonic() + TIMEOUT_S
+                while not (found := get()):
+                    assert app.poll() is None and time.monotonic() < deadline, log.read_text()[-4000:]
+                    time.sleep(0.1)
+                return found
+
+            try:
+                address = until(lambda: re.search(r"listening on: (\S+)\n", log.read_text()))[1]
+                order, read = REQUESTS.replace("http://localhost:5000", address).replace("curl", "curl -sf --noproxy '*'").splitlines()
+                self.run(order)
+                invoices = until(lambda: len(listed := json.loads(self.run(read))) >= count and listed)
+            finally:
+                app.terminate()
+        assert app.returncode == 0 and "fail:" not in log.read_text(), log.read_text()[-4000:]
+        return sorted(invoice["total"] for invoice in invoices)
+
+
+shop_on = functools.cache(Shop)
+
+
+def on_both_stores(test):
+    for store in ("sqlite", "postgresql"):
+        globals()[f"{test.__name__}_on_{store}"] = lambda store=store: test(shop_on(store))
+
+
+def test_each_package_has_documentation_symbols_and_a_readme():
+    version = re.search(r"--version (\d\S+)", CREATE)[1]
+    for name in ("Trilha", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
+        with zipfile.ZipFile(packages() / f"{name}.{version}.nupkg") as package:
+            assert {"README.md", f"lib/net10.0/{name}.xml"} <= set(package.namelist())
+            assert b"MPDB" in package.read(f"lib/net10.0/{name}.dll")  # the signature of embedded symbols
+            assert any(path.endswith("/native/libtrilha.so") for path in package.namelist()) == (name == "Trilha.Relay")
+            assert name == "Trilha" or f'id="Trilha" version="[{version}]"' in package.read(f"{name}.nuspec").decode()
+
+
+def test_the_front_pages_quote_the_tested_program():
+    for page in ("README.md", "LEIA-ME.md"):
+        assert re.search(r"(?s)```csharp\n(.*?)```", (ROOT / page).read_text())[1] in PROGRAM
+
+
+@on_both_stores
+def test_the_first_use_handles_a_message(shop):
+    assert shop.calls("Initial") == ["InstallTrilha", "AddTrilhaRoute", "CreateTable", "CreateTable", "RemoveTrilhaRoute", "DropTable", "DropTable"]
+    assert shop.invoices_after_an_order() == [12]
+
+
+@on_both_stores
+def test_a_script_installs_the_outbox(shop):
+    shop.empty()
+    shop.run(f"dotnet ef migrations script --no-build --output all.sql {'--idempotent' * (shop.store == 'postgresql')}")
+    if shop.store == "postgresql":
+        shop.run(f"psql -q -v ON_ERROR_STOP=1 {shop.url} -f all.sql -f all.sql")
+    else:
+        with contextlib.closing(sqlite3.connect(shop.folder / "shop.db")) as database:
+            database.executescript((shop.folder / "all.sql").read_text(encoding="utf-8-sig"))
+    assert shop.invoices_after_an_order() == [12]
+
+
+@on_both_stores
+def test_a_bundle_adopts_an_outbox_of_release_0_4_0_with_its_message(shop):
+    shop.empty()
+    old, where = previous.build("0.4.0") / "trilha", f"--store '{shop.url}' --schema outbox_shop"
+    shop.run(f"'{old}' outbox install {where}; '{old}' outbox route 'shop.*' shop {where}")
+    key = "a8767a61-82e6-4978-b826-563ee88b6727"
+    values = f"""('default', 'Orders', '1', 'shop.order.placed', '1.0.0', '{{"orderId": "{key}", "total": 5}}', 'shop', '{key}')"""
+    if shop.store == "postgresql":
+        postgres.query(shop.url, f"SELECT outbox_shop.outbox_enqueue{values}")
+    else:
+        with contextlib.closing(sqlite3.connect(shop.folder / "shop.db", isolation_level=None)) as database:
+            database.execute(f"INSERT INTO outbox_shop_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id) VALUES {values}")
+    shop.run("dotnet ef migrations bundle --no-build; ./efbundle; dotnet restore")
+    assert shop.invoices_after_an_order(2) == [5, 12]
+
+
+def test_a_new_route_needs_a_migration_which_needs_no_native_library():
+    shop = shop_on("postgresql")
+    shop.edit(".Handle<", '.Message<OrderPlaced>("shop.order.placed", to: "mail").Handle<')
+    shop.edit("    public DbSet<Order>", '    protected override void OnModelCreating(ModelBuilder model) => model.HasDefaultSchema("own");\n    public DbSet<Order>')
+    shop.edit("o.UseNpgsql", 'o.UseSnakeCaseNamingConvention().UseNpgsql')
+    shop.empty()
+    shop.run("dotnet add package EFCore.NamingConventions --version '10.*'; dotnet build")
+    assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run("ulimit -c 0; timeout 100 bin/Debug/net10.0/Shop --urls http://127.0.0.1:0", status=1)
+    shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete; dotnet ef database update --no-build; dotnet ef migrations add Next --no-build")
+    assert [call for call in shop.calls("Mail") if "Trilha" in call] == ["AddTrilhaRoute", "RemoveTrilhaRoute"]
+    assert shop.calls("Next") == []
+    assert "mail" in shop.run(f"psql {shop.url} -c 'SELECT * FROM outbox_shop.outbox_routes()'")
+
+
+if __name__ == "__main__":
+    with SCRATCH:
+        tap.run(globals())
