@@ -67,7 +67,6 @@ napi_value node_error_value(napi_env env, const trilha_error *error, const trilh
 
 typedef struct node_watcher node_watcher;
 typedef struct node_message node_message;
-typedef struct node_relay node_relay;
 typedef struct node_password node_password;
 
 /* One bus. Only the members from `async` on are shared with the threads of jobs. */
@@ -78,7 +77,6 @@ typedef struct node_session {
   node_watcher *items_watcher;
   unsigned open_watchers; /* libuv closes them on a later turn of the loop */
   bool released, collected;
-  node_relay *relays;
   node_bytes scratch;
 
   trilha_async *_Atomic async;    /* NULL before the job "open" and from the job "close" on */
@@ -143,20 +141,11 @@ napi_value node_set_timeout(napi_env env, napi_callback_info info);
 napi_value node_counts(napi_env env, napi_callback_info info);
 napi_value node_end_retries(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);
-/* Reads the argument "guarantee". */
-trilha_guarantee node_guarantee(node_arguments *arguments);
+napi_value node_relay_start(napi_env env, napi_callback_info info);
+napi_value node_relay_wake(napi_env env, napi_callback_info info);
 
 /* --- items.c ----------------------------------------------------------------------------------------------------- */
 
 napi_value node_take_items(napi_env env, napi_callback_info info);
-
-/* --- relay.c ----------------------------------------------------------------------------------------------------- */
-
-napi_value node_relay_start(napi_env env, napi_callback_info info);
-napi_value node_relay_wake(napi_env env, napi_callback_info info);
-/* Frees the relay of a token that has ended, if it is a relay's. */
-void node_relay_ended(node_session *session, uint64_t token);
-/* Call it after trilha_async_close(). */
-void node_relays_free(node_session *session);
 
 #endif

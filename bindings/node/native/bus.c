@@ -110,7 +110,7 @@ napi_value node_subscribe(napi_env env, napi_callback_info info) {
   return register_handler(env, info, subscribe);
 }
 
-trilha_guarantee node_guarantee(node_arguments *arguments) {
+static trilha_guarantee read_guarantee(node_arguments *arguments) {
   trilha_text name = node_text(arguments, "guarantee");
   if (node_text_is(name, "atomic")) return TRILHA_GUARANTEE_ATOMIC;
   if (node_text_is(name, "best effort")) return TRILHA_GUARANTEE_BEST_EFFORT;
@@ -131,7 +131,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
       .batch_max = node_unsigned(arguments, "batchSize"),
       .max_attempts = node_unsigned(arguments, "maxAttempts"),
       .once = node_flag(arguments, "once"),
-      .guarantee = node_guarantee(arguments),
+      .guarantee = read_guarantee(arguments),
       .because = node_text(arguments, "because"),
   };
   const trilha_handler_options more = handler_options(arguments);
@@ -168,6 +168,23 @@ static trilha_status forward(trilha_async *async, node_arguments *arguments, uin
 
 napi_value node_forward(napi_env env, napi_callback_info info) {
   return register_handler(env, info, forward);
+}
+
+static trilha_status start_relay(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                                 trilha_error *error) {
+  return trilha_async_start_relay(async, node_string(arguments, "json"), token, ret_id, error);
+}
+
+napi_value node_relay_start(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, start_relay);
+}
+
+/* wakeRelay(session, id) */
+napi_value node_relay_wake(napi_env env, napi_callback_info info) {
+  napi_value argv[2];
+  node_session *session = node_session_of(env, info, argv, 2, true);
+  if (session != NULL) trilha_async_wake_relay(session->async, (int64_t)node_id(env, argv[1]));
+  return NULL;
 }
 
 /* Answers 1 or 0. */

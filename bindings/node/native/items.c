@@ -96,7 +96,6 @@ napi_value node_take_items(napi_env env, napi_callback_info info) {
     napi_value values[ARGUMENTS];
     for (size_t i = 0; i < ARGUMENTS; i++) values[i] = undefined;
     convert(&c, item, values);
-    if (item->kind == TRILHA_ASYNC_ENDED) node_relay_ended(session, item->token);
     if (napi_call_function(env, undefined, argv[1], ARGUMENTS, values, NULL) != napi_ok) break;
   }
   trilha_async_items_free(first);

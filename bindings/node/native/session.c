@@ -102,7 +102,6 @@ static void release(node_session *session) {
   node_password_mute(session);
   node_session_unwatch_items(session);
   stop_threads(session);
-  node_relays_free(session);
   node_password_free(session);
   uv_close(session->messages_watcher, on_watcher_closed);
   node_messages_discard(session);

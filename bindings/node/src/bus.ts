@@ -4,6 +4,7 @@ import {
   type DeadMessageFilter,
   type DeadMessageId,
   type RetryDeadMessageOptions,
+  type WhichOutbox,
   listDeadMessages,
   retryDeadMessage,
 } from './dead-messages.js';
@@ -35,6 +36,7 @@ import {
   type TypeSource,
   checkMilliseconds,
 } from './options.js';
+import { type OutboxOperator, outboxOperator } from './outbox-operator.js';
 import { snapshotPayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
@@ -90,7 +92,7 @@ export interface Health {
   /**
    * The problems that `trilha status` finds in the log and in the outboxes that this bus installs or relays, and the checks
    * that could not run; absent when there are none. The log's pending dead letters are only counted.
-   * Restarting this process would not repair them, so they do not change the status.
+   * Restarting this process would not repair them, so only a relay of its own that keeps restarting changes the status.
    */
   findings?: HealthFinding[];
   /** The warnings of the same checks; absent when there are none. */
@@ -533,6 +535,11 @@ export class EventBus {
     for (const relay of this.relays) relay.wake();
   }
 
+  /** Returns the metrics and repairs of an outbox. A `url` can name a login that has the operator duty. */
+  outboxOperator(which: WhichOutbox = {}): OutboxOperator {
+    return outboxOperator(this.#session, which, () => this.relays.forEach((relay) => relay.wake()));
+  }
+
   /** Registers event types, all or none, as the option `types` does. */
   async registerTypes(types: TypeSource): Promise<void> {
     await this.#session.job('registerTypes', await typeArguments(types));
@@ -608,6 +615,13 @@ export class EventBus {
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
       if (this.#kafkaFailure !== undefined)
         return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
+      const restarting = results.findings?.find(({ kind }) => kind === 'relay_failing');
+      if (failed === undefined && restarting !== undefined)
+        return {
+          status: 'down',
+          message: `the relay of ${restarting.subject} is restarting: ${restarting.code}`,
+          ...counts,
+        };
       if (failed === undefined && counts.lostEvents !== undefined)
         counts.message = `acknowledged events ${lostFirst} to ${lostLast} were lost`;
       if (failed === undefined) return { status: 'up', ...counts };

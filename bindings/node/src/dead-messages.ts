@@ -7,7 +7,7 @@ import type { KnownOutbox, Session } from './session.js';
 import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
 
 /** Needed only if this bus knows several outboxes, or none. */
-interface WhichOutbox {
+export interface WhichOutbox {
   schema?: string;
   url?: string;
 }
@@ -53,7 +53,8 @@ export interface RetryDeadMessageOptions extends Audited {
 
 const RETRY_DAYS = 30;
 const DAY_MS = 86_400_000;
-const RETRY_OPTIONS: OptionNames<RetryDeadMessageOptions> = {
+/** @internal */
+export const RETRY_OPTIONS: OptionNames<RetryDeadMessageOptions> = {
   user: true,
   reason: true,
   allowOld: true,
@@ -70,7 +71,8 @@ const FILTERS: OptionNames<DeadMessageFilter> = {
   limit: true,
 };
 
-function locate(session: Session, which: WhichOutbox): KnownOutbox {
+/** @internal */
+export function locate(session: Session, which: WhichOutbox): KnownOutbox {
   const known = session.outboxes.filter(
     ({ url, schema }) => (which.url ?? url) === url && (which.schema ?? schema) === schema,
   );

@@ -8,8 +8,10 @@ export interface DeliveryErrorOptions {
    * - 'destination down': a service that every tenant needs cannot be reached. After five in a row the relay sends only
    *   probes, which use no attempts.
    * - 'given back': the handler did not try. It uses no attempt.
+   * - 'no handler': this process cannot handle the message's type. It uses no attempt, and goes to other processes first.
+   *   If none handles it, it comes ever more rarely, and health() names the type.
    */
-  outcome?: 'failed' | 'destination down' | 'given back';
+  outcome?: 'failed' | 'destination down' | 'given back' | 'no handler';
   /** For at most a day, holds the tenant ('failed'), the destination ('destination down') or the aggregate ('given back'). */
   retryAfterMs?: number;
   cause?: unknown;
@@ -19,7 +21,7 @@ const OPTIONS: OptionNames<DeliveryErrorOptions> = { outcome: true, retryAfterMs
 const RETRY_AFTER_MAX_MS = 86_400_000;
 
 /** @internal In the order of trilha_async_outcome. */
-export const OUTCOMES = ['failed', 'destination down', 'given back'];
+export const OUTCOMES = ['failed', 'destination down', 'given back', 'no handler'];
 
 /** For the handlers of an outbox. From a subscriber or a consumer it is an ordinary failure. */
 export class DeliveryError extends Error {

@@ -39,6 +39,8 @@ interface Task {
   called: boolean;
   /** Once its call has passed the limit. */
   late: LateCall | undefined;
+  /** Of an outbox call that has passed its limit, and whose result still counts. */
+  overdue: TrilhaError | undefined;
   /** Ends its wait for a late call. */
   wake: (() => void) | undefined;
 }
@@ -133,6 +135,7 @@ export class Dispatcher {
       abandoned: false,
       called: false,
       late: undefined,
+      overdue: undefined,
       wake: undefined,
     };
     this.#tasks.add(task);
@@ -158,6 +161,11 @@ export class Dispatcher {
     }
   }
 
+  askToStop(id: number): void {
+    const task = this.#tasks.get(id);
+    if (task !== undefined && !task.delivery.aborted) task.overdue = task.delivery.timeOut();
+  }
+
   abandon(id: number, reason: TrilhaError): void {
     const task = this.#tasks.get(id);
     if (task === undefined) return;
@@ -166,7 +174,7 @@ export class Dispatcher {
     task.wake?.();
     if (task.called && reason.code === 'HANDLER_TIMED_OUT') {
       this.#noteLate(task);
-      task.delivery.timeOut();
+      if (task.overdue === undefined) task.delivery.timeOut();
     } else {
       task.delivery.abort(reason);
     }
@@ -194,6 +202,7 @@ export class Dispatcher {
   }
 
   #noteLate(task: Task): void {
+    if (task.subject.keepsLease) return;
     task.late = new LateCall(task.delivery.limitMs);
     if (isLastAttempt(task)) this.#lateCalls.forget(task);
     else this.#lateCalls.add(task, task.late);
@@ -244,8 +253,9 @@ export class Dispatcher {
   #finish(task: Task, failure?: Arguments): void {
     const { delivery } = task;
     const succeeded = failure === undefined && delivery.lateResultCounts;
-    if (delivery.aborted && !task.abandoned && !succeeded) return this.#withdraw(task);
+    if (delivery.aborted && !task.abandoned && !task.overdue && !succeeded) return this.#withdraw(task);
     this.#remove(task);
+    if (task.subject.keepsLease) return this.#settleMessage(task, failure);
     if (this.#owner.ack(task.id, failure)) {
       if (failure === undefined || isLastAttempt(task)) this.#lateCalls.forget(task);
       return;
@@ -253,7 +263,18 @@ export class Dispatcher {
     // Synchronous work passes its limit and ends before abandon() can be called.
     if (task.called && !task.abandoned) this.#noteLate(task);
     task.late?.end(succeeded);
-    if (task.late !== undefined && succeeded) this.#owner.failures.reportLateSuccess(delivery, !isLastAttempt(task));
+    const outcome = isLastAttempt(task) ? 'dismiss its dead letter' : 'a retry in this process will not call it again';
+    if (task.late !== undefined && succeeded) this.#owner.failures.reportLateSuccess(delivery, outcome);
+  }
+
+  /** A handler that has seen its signal abort may have returned without doing its work. */
+  #settleMessage({ id, delivery, overdue, abandoned }: Task, own: Arguments | undefined): void {
+    const failure = overdue !== undefined && !delivery.lateResultCounts ? failureOf(overdue) : own;
+    const counted = this.#owner.ack(id, failure);
+    // Synchronous work can pass five times its limit before any item is taken.
+    if (failure !== undefined || (overdue === undefined && (counted || abandoned))) return;
+    const outcome = counted ? 'its message counts as delivered' : 'its attempt had already ended';
+    this.#owner.failures.reportLateSuccess(delivery, outcome);
   }
 
   /** A shutdown is no fault of the handler, so it uses no attempt. */

@@ -67,9 +67,8 @@ export class FailureReporter {
     void this.#callHook(error, delivery, handler);
   }
 
-  reportLateSuccess(delivery: Delivery & { handlerName: string; limitMs: number }, retried: boolean): void {
+  reportLateSuccess(delivery: Delivery & { handlerName: string; limitMs: number }, outcome: string): void {
     const { handlerName, limitMs } = delivery;
-    const outcome = retried ? 'a retry in this process will not call it again' : 'dismiss its dead letter';
     const message = `${handlerName} succeeded after its time limit of ${limitMs} ms (timeoutMs): ${outcome}`;
     this.#log({ level: 'warn', name: 'handler.late_success', message, fields: fieldsOf(delivery, handlerName) });
   }

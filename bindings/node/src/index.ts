@@ -63,3 +63,29 @@ export type { HealthFinding, HealthWarning } from './checks.js';
 export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './dead-messages.js';
 export { DeliveryError, type DeliveryErrorOptions } from './delivery-error.js';
 export type { PasswordProvider } from './password.js';
+export type {
+  CorrectOptions,
+  DiscardOptions,
+  LaneFilter,
+  MessageAtDestination,
+  OutboxOperator,
+  PauseOptions,
+  ReceiptOptions,
+  ResendOptions,
+} from './outbox-operator.js';
+export type {
+  CorrectedMessage,
+  InspectedMessage,
+  MessageAttempt,
+  MessageDelivery,
+  MessageReceipt,
+  MessageRevision,
+  MessageStatus,
+  OutboxLane,
+  OutboxMetric,
+  PayloadDiff,
+  PurgedRows,
+  ReceiptFact,
+  ResentMessages,
+} from './outbox-records.js';
+export type { RetentionOptions, RetentionPeriods } from './retention.js';

@@ -22,6 +22,7 @@ export const enum ItemKind {
   Diagnostic,
   Ended,
   Closed,
+  Overdue,
 }
 
 /** An item with a `slot` and no `json` has the same event as the last item of this batch with that slot. */
@@ -74,7 +75,7 @@ export interface Addon {
   kafkaFeeds(handle: Handle, token: number, options: Arguments): number | Failure;
   setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
   setPassword(handle: Handle, request: number, answer: Arguments): Failure | undefined;
-  wakeRelay(handle: Handle, token: number): void;
+  wakeRelay(handle: Handle, id: number): void;
   stop(handle: Handle, id: number): Failure | undefined;
   begin(handle: Handle, delivery: number, timeoutMs: number): number | undefined;
   withdraw(handle: Handle, delivery: number): void;
@@ -111,11 +112,12 @@ export function toArguments(options: object): Arguments {
   return flat;
 }
 
-const JOB_LISTS = ['credentialProcess', 'files', 'routes', 'sources', 'tipos', 'where'];
-const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'unsafeNoFsync'];
+const JOB_LISTS = ['credentialProcess', 'destinations', 'files', 'maxInFlight', 'routes', 'sources', 'tipos', 'where'];
+const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'once', 'unsafeNoFsync'];
 
 /** The arguments of a job. The library refuses what this package only warns of, so that is corrected here. */
-export function toJobJson(options: object): string {
+export function toJobJson(given: object): string {
+  const { retention, ...options } = given as { retention?: unknown };
   const flat = toArguments(options).map((text) => text.replace(/\p{Surrogate}/gu, '\uFFFD'));
   const values = Object.create(null) as Record<string, string | boolean | string[]>;
   for (let at = 0; at < flat.length; at += 2) {
@@ -123,7 +125,7 @@ export function toJobJson(options: object): string {
     if (JOB_LISTS.includes(name)) ((values[name] ??= []) as string[]).push(text);
     else values[name] ??= JOB_FLAGS.includes(name) ? text === 'true' : text;
   }
-  return JSON.stringify(values);
+  return JSON.stringify({ ...values, retention });
 }
 
 /** The names of an options type. The compiler demands every one. */

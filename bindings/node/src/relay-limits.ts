@@ -1,15 +1,12 @@
-// The time limits of a relay's handlers, and the lease that covers the longest.
+// The time limits of a relay's handlers.
 import { invalidArgument } from './errors.js';
 import { checkMilliseconds } from './options.js';
 import type { RelayOptions } from './relay.js';
 import type { Session } from './session.js';
 
 const TIMEOUT_MS = 30_000;
-const LEASE_BEYOND_TIMEOUT_MS = 20_000;
 /** By which C wants a lease to outlive a send. */
 const LEASE_MARGIN_MS = 5000;
-/** How long a message may wait for a busy event loop, and still get its whole limit. */
-const START_WAIT_MS = 10_000;
 /** After a crash, messages wait for their lease to end. A longer one must be asked for. */
 const INHERITED_LEASE_MAX_MS = 15 * 60_000;
 
@@ -24,11 +21,8 @@ function inheritedLimit(session: Session, { leaseMs }: RelayOptions): number {
   return TIMEOUT_MS;
 }
 
-/** @internal `sendMs` is the limit in C, which counts from the moment that a message is offered. */
-export function relayLimits(
-  session: Session,
-  options: RelayOptions,
-): { limits: Map<string, number>; sendMs: number; leaseMs: number } {
+/** @internal The lease covers the `longest`. */
+export function relayLimits(session: Session, options: RelayOptions): { limits: Map<string, number>; longest: number } {
   const destinations = Object.keys(options.handlers ?? {});
   if (typeof (options.timeoutsMs ?? {}) !== 'object') throw invalidArgument('timeoutsMs maps destinations to limits');
   const limits = new Map(Object.entries(options.timeoutsMs ?? {}));
@@ -42,14 +36,11 @@ export function relayLimits(
   for (const destination of destinations)
     if (!limits.has(destination)) limits.set(destination, common || inheritedLimit(session, options));
   const longest = Math.max(...limits.values(), options.busDestination ? common || TIMEOUT_MS : 1);
-  const leaseMs = options.leaseMs ?? longest + LEASE_BEYOND_TIMEOUT_MS;
-  // A third of the spare time stays, or the relay would renew its lease before each message.
-  const startWaitMs = Math.min(START_WAIT_MS, Math.floor(((leaseMs - longest - LEASE_MARGIN_MS) * 2) / 3));
-  return { limits, sendMs: longest + (startWaitMs > 0 ? startWaitMs : 0), leaseMs };
+  return { limits, longest };
 }
 
-/** @internal `maxInFlight` as the addon reads it: one argument for each destination. */
-export function inFlightArguments(options: RelayOptions): Record<string, number> {
+/** @internal `maxInFlight` as the library reads it: each destination, followed by its limit. */
+export function inFlightArguments(options: RelayOptions): (string | number)[] {
   if (typeof (options.maxInFlight ?? {}) !== 'object') throw invalidArgument('maxInFlight maps destinations to limits');
   const limits = Object.entries(options.maxInFlight ?? {});
   for (const [destination, limit] of limits) {
@@ -58,5 +49,5 @@ export function inFlightArguments(options: RelayOptions): Record<string, number>
     if (!Number.isInteger(limit) || limit < 1)
       throw invalidArgument(`maxInFlight of '${destination}' must be a whole number of 1 or more`);
   }
-  return Object.fromEntries(limits.map(([destination, limit]) => [`maxInFlight.${destination}`, limit]));
+  return limits.flat();
 }

@@ -1,10 +1,11 @@
-// The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in native/relay.c.
+// The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
 import type { Delivery } from './delivery.js';
 import { type Payload, withToJson } from './dto.js';
-import { invalidArgument } from './errors.js';
-import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { TrilhaError, invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions, toJobJson } from './native.js';
 import { inFlightArguments, relayLimits } from './relay-limits.js';
-import { RelayRuns, type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
+import { type RetentionOptions, retentionArgument } from './retention.js';
+import { type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
 import type { Session } from './session.js';
 import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
 import { RunningWorker, type Worker } from './worker.js';
@@ -83,6 +84,10 @@ export interface RelayOptions extends OutboxLocation {
   maxAttempts?: number;
   /** The longest pause of an idle relay. Default: 100. */
   pollIntervalMs?: number;
+  /** Restart with backoff after an error, such as a missing schema or privilege, instead of rejecting `done`. Default: true in OutboxModule, otherwise false. */
+  restart?: boolean;
+  /** Purge every hour, in one of the replicas. `true` keeps settled messages for 30 days and inbox rows for 60. Default: nothing is deleted. */
+  retention?: boolean | RetentionOptions;
   /** End when nothing is due. */
   once?: boolean;
   /** The service credential, where the outbox asks for one. Default: the PostgreSQL login. */
@@ -114,6 +119,8 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
   maxBackoffMs: true,
   maxAttempts: true,
   pollIntervalMs: true,
+  restart: true,
+  retention: true,
   once: true,
   credential: true,
 };
@@ -148,7 +155,6 @@ export class RunningRelay extends RunningWorker implements Relay {
   readonly #session: Session;
   readonly #location: OutboxLocation;
   readonly #destinations: string[];
-  readonly #runs: RelayRuns;
 
   constructor(session: Session, options: RelayOptions) {
     refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
@@ -157,7 +163,11 @@ export class RunningRelay extends RunningWorker implements Relay {
       if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
     }
     session.warnOfIgnoredValues('startRelay', options);
-    const { limits, sendMs, leaseMs } = relayLimits(session, options);
+    if (options.busDestination && !session.hasLog) {
+      const message = 'busDestination needs the event log: remove eventLog: false';
+      throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
+    }
+    const { limits, longest } = relayLimits(session, options);
     const { retryDelayMs } = session.test;
     const flat = {
       ...options,
@@ -165,14 +175,14 @@ export class RunningRelay extends RunningWorker implements Relay {
       url: outboxUrl(session, options),
       handlers: undefined,
       destinations: [...handlers.keys()],
-      timeoutMs: sendMs,
+      timeoutMs: longest,
       timeoutsMs: undefined,
-      maxInFlight: undefined,
-      ...inFlightArguments(options),
-      leaseMs,
+      maxInFlight: inFlightArguments(options),
+      restart: options.restart ?? false,
+      retention: retentionArgument(options.retention),
     };
-    const runs = new RelayRuns(session);
-    super(runs, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
+    const json = toJobJson(flat);
+    super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, { json }, (parsed) => {
       const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
@@ -180,8 +190,7 @@ export class RunningRelay extends RunningWorker implements Relay {
         handler: handlers.get(envelope.destination) as OutboxHandler,
         value: envelope,
         timeoutMs: limits.get(envelope.destination),
-        attempts: Infinity, // only C knows which one is the last
-        uncountedRetries: true,
+        keepsLease: true,
         colonia: envelope.destination,
         eventId: envelope.message_id,
         correlationId: envelope.correlation_id,
@@ -189,7 +198,6 @@ export class RunningRelay extends RunningWorker implements Relay {
     });
     this.#session = session;
     session.addOutbox(flat.url, options.schema);
-    this.#runs = runs;
     this.#location = { url: flat.url, schema: options.schema };
     this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
   }
@@ -252,6 +260,6 @@ export class RunningRelay extends RunningWorker implements Relay {
   }
 
   wake(): void {
-    this.#runs.wake();
+    this.#session.wakeRelay(this.id);
   }
 }

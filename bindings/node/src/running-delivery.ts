@@ -30,8 +30,8 @@ export interface Subject extends LimitedHandler {
   notBefore?: Promise<void>;
   /** The calls that it gets before it becomes a dead letter. Default: 1. */
   attempts?: number;
-  /** A retry can have attempt 1, as in an outbox, where failures during an outage use no attempt. */
-  uncountedRetries?: boolean;
+  /** An outbox message stays leased while its call is late, so no retry has to wait for that call. */
+  keepsLease?: boolean;
 }
 
 type Tenanted = { tenant_id?: string } | undefined;
@@ -158,11 +158,12 @@ export class RunningDelivery implements Delivery {
     (this.#controller ??= new AbortController()).abort((this.#abortReason ??= reason));
   }
 
-  timeOut(): void {
+  timeOut(): TrilhaError {
     const message = `${this.handlerName} passed its time limit of ${this.#limitMs} ms; if it needs longer, give it the option timeoutMs`;
     const error = new TrilhaError({ code: 'HANDLER_TIMED_OUT', kind: 'timeout', message });
     this.abort(error);
     this.#owner.failures.reportTimeout(error, this, this.handlerName);
+    return error;
   }
 
   /** The arguments that make this delivery the parent of a publish. Its id means nothing to another bus. */

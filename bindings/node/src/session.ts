@@ -37,6 +37,7 @@ import {
 import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
+import { warnOfMissingRoute } from './routes.js';
 import { RunningDelivery, type Subject } from './running-delivery.js';
 import { WriteLockGuard, sqliteFileOf } from './sqlite-lock.js';
 import { holdTemporaryStore } from './temporary-stores.js';
@@ -77,8 +78,6 @@ export interface Receiver {
   read(parsed: unknown): Subject;
   /** A subscriber runs in the asynchronous context of its publisher. */
   inheritsContext?: boolean;
-  /** Of a relay that was started again: its first token, under which its late calls are known. */
-  firstToken?: number;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
 }
@@ -356,6 +355,12 @@ export class Session implements Acknowledger {
     }
   }
 
+  /** OutboxModule checks the routes too, and each missing one is logged once. */
+  #logFromLibrary(diagnostic: Diagnostic): void {
+    if (diagnostic.name !== 'relay.route_missing') return this.log(diagnostic);
+    warnOfMissingRoute(this, diagnostic.fields.schema ?? undefined, String(diagnostic.fields.destination));
+  }
+
   /** Logs after the diagnostics that C queues in this turn of the event loop, which come in the next. */
   #logInOrder(diagnostic: Diagnostic): void {
     setImmediate(() => setImmediate(() => this.log(diagnostic)));
@@ -461,21 +466,21 @@ export class Session implements Acknowledger {
     });
   }
 
-  /** Returns the receiver's token, and the function that stops it. */
+  /** Returns the receiver's token, its id in C, and the function that stops it. */
   register(
     call: 'subscribe' | 'consume' | 'forward' | 'startRelay',
     options: object,
     receiver: Receiver,
-  ): { token: number; stop(): void } {
+  ): { token: number; id: number; stop(): void } {
     const token = ++this.#lastToken;
     const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
     this.#receivers.set(token, receiver);
     if (call !== 'subscribe') this.#workers++;
-    return { token, stop: () => void (this.#open && check(this.#addon.stop(this.#handle, id))) };
+    return { token, id, stop: () => void (this.#open && check(this.#addon.stop(this.#handle, id))) };
   }
 
-  wakeRelay(token: number): void {
-    if (this.#open) this.#addon.wakeRelay(this.#handle, token);
+  wakeRelay(id: number): void {
+    if (this.#open) this.#addon.wakeRelay(this.#handle, id);
   }
 
   setHandlerTimeout(colonia: string | undefined, handlerTimeoutMs: number): void {
@@ -533,12 +538,14 @@ export class Session implements Acknowledger {
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const publisher = receiver?.inheritsContext ? publishing?.context : undefined;
-        return this.#dispatcher.add(delivery, receiver?.firstToken ?? token, queue, subject, running, publisher);
+        return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
       }
+      case ItemKind.Overdue:
+        return this.#dispatcher.askToStop(delivery);
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
       case ItemKind.Diagnostic:
-        return error === undefined ? this.log(JSON.parse(json as string) as Diagnostic) : undefined;
+        return error === undefined ? this.#logFromLibrary(JSON.parse(json as string) as Diagnostic) : undefined;
       case ItemKind.Ended:
         this.#workers--;
         this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));

@@ -14,13 +14,14 @@ export class RunningWorker implements Worker {
   readonly done: Promise<void>;
   readonly name: string;
   readonly token: number;
+  protected readonly id: number;
   ended = false;
   stopping = false;
   failure: TrilhaError | undefined;
   readonly #stop: () => void;
 
   constructor(
-    session: Pick<Session, 'register' | 'log'>,
+    session: Session,
     call: 'consume' | 'forward' | 'startRelay',
     name: string,
     options: object,
@@ -43,7 +44,7 @@ export class RunningWorker implements Worker {
       };
     });
     this.done.catch(() => undefined); // logged above, so nobody has to await it
-    ({ token: this.token, stop: this.#stop } = session.register(call, options, { read, ended }));
+    ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended }));
   }
 
   /** Warns if another running worker of the bus takes this one's work. */

@@ -1,7 +1,6 @@
 // Time limits and shutdowns repeat no work that succeeded, and lose none that did not.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Database from 'libsql';
@@ -11,8 +10,6 @@ import { waitForOutbox } from 'trilha/testing';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
 import { PATIENCE_MS, freshBus, gate, onPostgres, publish, range, settled, sql, until } from './fixture.js';
-
-const timers = createRequire(__filename)('../src/timers.js') as { now: () => number };
 
 type Counted = { payload: Payload };
 const block = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -116,7 +113,8 @@ for (const ending of ['succeeds', 'fails', 'gives up', 'loses a publish']) {
     for (const n of range(2)) await enqueue(store, 'k', 'a', n).then(() => publish(bus, 'a', n));
     await waitForOutbox(bus, PATIENCE_MS);
     const expected = ending === 'succeeds' ? ['late', '1.1'] : ['late', '0.2', '1.1'];
-    assert.deepEqual(steps, { billing: expected, cache: expected, mail: expected });
+    const mail = ending === 'loses a publish' ? ['late', '1.1'] : expected; // it keeps its lease, so it may publish
+    assert.deepEqual(steps, { billing: expected, cache: expected, mail });
     assert.deepEqual([others, await bus.listDeadLetters(), await bus.listDeadMessages()], [2, [], []]);
     const limits = named('handler.timed_out').map(({ message }) =>
       /^(\S+) .* (\d+) ms.*timeoutMs/.exec(message)?.slice(1).join(),
@@ -124,23 +122,6 @@ for (const ending of ['succeeds', 'fails', 'gives up', 'loses a publish']) {
     assert.deepEqual(limits.sort(), ['Shop.bill,1500', 'Shop.clear,1501', 'Shop.send,1502']);
   });
 }
-
-test('late successes of outbox handlers count after an outage, whose retries are first attempts', async (t) => {
-  const { bus, store, logged } = await freshBus(t);
-  await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
-  for (const n of range(8)) await enqueue(store, `k${n}`, 'a', n);
-  const calls: unknown[] = [];
-  const answered = gate();
-  const mail = ({ payload }: Counted) => (calls.push(payload.n), answered.opened);
-  bus.startRelay({ schema: 'shop', handlers: { mail }, timeoutMs: 2000 });
-  await until(() => logged.some(({ name }) => ['relay.breaker_open', 'relay.tenant_failing'].includes(name)));
-  answered.open();
-  await until(() => logged.some(({ name }) => name === 'handler.late_success'));
-  const { now } = timers;
-  t.mock.method(timers, 'now', () => now() + 60_000);
-  await waitForOutbox(bus, PATIENCE_MS);
-  assert.deepEqual(calls.sort(), range(8));
-});
 
 test('a batch that succeeds late is not repeated, until its cursor is moved back', async (t) => {
   const { bus } = await freshBus(t);

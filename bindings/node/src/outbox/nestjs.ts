@@ -150,7 +150,11 @@ class RelayStarter implements OnApplicationBootstrap {
       handlers.set(destination, withoutDataInErrors(handler));
       if (timeoutMs !== undefined) timeoutsMs[destination] = timeoutMs;
     }
-    if (handlers.size === 0 && (relay?.busDestination ?? this.options.busDestination) === undefined) {
+    if (
+      handlers.size === 0 &&
+      !relay?.retention &&
+      (relay?.busDestination ?? this.options.busDestination) === undefined
+    ) {
       throw invalidArgument(
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
@@ -160,6 +164,7 @@ class RelayStarter implements OnApplicationBootstrap {
       ...locationOf(this.options),
       handlers: Object.fromEntries(handlers),
       timeoutsMs,
+      restart: relay?.restart ?? true,
     });
     // An outbox that is unreachable must not delay the start.
     if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());

@@ -1,0 +1,167 @@
+// A relay with no service beside it: restarts, late calls, missing handlers, retention, metrics and repairs.
+import 'reflect-metadata';
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type TestContext, test } from 'node:test';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { type Delivery, DeliveryError, type Diagnostic, type EventBus, type OutboxEnvelope, openBus } from 'trilha';
+import { EventBusModule, EventBusService } from 'trilha/nestjs';
+import { OutboxModule } from 'trilha/outbox/nestjs';
+import { waitForOutbox } from 'trilha/testing';
+import { enqueue } from './enqueue.js';
+import { PATIENCE_MS, freshBus, freshStore, gate, range, until } from './fixture.js';
+
+const schema = 'shop';
+const routes = { a: 'mail' };
+const by = { user: 'ana', reason: 'ticket 7' };
+const ignore = (): void => undefined;
+
+async function openShop(t: TestContext): ReturnType<typeof freshBus> {
+  const shop = await freshBus(t);
+  await shop.bus.installOutbox({ schema, routes });
+  return shop;
+}
+
+async function replicaOf(t: TestContext, store: string, logged: Diagnostic[] = []): Promise<EventBus> {
+  const bus = await openBus({ store, eventLog: false, logger: (line) => logged.push(line) });
+  t.after(() => bus.close(0));
+  return bus;
+}
+
+const healthOf = async (bus: EventBus): Promise<string> => JSON.stringify(await bus.health(PATIENCE_MS));
+
+test('a Nest application that starts before the migration is down until then, and delivers after it', async (t) => {
+  const store = await freshStore();
+  const seen: unknown[] = [];
+  const handlers = { mail: ({ payload }: OutboxEnvelope) => seen.push(payload.n) };
+  @Module({
+    imports: [
+      EventBusModule.forRoot({ store, migrate: true, logger: ignore }),
+      OutboxModule.register({ schema, origin: 'shop', relay: { handlers } }),
+    ],
+  })
+  class Shop {}
+  const app = await NestFactory.createApplicationContext(Shop, { logger: false, abortOnError: false });
+  t.after(() => app.close());
+  const bus = app.get(EventBusService);
+  await until(async () => /"down".*restarting: OUTBOX_NOT_INSTALLED/.test(await healthOf(bus)));
+  await bus.installOutbox({ schema, routes });
+  await enqueue(store, 'k', 'a', 1);
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual([seen, (await bus.health(PATIENCE_MS)).status], [[1], 'up']);
+});
+
+test('startRelay() reports its end unless it is asked to restart', async (t) => {
+  const { bus, logged } = await freshBus(t);
+  await assert.rejects(bus.startRelay({ schema, handlers: { mail: ignore } }).done, { code: 'OUTBOX_NOT_INSTALLED' });
+  const relay = bus.startRelay({ schema, handlers: { mail: ignore }, restart: true });
+  await until(() => logged.filter(({ name }) => name === 'relay.failed').length > 1);
+  await Promise.all([relay.stop(), relay.done]);
+});
+
+test('two replicas turn four late calls into four effects in order, and a resend repeats each', async (t) => {
+  const { bus, store, logged } = await openShop(t);
+  const effects: unknown[] = [];
+  const mail = async ({ payload }: OutboxEnvelope, delivery: Delivery): Promise<void> => {
+    if (effects.length < 4) await until(() => Reflect.get(delivery, 'aborted'));
+    effects.push(payload.n);
+  };
+  for (const n of range(4)) await enqueue(store, 'k', 'a', n);
+  for (const each of [bus, await replicaOf(t, store, logged)])
+    each.startRelay({ schema, handlers: { mail }, timeoutMs: 1000, maxAttempts: 1 });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(effects, range(4));
+  assert.equal(logged.filter(({ name }) => name === 'handler.late_success').length, 4);
+  await bus.outboxOperator().resend({ destination: 'mail', since: new Date(0), ...by });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(effects, [...range(4), ...range(4)]);
+});
+
+test('a late call that gives up or hangs has timed out, and one that throws keeps its own error', async (t) => {
+  const { bus, store } = await openShop(t);
+  const mail = async ({ aggregate_key }: OutboxEnvelope, delivery: Delivery): Promise<unknown> => {
+    if (aggregate_key === 'gives up') return await once(delivery.signal, 'abort');
+    if (aggregate_key === 'hangs') return await gate().opened;
+    await until(() => Reflect.get(delivery, 'aborted'));
+    throw Object.assign(new Error('no'), { code: 'NO_BUDGET' });
+  };
+  for (const key of ['gives up', 'hangs', 'throws']) await enqueue(store, key, 'a', 0);
+  bus.startRelay({ schema, handlers: { mail }, timeoutMs: 700, maxAttempts: 1 });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(
+    (await bus.listDeadMessages()).map(({ error_code }) => error_code),
+    ['HANDLER_TIMED_OUT', 'HANDLER_TIMED_OUT', 'NO_BUDGET'],
+  );
+});
+
+test('health names a type without a handler, until a replica has one', async (t) => {
+  const { bus, store } = await openShop(t);
+  const mail = (): Promise<void> => Promise.reject(new DeliveryError('unknown type', { outcome: 'no handler' }));
+  await enqueue(store, 'k', 'a', 0);
+  bus.startRelay({ schema, handlers: { mail }, maxAttempts: 1 });
+  await until(async () => (await healthOf(bus)).includes('no handler takes `a` at mail'));
+  const attempts: number[] = [];
+  (await replicaOf(t, store)).startRelay({ schema, handlers: { mail: ({ attempt }) => attempts.push(attempt) } });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual(attempts, [1]);
+  assert.doesNotMatch(await healthOf(bus), /no_handler/);
+});
+
+test('retention deletes settled messages, and a wrong period is refused by name', async (t) => {
+  const { bus, store } = await openShop(t);
+  const operator = bus.outboxOperator();
+  const atOnce = { messagesDays: 0, restoreDays: 0 };
+  const settled = async (): Promise<number> => (await operator.purge(atOnce, { ...by, dryRun: true })).messages;
+  await enqueue(store, 'k', 'a', 0);
+  await bus.startRelay({ schema, handlers: { mail: ignore }, retention: true, once: true }).done;
+  assert.equal(await settled(), 1);
+  bus.startRelay({ schema, retention: { ...atOnce, intervalMs: 50 } });
+  await until(async () => (await settled()) === 0);
+  for (const [retention, message] of [
+    [30, /retention takes an object/],
+    [{ days: 30 }, /'days'/],
+    [{ messagesDays: NaN }, /retention.messagesDays/],
+    [{ messagesDays: 7 }, /restore window/],
+    [{ ...atOnce, intervalMs: NaN }, /retention.intervalMs/],
+  ] as const)
+    assert.throws(() => bus.startRelay({ schema, retention: retention as never }), { message });
+});
+
+test('an operator measures, pauses, corrects and discards', async (t) => {
+  const { bus, store } = await openShop(t);
+  const operator = bus.outboxOperator();
+  const seen: unknown[] = [];
+  const mail = ({ payload }: OutboxEnvelope): void => {
+    seen.push(payload.n);
+    throw Object.assign(new Error('no'), { permanent: true });
+  };
+  assert.equal((await operator.pause({ destination: 'mail', ...by })).changed, true);
+  await enqueue(store, 'k', 'a', 1);
+  bus.startRelay({ schema, handlers: { mail } });
+  const held = (await operator.metrics()).find(({ name }) => name === 'trilha_outbox_lanes_held');
+  assert.deepEqual(held?.samples, [{ labels: { destination: 'mail' }, value: 1 }]);
+  assert.equal((await operator.probe('mail')).asked, false);
+  const [lane] = await operator.lanes({ status: 'held' });
+  for (const repair of [
+    () => operator.resume({ destination: 'mail', ...by }),
+    () => operator.correct(lane.message_id, { n: 2 }, by),
+    () => operator.retry(lane, by),
+  ]) {
+    await repair();
+    await waitForOutbox(bus, PATIENCE_MS);
+  }
+  assert.deepEqual(seen, [1, 2, 2]);
+  assert.deepEqual(await operator.reveal(lane.message_id, by), { revision: 2, payload: { n: 2 } });
+  await assert.rejects(operator.discard(lane, by), { code: 'RECONCILIATION_MISSING' });
+  await operator.recordReceipt(lane, { fact: 'Unknown' });
+  await operator.discard(lane, by);
+  const { deliveries, revisions, receipts } = await operator.inspect(lane.message_id);
+  assert.deepEqual([deliveries[0].status, revisions[1].user, receipts[0].fact], ['Discarded', 'ana', 'Unknown']);
+  for (const [options, message] of [
+    [{ destination: 'mail', tenant: 'acme', ...by }, /no argument 'tenant'/],
+    [{ destination: 'mail', tenant_id: [], ...by }, /tenant_id takes one value/],
+    [{ destination: 'mail' }, /reason is required/],
+  ] as const)
+    await assert.rejects(operator.pause(options as never), { code: 'ARGUMENT_INVALID', message });
+});
