@@ -20,7 +20,7 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
             if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
             return;
         }
-        var call = calls[id] = new(new(), new(TaskCreationOptions.RunContinuationsAsynchronously), new(TaskCreationOptions.RunContinuationsAsynchronously));
+        var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously));
         _ = Task.Run(async () =>
         {
             try
@@ -39,7 +39,7 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
     public void Cancel(ulong id, bool abandoned)
     {
         if (!calls.TryGetValue(id, out var call)) return;
-        if (abandoned) call.Abandoned.TrySetResult();
+        if (abandoned) _ = call.Abandoned.CancelAsync();
         _ = call.Cancellation.CancelAsync();
     }
 
@@ -69,7 +69,7 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         }
         // A handler that hangs for good gives up its slot when the library gives up on it.
         var handler = Task.Run(() => HandleAsync(id, destination, message, call), CancellationToken.None);
-        await Task.WhenAny(handler, call.Abandoned.Task).ConfigureAwait(false);
+        await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         slot.Leave(message.TenantId);
         await handler.ConfigureAwait(false);
     }
@@ -80,7 +80,8 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         Failure? failure = null;
         try
         {
-            await new Delivery(host, destination, message, call.Cancellation.Token).RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.Task.IsCompleted).ConfigureAwait(false);
+            Delivery delivery = new(host, destination, message, call.Cancellation.Token) { Abandoned = call.Abandoned.Token };
+            await delivery.RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -89,5 +90,5 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         handle.Acknowledge(id, failure);
     }
 
-    private sealed record Call(CancellationTokenSource Cancellation, TaskCompletionSource Abandoned, TaskCompletionSource Ended);
+    private sealed record Call(CancellationTokenSource Cancellation, CancellationTokenSource Abandoned, TaskCompletionSource Ended);
 }

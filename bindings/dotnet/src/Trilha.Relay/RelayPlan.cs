@@ -40,6 +40,8 @@ internal sealed class RelayPlan
     /// <summary>The file or database that a connection string names, for comparing two of them.</summary>
     public static string DatabaseOf(string connectionString) => FileOf(connectionString) ?? Setting(connectionString, "Database", "DB") ?? "";
 
+    public static bool LacksPassword(string connectionString) => FileOf(connectionString) is null && Setting(connectionString, "Password", "PWD", "PSW") is null;
+
     private static string? Setting(string connectionString, params string[] keywords)
     {
         if (!connectionString.Contains('=', StringComparison.Ordinal)) return null; // a URL

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 
@@ -17,7 +18,7 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        if (host.Recorder is { KeepsRelay: false }) return;
+        if (host.Recorder is { KeepsRelay: false } || TrilhaHost.IsBuildTool) return;
         ArgumentOutOfRangeException.ThrowIfLessThan(options.Value.ShutdownTimeout, TimeSpan.Zero, nameof(RelayOptions.ShutdownTimeout));
         RelayPlan plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
         var passwords = options.Value.PasswordProvider is { } provider ? new PasswordRefresh(provider, plan.Relays, host.Logger) : null;
@@ -132,17 +133,20 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
                 break;
             case RelayItem.Logged(var level, var (name, text, fields)):
                 if (name is "relay.failed" or "relay.store_away") relay.Passwords?.Request();
-                var (advised, json) = (text + Advice(fields.TryGetProperty("code", out var code) ? code.ToString() : null, relay), fields.GetRawText());
+                var (advised, json) = (text + Advice(Field(fields, "code"), Field(fields, "schema"), relay), fields.GetRawText());
                 host.Logger.RelayDiagnostic(level, name, advised, json);
                 break;
         }
     }
 
+    private static string? Field(JsonElement fields, string name) => fields.TryGetProperty(name, out var value) ? value.ToString() : null;
+
     // The library's own advice names its command line.
-    private static string Advice(string? code, Started relay) => code switch
+    private static string Advice(string? code, string? schema, Started relay) => code switch
     {
         "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" => $". In .NET: {DatabaseErrors.Migrate}",
-        "STORE_DENIED" when relay.Passwords is null => ". The relay cannot see a password that an NpgsqlDataSource holds: set RelayOptions.PasswordProvider in AddTrilhaRelay.",
+        "STORE_UNAVAILABLE" when relay.Passwords is null && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
+            ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
         _ => "",
     };
 

@@ -155,6 +155,16 @@ public class HandlerTests
         await FailsAsync(app, "Use the BudgetDb of the handler's own scope");
     }
 
+    [Theory, EveryCase]
+    public async Task Changes_that_are_left_in_another_context_fail_the_delivery(bool ofAnotherModule)
+    {
+        await using App app = new(Store.Sqlite) { Register = services => services.AddScoped<DbContext, BudgetDb>() };
+        app.Handle = call => Task.FromResult<object>(ofAnotherModule
+            ? call.Context.Services.GetRequiredService<PurchasingDb>().Add(new Order())
+            : call.Context.Services.GetRequiredService<DbContext>().Add(new Reservation()));
+        await FailsAsync(app, "left unsaved changes");
+    }
+
     [Fact]
     public async Task A_second_context_can_join_the_transaction_or_opt_out_of_it()
     {

@@ -88,6 +88,21 @@ public class RelayTests
     }
 
     [Fact]
+    public async Task A_handler_that_finishes_after_its_time_limit_still_commits()
+    {
+        await using App app = new(Store.Postgres);
+        app.Handle = async call =>
+        {
+            call.Reserve();
+            await Task.WhenAny(Task.Delay(Timeout.Infinite, call.Token));
+        };
+        await app.StartRelayAsync(options => options.HandlerTimeout = TimeSpan.FromSeconds(2));
+        await app.SendAsync(new Approved("a"));
+        await app.DeliveredAsync();
+        Assert.Equal(["a"], app.Reservations);
+    }
+
+    [Fact]
     public async Task Handlers_leave_half_of_the_pool_and_a_blocked_module_delays_no_other()
     {
         TaskCompletionSource released = new();

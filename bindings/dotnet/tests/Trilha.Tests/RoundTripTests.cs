@@ -7,7 +7,7 @@ public class RoundTripTests
     [InlineData(1, false, 3)]
     [InlineData(100, false, 3)]
     [InlineData(0, true, 4)]
-    [InlineData(100, true, 3)]
+    [InlineData(100, true, 4)]
     public async Task A_save_takes_a_fixed_number_of_round_trips(int messages, bool inTransaction, int expected)
     {
         using PostgresProxy proxy = new(TestDatabase.Server);

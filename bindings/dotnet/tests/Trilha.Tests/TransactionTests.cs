@@ -17,6 +17,7 @@ public class TransactionTests
         if (withEvent) await db.Save(Order.Approved("a"), async);
         else await db.EnqueueAsync(new Approved("a"), new AggregateKey("order", "1"));
         Assert.Throws<PostgresException>(() => db.Database.ExecuteSqlRaw("SELECT 1 / 0"));
+        foreach (var name in new[] { "b", "c" }) await db.Save(Order.Approved(name), async).FailsWith("TRANSACTION_ABORTED");
         await transaction.Commit(async).FailsWith("TRANSACTION_ABORTED");
         transaction.Rollback();
         app.AssertSaved();

@@ -141,8 +141,8 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     {
         var (record, session) = (Record, NewSession(async, cancellationToken));
         if (record is not null) Involve(record);
-        // Npgsql sends this savepoint with the next command.
-        if (session.Transaction is { SupportsSavepoints: true }) session.Transaction.Save(Dialect.Savepoint);
+        // Npgsql sends Save with the next command, but breaks the connection if the transaction is aborted. Only a managed one keeps EF Core from reconnecting then.
+        if (record is { IsManaged: true, Transaction.SupportsSavepoints: true }) record.Transaction.Save(Dialect.Savepoint);
         else await session.QueryAsync($"SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
         int rows;
         try
@@ -172,6 +172,8 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             // The caller gets the save's own exception, and cannot commit rows that lack their messages.
             record?.Doom();
             AmbientTransaction?.Rollback(error);
+            // A caller that handles that exception would go on, and EF Core would reconnect and commit each later save by itself.
+            if (session.Connection.State != ConnectionState.Open) throw;
         }
     }
 

@@ -11,7 +11,7 @@ namespace Trilha;
 /// <summary>Adds the outbox to a save. Unlike an interceptor it runs inside the execution strategy, and before the changes are accepted.</summary>
 internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatabase
 {
-    private readonly ContextLink link = link.Decorating<IDatabase>();
+    private readonly ContextLink link = link.Decorating<IDatabase>().NoteUse();
 
     public IDatabase Inner => inner;
 
@@ -26,11 +26,12 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     public Func<QueryContext, TResult> CompileQuery<TResult>(Expression query, bool async)
     {
         var compiled = inner.CompileQuery<TResult>(query, async);
-        if (query is not MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate) or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete) }) return compiled;
+        var writes = query is MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate) or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete) };
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
-            running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
+            if (Delivery.Current is not null) running.Context.GetService<ContextLink>().NoteUse();
+            if (writes) running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
             return compiled(running);
         };
     }

@@ -49,8 +49,18 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         }
     }
 
-    public Task InTransactionAsync(ModuleDefinition module, IServiceProvider scope, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken) =>
-        ManagedTransaction.RunAsync(ContextLink.OutboxOf(scope.GetRequiredService<TContext>()), retry: false, work, cancellationToken);
+    public Task InTransactionAsync(ModuleDefinition module, IServiceProvider scope, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    {
+        var (own, delivery) = (scope.GetRequiredService<TContext>(), Delivery.Current!);
+        return ManagedTransaction.RunAsync(ContextLink.OutboxOf(own), retry: false, async record =>
+        {
+            await work(record).ConfigureAwait(false);
+            if (delivery.UsedContexts.Cast<ContextLink>().FirstOrDefault(link => link.Context != own && link.HasUnsavedChangesOf(delivery)) is not { } other) return;
+            var name = typeof(TContext).Name;
+            throw new InvalidOperationException($"The handler left unsaved changes in a {other.Context.GetType().Name}, but Trilha saves only the {name} of its scope. "
+                + $"Call Handle in the module whose data it changes, and register an interface of the context as `services => services.GetRequiredService<{name}>()`.");
+        }, cancellationToken);
+    }
 
     /// <summary>A context may need a tenant to be created. A bare one with its options then stands in; if the options need a tenant too, the result is null.</summary>
     private static DbContext? ResolveOutsideDelivery(IServiceProvider scope, out DbContext? standIn, out Exception? fault)

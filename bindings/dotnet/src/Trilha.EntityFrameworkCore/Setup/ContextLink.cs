@@ -16,6 +16,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     private static readonly ServiceProvider NoServices = new ServiceCollection().BuildServiceProvider();
 
     private readonly HashSet<Type> decorated = [];
+    private Delivery? usedIn;
 
     public DbContext Context => current.Context;
 
@@ -35,7 +36,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
             + "If you build the options yourself, call UseTrilha on them.");
     }
 
-    public static ContextOutbox OutboxOf(DbContext context) => Of(context).Outbox!;
+    public static ContextOutbox OutboxOf(DbContext context) => Of(context).NoteUse().Outbox!;
 
     public static Dialect DialectOf(string? provider) => provider switch
     {
@@ -60,8 +61,18 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         throw new InvalidOperationException($"{service.GetType().FullName} has replaced EF Core's {typeof(TService).Name}, which Trilha needs. Remove that ReplaceService call from this context.");
     }
 
+    /// <summary>Makes the running delivery, if any, check this context before it commits.</summary>
+    public ContextLink NoteUse()
+    {
+        if (Delivery.Current is { } delivery && usedIn != delivery) (usedIn = delivery).UsedContexts.Enqueue(this);
+        return this;
+    }
+
+    public bool HasUnsavedChangesOf(Delivery delivery) => usedIn == delivery && UsedOutbox?.AllowsSeparateTransaction != true && Context.ChangeTracker.HasChanges();
+
     public void ResetState()
     {
+        usedIn = null;
         UsedOutbox?.Pending.Forget(warn: true);
         UsedOutbox = null;
     }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
@@ -17,6 +18,12 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     public static Delivery? Current => Ambient.Value is { ended: false } running ? running : null;
 
     public MessageContext Context => context;
+
+    /// <summary>Cancels the save and the commit. A handler that ends after its time limit still commits, until the relay has given up on it.</summary>
+    public CancellationToken Abandoned { get; init; }
+
+    /// <summary>The DbContexts that were created or queried during the delivery.</summary>
+    public ConcurrentQueue<object> UsedContexts { get; } = [];
 
     private ModuleDefinition Module => destination.Module;
 
@@ -95,7 +102,7 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
                 {
                     outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
                     if (outcome == "new") await RunHandlersAsync(record).ConfigureAwait(false);
-                }, cancellationToken).ConfigureAwait(false);
+                }, Abandoned).ConfigureAwait(false);
             }
             catch (Exception error) when (outcome is null && DatabaseErrors.IsUnavailable(error))
             {

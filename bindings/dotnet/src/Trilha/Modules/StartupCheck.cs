@@ -8,6 +8,7 @@ internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) :
 {
     public async Task StartAsync(CancellationToken cancellationToken)
     {
+        if (TrilhaHost.IsBuildTool) return;
         await host.AddressesAsync().ConfigureAwait(false);
         var destinations = host.Destinations;
         var delivers = host.Recorder is not null || services.GetService<IRelay>() is not null;

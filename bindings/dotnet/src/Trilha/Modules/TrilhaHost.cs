@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -29,6 +30,9 @@ internal sealed class TrilhaHost
         destinations = new(() => Destination.AllOf(Modules));
         addresses = new(CheckModulesAsync);
     }
+
+    /// <summary>ASP.NET Core starts the application during a build, to write its OpenAPI document. That must deliver nothing, nor stop the build that a missing migration needs.</summary>
+    public static bool IsBuildTool => Assembly.GetEntryAssembly()?.GetName().Name == "GetDocument.Insider";
 
     public IReadOnlyList<ModuleDefinition> Modules { get; }
     public IServiceScopeFactory Scopes { get; }
