@@ -3,6 +3,8 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
   foreach name, arguments : {
     'core' : ['Trilha.Tests', 'Suite!=processes'],
     'processes' : ['Trilha.Tests', 'Suite=processes'],
+    # EF Core skips that one case itself.
+    'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],
   }
     test('dotnet-' + name, find_program('scripts/test'), args : [meson.project_build_root(), arguments], env : own_server,
       protocol : 'tap', suite : ['dotnet', 'processes', 'plain'], depends : [exe_trilha, libs_trilha.get_shared_lib()], timeout : 600, priority : 2)
