@@ -40,6 +40,11 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
             var rows = await saveRows().ConfigureAwait(false);
+            // EF Core only logs a failure to release its savepoint. It would then reconnect, and commit each later save by itself.
+            if (Record is not null && Connection!.DbConnection.State != ConnectionState.Open)
+            {
+                throw new TrilhaException("TRANSACTION_ENDED", "The connection broke at the end of a save, so its transaction has rolled back. Repeat the whole transaction.", isTransient: true);
+            }
             if (Connection is null) RecordInMemory(Map(batch.Durable, entries));
             Pending.Saved(batch, null);
             written = batch.Events;
