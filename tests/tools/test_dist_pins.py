@@ -96,6 +96,8 @@ def test_the_sources_archive_replaces_every_download() -> None:
         sources.read_bundle(top / "damaged.tar")
         assert "SOURCES=FILE" in failure_of(lambda: sources.archives(CURL))
         assert "cannot read" in failure_of(lambda: sources.read_bundle(top / "pins.json"))
+        shutil.make_archive(str(top / "foreign"), "tar", top / "sources")
+        assert "has no pins.json" in failure_of(lambda: sources.read_bundle(top / "foreign.tar"))
         sources.read_bundle(top / "good.tar")
         sources.write_bundle(top / "again.tar")
         assert (top / "again.tar").read_bytes() == (top / "good.tar").read_bytes()

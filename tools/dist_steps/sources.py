@@ -7,12 +7,14 @@ import hashlib
 import http.client
 import io
 import json
+import lzma
 import pathlib
 import re
 import shutil
 import sys
 import tarfile
 import urllib.request
+import zlib
 
 from . import debian, user_cache
 from .toolchain import run, say
@@ -138,7 +140,9 @@ def read_bundle(bundle: pathlib.Path) -> None:
                 content = file.read() if member.isfile() and (file := tar.extractfile(member)) else b""
                 if origin := wanted.pop(hashlib.sha256(content).hexdigest(), ""):
                     user_cache.write(cached(origin), content)
-    except (OSError, EOFError, tarfile.TarError) as error:
+            if not any(name.endswith(PINS.name) for name in tar.getnames()):
+                raise tarfile.ReadError(f"it has no {PINS.name}")
+    except (OSError, EOFError, tarfile.TarError, zlib.error, lzma.LZMAError) as error:
         sys.exit(f"dist: cannot read {bundle} as a trilha-VERSION-sources.tar: {error}")
     for origin in wanted.values():
         say(f"{bundle.name} lacks the pinned {cached(origin).name}, which will come from the cache or be downloaded")
