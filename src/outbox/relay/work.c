@@ -155,9 +155,20 @@ static void close_all(trilha_relay_queue *queue) {
     trilha_relay_close_lane(lane);
 }
 
+/* Whether a claim could soon return a lane whose call is still open in this worker. */
+static bool has_expiring_call(const trilha_relay_worker *w) {
+  for (size_t i = 0; i < rounds_of(w); i++)
+    for (const trilha_sending *lane = w->rounds[i].calls; lane != NULL; lane = lane->older_call)
+      if (!lane->lease_lost && trilha_deadline_left_ms(lane->lease_end, INT64_MAX) <= w->relay->options.margin_ms)
+        return true;
+  return false;
+}
+
 /* After an error of the store what is under way is waited for. Where only a claim failed, lanes are settled as they
- * come, until that fails too; the leases of the others run out by themselves. */
-static void abandon(trilha_relay_worker *w) {
+ * come, until that fails too; the leases of the others run out by themselves.
+ *
+ * A hosted relay's calls can take minutes. They stay open if the worker `goes_on`, and each may try to settle. */
+static void abandon(trilha_relay_worker *w, bool goes_on) {
   bool settles = w->claim_failed;
   w->claim_failed = false;
   for (;;) {
@@ -170,14 +181,21 @@ static void abandon(trilha_relay_worker *w) {
       trilha_relay_renew_calls(&w->rounds[i]);
       renewal = trilha_deadline_earlier(renewal, trilha_relay_next_renewal(&w->rounds[i]));
     }
-    if (sum_of(w, true) == 0) return;
+    const bool keeps_calls = w->relay->hosted && !trilha_relay_stops(w->relay);
+    if (sum_of(w, true) == 0 || (keeps_calls && goes_on && !has_expiring_call(w))) return;
     sleep_until(w, renewal);
+    settles |= keeps_calls;
   }
 }
 
 static bool passes_by_itself(const trilha_relay *relay, trilha_status status, const trilha_error *why) {
   if (relay->restarts && strcmp(why->code, "STORE_REPLACED") == 0) return false; /* a restart opens the new file */
   return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
+}
+
+/* A restart would wait for the open calls, and a privilege can come back without one. */
+static bool postpones_restart(const trilha_relay_worker *w, const trilha_error *why) {
+  return w->relay->restarts && sum_of(w, true) > 0 && strcmp(why->code, "STORE_DENIED") == 0;
 }
 
 bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code) {
@@ -236,8 +254,9 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     if (status != TRILHA_OK) {
       const bool transient = passes_by_itself(relay, status, &own);
       trilha_relay_worker_failed(w, &own, transient);
-      abandon(w);
-      if (!transient || relay->options.once) return trilha_error_copy(err, &own);
+      const bool goes_on = (transient || postpones_restart(w, &own)) && !relay->options.once;
+      abandon(w, goes_on);
+      if (!goes_on) return trilha_error_copy(err, &own);
       wait_for_store(w, &own);
     } else if (is_done(w)) {
       return TRILHA_OK;
