@@ -6,7 +6,7 @@
 enum { TURN_ITEMS = 128 };
 
 /* The arguments of ItemSink in src/native.ts. */
-enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, PUBLISH, ARGUMENTS };
+enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, PUBLISH, FAILED_BEFORE, ARGUMENTS };
 
 typedef struct conversion {
   napi_env env;
@@ -76,6 +76,7 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
     status = convert_delivery(c, item, values, &error);
     values[ATTEMPT] = node_number_value(env, (double)item->attempt);
     values[DEPTH] = node_number_value(env, item->depth);
+    if (item->failed_before) napi_get_boolean(env, true, &values[FAILED_BEFORE]);
     if (item->traceparent != NULL) values[TRACEPARENT] = node_text_value(env, trilha_text_of(item->traceparent));
   } else if (item->kind == TRILHA_ASYNC_DIAGNOSTIC) {
     status = diagnostic_value(env, item->diagnostic, &values[JSON], &error);

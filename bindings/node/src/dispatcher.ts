@@ -37,7 +37,7 @@ interface Task {
   next: Task | undefined;
   abandoned: boolean;
   called: boolean;
-  /** Once its call has passed the limit. */
+  /** Once its call has outlived its attempt. */
   late: LateCall | undefined;
   /** Of an outbox call that has passed its limit, and whose result still counts. */
   overdue: TrilhaError | undefined;
@@ -202,8 +202,7 @@ export class Dispatcher {
   }
 
   #noteLate(task: Task): void {
-    if (task.subject.keepsLease) return;
-    task.late = new LateCall(task.delivery.limitMs);
+    task.late = new LateCall(task.subject.keepsLease ? 0 : task.delivery.limitMs); // C has waited for an outbox call
     if (isLastAttempt(task)) this.#lateCalls.forget(task);
     else this.#lateCalls.add(task, task.late);
   }
@@ -255,8 +254,11 @@ export class Dispatcher {
     const succeeded = failure === undefined && delivery.lateResultCounts;
     if (delivery.aborted && !task.abandoned && !task.overdue && !succeeded) return this.#withdraw(task);
     this.#remove(task);
-    if (task.subject.keepsLease) return this.#settleMessage(task, failure);
+    // A handler that has seen its signal abort may have returned without doing its work.
+    if (task.overdue && !delivery.lateResultCounts) failure = failureOf(task.overdue);
     if (this.#owner.ack(task.id, failure)) {
+      if (task.overdue && succeeded)
+        this.#owner.failures.reportLateSuccess(delivery, 'its message counts as delivered');
       if (failure === undefined || isLastAttempt(task)) this.#lateCalls.forget(task);
       return;
     }
@@ -265,16 +267,6 @@ export class Dispatcher {
     task.late?.end(succeeded);
     const outcome = isLastAttempt(task) ? 'dismiss its dead letter' : 'a retry in this process will not call it again';
     if (task.late !== undefined && succeeded) this.#owner.failures.reportLateSuccess(delivery, outcome);
-  }
-
-  /** A handler that has seen its signal abort may have returned without doing its work. */
-  #settleMessage({ id, delivery, overdue, abandoned }: Task, own: Arguments | undefined): void {
-    const failure = overdue !== undefined && !delivery.lateResultCounts ? failureOf(overdue) : own;
-    const counted = this.#owner.ack(id, failure);
-    // Synchronous work can pass five times its limit before any item is taken.
-    if (failure !== undefined || (overdue === undefined && (counted || abandoned))) return;
-    const outcome = counted ? 'its message counts as delivered' : 'its attempt had already ended';
-    this.#owner.failures.reportLateSuccess(delivery, outcome);
   }
 
   /** A shutdown is no fault of the handler, so it uses no attempt. */

@@ -1,4 +1,4 @@
-// Calls of subscribers and consumers that passed their time limit. JavaScript cannot stop one, so its retry waits for it and takes its success.
+// Calls that outlived their attempt. JavaScript cannot stop one, so its retry waits for it and takes its success.
 import type { Subject } from './running-delivery.js';
 import { now } from './timers.js';
 
@@ -31,16 +31,16 @@ export class LateCall {
 }
 
 interface Work {
-  /** The token of the subscription or consumer. */
+  /** The token of the subscription, consumer or relay. */
   receiver: number;
   subject: Subject;
   delivery: { attempt: number };
 }
 
-/** One for each event, since those of a batch are retried alone. */
+/** One for each event, since those of a batch are retried alone. A corrected outbox message is new work. */
 function keysOf({ receiver, subject: { value, eventId, colonia } }: Work): string[] {
-  const parts = [value].flat() as ({ event_id?: string } | undefined)[];
-  return parts.map((part) => `${receiver} ${part?.event_id ?? eventId} ${colonia}`);
+  const parts = [value].flat() as ({ event_id?: string; revision?: number } | undefined)[];
+  return parts.map((part) => `${receiver} ${part?.event_id ?? eventId} ${part?.revision} ${colonia}`);
 }
 
 export class LateCalls {
@@ -62,8 +62,10 @@ export class LateCalls {
       if (this.#calls.size <= REMEMBERED_MAX && now() < newest.hungAt + REMEMBERED_MS) break;
       this.#calls.delete(key);
     }
+    const isRetry = work.delivery.attempt > 1 || work.subject.failedBefore;
+    if (work.subject.keepsLease && !isRetry) this.forget(work); // a resend, after another process took the retry
     const calls = keysOf(work).map((key) => this.#calls.get(key) ?? []);
-    const since = work.delivery.attempt > 1 ? -Infinity : now() - FIRST_ATTEMPT_WITHIN_MS;
+    const since = isRetry ? -Infinity : now() - FIRST_ATTEMPT_WITHIN_MS;
     const successes = calls.map((own) => own.find(({ state, endedAt }) => state === 'succeeded' && endedAt > since));
     if (!successes.includes(undefined)) return successes[0];
     return calls.flat().find(({ state, hungAt }) => state === 'running' && now() < hungAt);

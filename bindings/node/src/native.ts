@@ -37,6 +37,7 @@ export type ItemSink = (
   depth: number,
   traceparent: string | undefined,
   publishToken: number | undefined,
+  failedBefore: true | undefined,
 ) => void;
 
 export interface Counts {

@@ -190,6 +190,7 @@ export class RunningRelay extends RunningWorker implements Relay {
         handler: handlers.get(envelope.destination) as OutboxHandler,
         value: envelope,
         timeoutMs: limits.get(envelope.destination),
+        attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
         colonia: envelope.destination,
         eventId: envelope.message_id,

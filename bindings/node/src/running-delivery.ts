@@ -32,6 +32,8 @@ export interface Subject extends LimitedHandler {
   attempts?: number;
   /** An outbox message stays leased while its call is late, so no retry has to wait for that call. */
   keepsLease?: boolean;
+  /** Tells an outbox's retry from a resend. Both can have attempt 1. */
+  failedBefore?: boolean;
 }
 
 type Tenanted = { tenant_id?: string } | undefined;

@@ -527,6 +527,7 @@ export class Session implements Acknowledger {
     depth,
     traceparent,
     publishToken,
+    failedBefore,
   ) => {
     switch (kind) {
       case ItemKind.Published:
@@ -535,6 +536,7 @@ export class Session implements Acknowledger {
         this.#keepAlive();
         const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
+        if (failedBefore) subject.failedBefore = true;
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
         const receiver = this.#receivers.get(token);
         const publisher = receiver?.inheritsContext ? publishing?.context : undefined;

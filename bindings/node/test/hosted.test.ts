@@ -10,7 +10,7 @@ import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { enqueue } from './enqueue.js';
-import { PATIENCE_MS, freshBus, freshStore, gate, range, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, freshStore, gate, onPostgres, range, sql, until } from './fixture.js';
 
 const schema = 'shop';
 const routes = { a: 'mail' };
@@ -77,6 +77,83 @@ test('two replicas turn four late calls into four effects in order, and a resend
   await waitForOutbox(bus, PATIENCE_MS);
   assert.deepEqual(effects, [...range(4), ...range(4)]);
 });
+
+test('calls that always block for over five times their limit deliver their messages', async (t) => {
+  const { bus, store, logged } = await openShop(t);
+  for (const n of range(2)) await enqueue(store, 'k', 'a', n);
+  const calls: unknown[] = [];
+  const mail = ({ payload }: OutboxEnvelope): void => {
+    calls.push(payload.n);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+  };
+  bus.startRelay({ schema, handlers: { mail }, timeoutMs: 5 });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual([calls, await bus.listDeadMessages()], [range(2), []]);
+  assert.ok(logged.some(({ message }) => message.includes('will not call it again')));
+});
+
+test('the successes of abandoned calls count after an outage, whose retries are first attempts', async (t) => {
+  const { bus, store, logged } = await openShop(t);
+  for (const n of range(8)) await enqueue(store, `k${n}`, 'a', n);
+  const called = new Set<unknown>();
+  const answered = gate();
+  const mail = ({ payload }: OutboxEnvelope): Promise<void> => (called.add(payload.n), answered.opened);
+  bus.startRelay({ schema, handlers: { mail }, timeoutMs: 200 });
+  await until(() => called.size === 8 && logged.some(({ name }) => /breaker_open|tenant_failing/.test(name)));
+  called.clear();
+  answered.open();
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.deepEqual([...called], []);
+});
+
+test('a resend calls the handler whose abandoned call succeeded after another replica had delivered', async (t) => {
+  const { bus, store, logged } = await openShop(t);
+  const answered = gate();
+  let calls = 0;
+  const mail = (): Promise<void> => (calls++, answered.opened);
+  await enqueue(store, 'k', 'a', 0);
+  const untilTheReplicaWins = { pollIntervalMs: 2000, maxBackoffMs: 1000, maxAttempts: 100 };
+  bus.startRelay({ schema, handlers: { mail }, timeoutMs: 100, ...untilTheReplicaWins });
+  await until(() => calls > 0);
+  const other = (await replicaOf(t, store)).startRelay({ schema, handlers: { mail: ignore } });
+  await waitForOutbox(bus, PATIENCE_MS);
+  await other.stop();
+  answered.open();
+  await until(() => logged.some(({ name }) => name === 'handler.late_success'));
+  calls = 0;
+  await bus.outboxOperator().resend({ destination: 'mail', since: new Date(0), ...by });
+  await waitForOutbox(bus, PATIENCE_MS);
+  assert.equal(calls, 1);
+});
+
+for (const trouble of onPostgres ? ['a lost connection', 'a revoked privilege'] : []) {
+  test(`a call that outlasts ${trouble} holds up no other message, and runs once`, async (t) => {
+    const { bus, store, logged } = await openShop(t);
+    const answered = gate();
+    const calls: string[] = [];
+    const mail = ({ aggregate_key: key }: OutboxEnvelope) => (calls.push(key), key === 'slow' && answered.opened);
+    await enqueue(store, 'slow', 'a', 0);
+    const role = new URL(store).pathname.slice(1);
+    await sql(store, `CREATE ROLE ${role} LOGIN PASSWORD 'x'; SELECT shop.outbox_grant('${role}', 'relay')`);
+    const url = Object.assign(new URL(store), { username: role, password: 'x' }).href;
+    const relay = bus.startRelay({ url, schema, handlers: { mail }, restart: true });
+    await until(() => calls.length > 0);
+    if (trouble === 'a lost connection') {
+      await sql(store, `ALTER ROLE ${role} NOLOGIN`);
+      await sql(store, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '${role}'`);
+    } else {
+      await sql(store, `REVOKE USAGE ON SCHEMA shop FROM ${role}`);
+    }
+    await until(() => (relay.wake(), logged.some(({ name }) => name === 'relay.store_away')));
+    await sql(store, `ALTER ROLE ${role} LOGIN; GRANT USAGE ON SCHEMA shop TO ${role}`);
+    await sql(store, `SELECT shop.outbox_grant('${role}', 'reader')`); // for waitForOutbox()
+    await enqueue(store, 'fast', 'a', 1);
+    await until(() => calls.includes('fast'));
+    answered.open();
+    await waitForOutbox(bus, PATIENCE_MS);
+    assert.deepEqual(calls, ['slow', 'fast']);
+  });
+}
 
 test('a late call that gives up or hangs has timed out, and one that throws keeps its own error', async (t) => {
   const { bus, store } = await openShop(t);

@@ -120,6 +120,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   const bool offered = d != NULL && !async->closing;
   if (offered) {
     d->node.item.traceparent = d->content->envelope->traceparent.data;
+    d->node.item.failed_before = trilha_sending_failed_before(sending);
     d->finish = finish;
     d->sending = sending;
     trilha_async_offer(async, d);

@@ -21,6 +21,10 @@ bool trilha_sending_has_successor(const trilha_sending *sending) {
   return sending->round->waiting.count > 0;
 }
 
+bool trilha_sending_failed_before(const trilha_sending *sending) {
+  return sending->at == 0 && sending->lease->failed_us != 0;
+}
+
 trilha_envelope trilha_sending_envelope(const trilha_sending *sending, size_t index,
                                         char occurred_at[TRILHA_TIMESTAMP_SIZE]) {
   return trilha_relay_envelope(sending, sending->at + index, occurred_at);

@@ -15,6 +15,8 @@ typedef bool (*trilha_sending_joins)(void *user, trilha_text message_type);
 size_t trilha_sending_extend(trilha_sending *sending, trilha_begin self, trilha_sending_joins joins, void *user);
 /* Whether the relay is about to begin another sending. Call it inside begin. */
 bool trilha_sending_has_successor(const trilha_sending *sending);
+/* Whether the last delivery of its first message failed. Call it inside begin. */
+bool trilha_sending_failed_before(const trilha_sending *sending);
 
 /* The following work from any thread, before trilha_sending_done(). */
 
