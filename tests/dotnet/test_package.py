@@ -175,8 +175,8 @@ def test_a_new_route_needs_a_migration_which_needs_no_native_library():
     shop.edit("    public DbSet<Order>", '    protected override void OnModelCreating(ModelBuilder model) => model.HasDefaultSchema("own");\n    public DbSet<Order>')
     shop.edit("o.UseNpgsql", 'o.UseSnakeCaseNamingConvention().UseNpgsql')
     shop.empty()
-    shop.edit("var app =", "builder.Services.AddOpenApi();\nvar app =")  # with the second package, each build starts the application
-    shop.run("for name in EFCore.NamingConventions Microsoft.Extensions.ApiDescription.Server; do dotnet add package $name --version '10.*' --no-restore; done; dotnet build")
+    shop.edit("var app =", "builder.Services.AddOpenApi();\nvar app =")  # with the last package, each build starts the application
+    shop.run("for name in EFCore.NamingConventions Microsoft.AspNetCore.OpenApi Microsoft.Extensions.ApiDescription.Server; do dotnet add package $name --version '10.*' --no-restore; done; dotnet build")
     assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run("ulimit -c 0; timeout 100 bin/Debug/net10.0/Shop --urls http://127.0.0.1:0", status=1)
     shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete; dotnet ef database update --no-build; dotnet ef migrations add Next --no-build")
     assert [call for call in shop.calls("Mail") if "Trilha" in call] == ["AddTrilhaRoute", "RemoveTrilhaRoute"]

@@ -36,15 +36,15 @@ public static class TrilhaDbContextExtensions
     /// <param name="aggregate">An entity, whose key may still be ungenerated, or an <see cref="AggregateKey"/>.</param>
     /// <param name="options">A due time, or another tenant.</param>
     public static void Enqueue(this DbContext context, object message, object aggregate, EnqueueOptions? options = null) =>
-        ContextLink.OutboxOf(context).Pending.Add(message, aggregate, options);
+        ContextLink.OutboxOf(context).Enqueue(message, aggregate, options);
 
-    /// <summary>Writes a message at once, in the context's open transaction, as needed beside <c>ExecuteUpdate</c> or raw SQL. If this throws, roll back.</summary>
+    /// <summary>Writes a message at once, in the context's open transaction, as needed beside <c>ExecuteUpdate</c> or raw SQL. If this throws, the transaction can only roll back.</summary>
     /// <param name="context">The context.</param>
     /// <param name="message">A declared message, or an event that has a <c>Map</c>.</param>
     /// <param name="aggregate">An entity that has its key, or an <see cref="AggregateKey"/>.</param>
     /// <param name="options">A due time, or another tenant.</param>
     /// <param name="cancellationToken">Cancels the write.</param>
-    public static Task EnqueueAsync(this DbContext context, object message, object aggregate, EnqueueOptions? options = null, CancellationToken cancellationToken = default) =>
+    public static Task EnqueueNowAsync(this DbContext context, object message, object aggregate, EnqueueOptions? options = null, CancellationToken cancellationToken = default) =>
         ContextLink.OutboxOf(context).EnqueueNowAsync(message, aggregate, options, cancellationToken);
 
     /// <summary>Cancels the tenant's delayed message with this key, at once and in the context's open transaction.</summary>

@@ -70,7 +70,7 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         // A handler that hangs for good gives up its slot when the library gives up on it.
         var handler = Task.Run(() => HandleAsync(id, destination, message, call), CancellationToken.None);
         await handler.WaitAsync(call.Abandoned.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        slot.Leave(message.TenantId);
+        await slot.LeaveAsync(message.TenantId).ConfigureAwait(false);
         await handler.ConfigureAwait(false);
     }
 

@@ -105,7 +105,7 @@ internal sealed class RelayPlan
     {
         foreach (var sharers in host.Destinations.Values.GroupBy(destination => destination.Transport is null ? addresses[destination.Module].ConnectionString : null))
         {
-            var oneWriter = sharers.Key is not null && FileOf(sharers.Key) is not null ? new HandlerSlots(1) : null;
+            var oneWriter = sharers.Key is not null && FileOf(sharers.Key) is not null ? new HandlerSlots(1, holdsWriteLock: true) : null;
             var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size ? int.Parse(size, CultureInfo.InvariantCulture) : DefaultPoolSize;
             var share = sharers.Key is null ? DefaultConcurrency : Math.Clamp(pool / 2 / sharers.Count(), 1, DefaultConcurrency);
             foreach (var destination in sharers) Slots[destination.Name] = oneWriter ?? new(options.MaxConcurrency ?? share);

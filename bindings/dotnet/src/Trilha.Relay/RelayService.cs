@@ -7,20 +7,31 @@ using Microsoft.Extensions.Options;
 namespace Trilha;
 
 /// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
-internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedService, IRelay, IDisposable
+internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedLifecycleService, IRelay, IDisposable
 {
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource stopping = new();
     private readonly TaskCompletionSource closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentDictionary<(string Schema, string Database, string DataSource), long[]> relaysOfProducers = new();
+    private RelayPlan? plan;
     private Started? started;
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         if (host.Recorder is { KeepsRelay: false } || TrilhaHost.IsBuildTool) return;
         ArgumentOutOfRangeException.ThrowIfLessThan(options.Value.ShutdownTimeout, TimeSpan.Zero, nameof(RelayOptions.ShutdownTimeout));
-        RelayPlan plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
+        plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
+    }
+
+    // After the other hosted services, which may migrate the database or prepare what handlers need.
+    public async Task StartedAsync(CancellationToken cancellationToken)
+    {
+        if (plan is null) return;
         var passwords = options.Value.PasswordProvider is { } provider ? new PasswordRefresh(provider, plan.Relays, host.Logger) : null;
         var handle = RelayHandle.Open();
         try
@@ -147,6 +158,7 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" => $". In .NET: {DatabaseErrors.Migrate}",
         "STORE_UNAVAILABLE" when relay.Passwords is null && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
             ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
+        "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" => $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
         _ => "",
     };
 

@@ -49,4 +49,7 @@ internal static partial class Log
 
     [LoggerMessage(14, LogLevel.Warning, "{Count} handlers ignored their cancellation token and still run after the shutdown. They cannot commit, and their messages will be delivered again.")]
     public static partial void HandlersStillRun(this ILogger logger, int count);
+
+    [LoggerMessage(15, LogLevel.Error, "{Destination} still handles {MessageName} {MessageId} after its cancellation, so its transaction is rolled back. Pass the handler's token to everything that it awaits.")]
+    public static partial void HandlerHangs(this ILogger logger, string destination, string messageName, Guid messageId);
 }

@@ -91,7 +91,7 @@ public sealed class Operation(string name, BankDb db, Dice dice, Action<Note> re
             {
                 0 => Step("swallowed error", SwallowErrorAsync),
                 1 or 2 => Step("failed save", FailSaveAsync),
-                3 or 4 => Step("EnqueueAsync", EnqueueAtOnceAsync),
+                3 or 4 => Step("EnqueueNowAsync", EnqueueAtOnceAsync),
                 5 => Step("nested work", () => db.ExecuteInTransactionAsync(_ => ChangeAsync())),
                 < 12 when depth < DepthMax => Step("savepoint", () => SavepointAsync(transaction, depth)),
                 _ => Step("save", ChangeAndSaveAsync),
@@ -156,7 +156,7 @@ public sealed class Operation(string name, BankDb db, Dice dice, Action<Note> re
         var account = await PickAccountAsync();
         var posted = Post(account, hasEvent: false);
         await SaveAsync();
-        await db.EnqueueAsync(posted, account);
+        await db.EnqueueNowAsync(posted, account);
     }
 
     private async Task ChangeAndSaveAsync()

@@ -33,7 +33,7 @@ public abstract class TransactionInterception<TSetup>(TransactionInterception<TS
         {
             try
             {
-                await eventData.Context!.EnqueueAsync(new Saved(Guid.NewGuid()), new AggregateKey("commit", "1"), null, cancellationToken).ConfigureAwait(false);
+                await eventData.Context!.EnqueueNowAsync(new Saved(Guid.NewGuid()), new AggregateKey("commit", "1"), null, cancellationToken).ConfigureAwait(false);
             }
             catch (InvalidOperationException refusal) when (refusal.Message.Contains("needs an open transaction"))
             {

@@ -166,6 +166,20 @@ public class HandlerTests
     }
 
     [Fact]
+    public async Task Queries_stay_buffered_under_a_retrying_strategy()
+    {
+        await using App app = new(Store.Postgres) { Retries = true, Register = services => services.AddTrilhaTesting() };
+        app.Handle = async call =>
+        {
+            foreach (var each in call.Db.Reservations) each.Note = $"one of {await call.Db.Reservations.CountAsync()}";
+        };
+        await app.Get<BudgetDb>().Save(new Reservation());
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync();
+        Assert.Equal(["one of 1"], app.Reservations);
+    }
+
+    [Fact]
     public async Task A_second_context_can_join_the_transaction_or_opt_out_of_it()
     {
         await using App app = new(Store.Postgres);

@@ -63,7 +63,7 @@ public class MigrationTests
     {
         using var database = TestDatabase.Missing(Store.Postgres);
         using var host = Build(database);
-        await host.StartAsync().IsRefused($"from 0.4.0 to {Current}. Run `dotnet ef migrations add Trilha --context ShopDb`");
+        await host.StartAsync().IsRefused($"from 0.4.0 to {Current}. Run `dotnet ef migrations add NAME --context ShopDb`");
         var db = host.Services.GetRequiredService<ShopDb>();
         var before = db.GetService<IModelRuntimeInitializer>().Initialize(new Snapshot().Model).GetRelationalModel();
         var operations = db.GetService<IMigrationsModelDiffer>().GetDifferences(before, db.GetService<IDesignTimeModel>().Model.GetRelationalModel());

@@ -102,6 +102,43 @@ public class RelayTests
         Assert.Equal(["a"], app.Reservations);
     }
 
+    [Theory, EveryCase]
+    public async Task A_handler_that_hangs_loses_its_transaction_and_can_write_no_more(Store store)
+    {
+        TaskCompletionSource released = new();
+        TaskCompletionSource<Exception?> lateWrite = new();
+        await using App app = new(store);
+        app.Handle = async call =>
+        {
+            call.Reserve();
+            if (app.Calls.Count > 1) return;
+            await call.Db.SaveChangesAsync();
+            await released.Task;
+            lateWrite.SetResult(Record.Exception(() => call.Db.Database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('late')")));
+        };
+        await app.StartRelayAsync(options => options.HandlerTimeout = TimeSpan.FromSeconds(1));
+        await app.SendAsync(new Approved("a"));
+        await app.DeliveredAsync();
+        released.SetResult();
+        Assert.NotNull(await lateWrite.Task);
+        await app.SendAsync(new Approved("b"));
+        await app.DeliveredAsync();
+        Assert.Equal(["a", "b"], app.Reservations);
+    }
+
+    [Fact]
+    public async Task A_slow_tenant_leaves_slots_to_the_others()
+    {
+        TaskCompletionSource released = new();
+        await using App app = new(Store.Postgres) { Handle = call => call.Note == "slow" ? released.Task : Task.FromResult(call.Reserve()) };
+        await app.StartRelayAsync(options => options.MaxConcurrency = 4);
+        for (var key = 0; key < 6; key++) await app.SendAsync(new Approved("slow"), $"{key}", tenant: "a");
+        await app.UntilAsync(() => app.Statuses.TrueForAll(status => status == "Dispatching"));
+        await app.SendAsync(new Approved("quick"), tenant: "b");
+        await app.UntilAsync(() => app.Reservations is ["quick"]);
+        released.SetResult();
+    }
+
     [Fact]
     public async Task Handlers_leave_half_of_the_pool_and_a_blocked_module_delays_no_other()
     {

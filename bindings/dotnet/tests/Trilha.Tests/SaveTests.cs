@@ -240,6 +240,36 @@ public class SaveTests
         Assert.Equal(600, app.Messages.Count);
     }
 
+    [Fact]
+    public async Task A_property_that_holds_a_subclass_fails_the_save()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Tuple<Approved>>("a") };
+        await app.SendAsync(new Tuple<Approved>(new Derived("a", 1))).IsRefused("[JsonDerivedType]");
+    }
+
+    [Fact]
+    public async Task Events_may_be_discarded_after_an_interceptor_has_refused_the_save()
+    {
+        var order = Order.Approved("invalid");
+        await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(new BeforeSave(() => ArgumentOutOfRangeException.ThrowIfEqual(order.Name, "invalid"), false)) };
+        var db = app.Db();
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => db.Save(order));
+        order.Events![0] = new Approved(order.Name = "a");
+        await db.SaveChangesAsync();
+        app.AssertSaved("a");
+    }
+
+    [Fact]
+    public async Task A_dispatcher_whose_handler_saves_is_noticed_too()
+    {
+        await using App app = new(Store.Sqlite);
+        var order = Order.Approved("a");
+        PurchasingDb? db = null;
+        app.Options = options => options.AddInterceptors(new BeforeSave(() => _ = order.Events!.RemoveAll(_ => true) > 0 ? db!.SaveChanges() : 0, false));
+        await (db = app.Db()).Save(order).IsRefused("An interceptor cleared");
+        app.AssertSaved();
+    }
+
     private sealed record Derived(string Note, int More) : Approved(Note);
 
     private sealed class BeforeSave(Action action, bool suppresses) : SaveChangesInterceptor

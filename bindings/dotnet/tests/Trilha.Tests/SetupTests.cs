@@ -13,6 +13,8 @@ public class SetupTests
         ["Holder`1.Value.Items is written but"] = app => app.Purchasing = t => t.Message<Holder<List<PrivateList>>>("a"),
         ["Started.Order is an entity"] = app => app.Purchasing = t => t.Message<Started>("a"),
         ["Value cannot be created from JSON"] = app => app.Purchasing = t => t.Message<Holder<INote>>("a"),
+        ["Add a converter for Opaque"] = app => app.Purchasing = t => t.Message<Holder<Opaque>>("a"),
+        ["cannot await its hook"] = app => app.Budget = t => t.OnFailure(async (_, _) => await Task.Yield()),
         ["is not a JSON object"] = app => app.Purchasing = t => t.Message<string>("a"),
         ["Message<Exported>(name, to: \"budget\")"] = app => app.Budget = t => t.Handle<Exported, Scripted>(),
         ["conflicts with Message<Approved>"] = app => app.Purchasing = t => t.Message<Unrouted>("order.approved"),
@@ -105,6 +107,13 @@ public class SetupTests
 
     private sealed record Holder<T>(T Value);
 
+    private readonly struct Opaque(long value)
+    {
+        private readonly long ticks = value;
+
+        public override string ToString() => $"{ticks}";
+    }
+
     private sealed class PrivateSetter
     {
         public int Total { get; private set; } = 5;
@@ -112,9 +121,9 @@ public class SetupTests
 
     private sealed class PrivateList
     {
-        private readonly List<int> items = [];
+        private readonly List<int> numbers = [];
 
-        public IReadOnlyList<int> Items => items;
+        public IReadOnlyList<int> Items => numbers;
     }
 
     private sealed class Ordinary(int total, (int, string) pair, DateOnly? day)

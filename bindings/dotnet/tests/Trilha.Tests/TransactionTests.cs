@@ -15,7 +15,7 @@ public class TransactionTests
         var db = app.Db();
         using var transaction = db.Database.BeginTransaction();
         if (withEvent) await db.Save(Order.Approved("a"), async);
-        else await db.EnqueueAsync(new Approved("a"), new AggregateKey("order", "1"));
+        else await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1"));
         Assert.Throws<PostgresException>(() => db.Database.ExecuteSqlRaw("SELECT 1 / 0"));
         foreach (var name in new[] { "b", "c" }) await db.Save(Order.Approved(name), async).FailsWith("TRANSACTION_ABORTED");
         await transaction.Commit(async).FailsWith("TRANSACTION_ABORTED");
@@ -88,6 +88,18 @@ public class TransactionTests
             await db.Save(Order.Approved("a"));
             await Assert.ThrowsAsync<TimeoutException>(() => db.ExecuteInTransactionAsync(_ => throw new TimeoutException(), token));
         }).FailsWith("TRANSACTION_DOOMED");
+        app.AssertSaved();
+    }
+
+    [Theory, EveryCase]
+    public async Task A_failed_immediate_enqueue_dooms_the_transaction(Store store)
+    {
+        await using App app = new(store);
+        var (db, order) = (app.Db(), new Order());
+        using var transaction = db.Database.BeginTransaction();
+        await db.Save(order);
+        await db.EnqueueNowAsync(new Unrouted("a"), order).IsRefused("Message<Unrouted>");
+        await transaction.CommitAsync().FailsWith("TRANSACTION_DOOMED");
         app.AssertSaved();
     }
 
@@ -177,8 +189,10 @@ public class TransactionTests
     {
         await using App app = new(store);
         var db = app.Db();
-        await db.EnqueueAsync(new Approved("a"), new AggregateKey("order", "1")).IsRefused("ExecuteInTransactionAsync");
-        await db.ExecuteInTransactionAsync(token => db.EnqueueAsync(new Approved("b"), db.Add(new Order()).Entity, cancellationToken: token)).IsRefused("has no key yet");
+        await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1")).IsRefused("ExecuteInTransactionAsync");
+        await db.ExecuteInTransactionAsync(token => db.EnqueueNowAsync(new Approved("b"), db.Add(new Order()).Entity, cancellationToken: token)).IsRefused("has no key yet");
+        db.Enqueue(new Approved("first"), new AggregateKey("order", "1"));
+        await db.ExecuteInTransactionAsync(_ => db.EnqueueNowAsync(new Approved("second"), new AggregateKey("order", "1"))).IsRefused("would overtake");
         app.AssertSaved();
     }
 }

@@ -1,4 +1,5 @@
 using System.Data;
+using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -27,6 +28,8 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
 
     public System.Transactions.Transaction? AmbientTransaction => Connection is ITransactionEnlistmentManager manager ? manager.EnlistedTransaction ?? manager.CurrentAmbientTransaction : null;
 
+    public void Enqueue(object message, object aggregate, EnqueueOptions? options) => Pending.Add(message, aggregate, options, WatchRollback());
+
     public void BeginSave(bool hasInterceptors)
     {
         written = null;
@@ -36,15 +39,10 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     public async Task<int> SaveAsync(IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
     {
         CheckWrite();
-        var batch = Pending.Collect();
+        var batch = Pending.Collect(entries);
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
-            var rows = await saveRows().ConfigureAwait(false);
-            // EF Core only logs a failure to release its savepoint. It would then reconnect, and commit each later save by itself.
-            if (Record is not null && Connection!.DbConnection.State != ConnectionState.Open)
-            {
-                throw new TrilhaException("TRANSACTION_ENDED", "The connection broke at the end of a save, so its transaction has rolled back. Repeat the whole transaction.", isTransient: true);
-            }
+            var rows = await SaveRowsAloneAsync(saveRows).ConfigureAwait(false);
             if (Connection is null) RecordInMemory(Map(batch.Durable, entries));
             Pending.Saved(batch, null);
             written = batch.Events;
@@ -61,6 +59,11 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             return await (Record is null && AmbientTransaction is null
                 ? SaveInNewTransactionAsync(batch, entries, saveRows, async, cancellationToken)
                 : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)).ConfigureAwait(false);
+        }
+        catch
+        {
+            Pending.Failed();
+            throw;
         }
         finally
         {
@@ -89,9 +92,22 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
 
     public async Task EnqueueNowAsync(object message, object aggregate, EnqueueOptions? options, CancellationToken cancellationToken)
     {
-        var messages = Map([Pending.Describe(message, aggregate, options)], []);
-        if (Connection is null) RecordInMemory(messages);
-        else await InOpenTransactionAsync("EnqueueAsync", session => producer.WriteAsync(session, Record, messages, [], WriteEnd.Open), cancellationToken).ConfigureAwait(false);
+        try
+        {
+            var messages = Map([Pending.Describe(message, aggregate, options)], []);
+            if (Pending.RaisedBy(aggregate).FirstOrDefault(Module.IsDurable) is { } earlier)
+            {
+                throw new InvalidOperationException($"{message.GetType().Name} would overtake the unsaved {earlier.GetType().Name} of its aggregate. Save first, or call Enqueue.");
+            }
+            if (Connection is null) RecordInMemory(messages);
+            else await InOpenTransactionAsync("EnqueueNowAsync", session => producer.WriteAsync(session, Record, messages, [], WriteEnd.Open), cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            // The rows that the message describes may be written already.
+            Doom(error);
+            throw;
+        }
     }
 
     public async Task<bool> CancelDelayedAsync(string delayKey, string? tenantId, CancellationToken cancellationToken)
@@ -117,8 +133,34 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         if (!AllowsSeparateTransaction) Delivery.RequireOwnTransaction(Record?.Transaction);
     }
 
+    /// <summary>Keeps the open transaction from committing, even if the application catches the error.</summary>
+    public void Doom(Exception error)
+    {
+        if (Record is { } record && !TransactionRecord.HasEnded(record.Transaction)) record.Doom();
+        AmbientTransaction?.Rollback(error);
+    }
+
     /// <summary>Has the commit of this transaction verified even if it gets no message.</summary>
     public void Involve(TransactionRecord record) => record.Involve(producer, enqueues: false);
+
+    // EF Core only logs a failure to release or roll back its savepoint. It would then reconnect, and commit each later save by itself.
+    private async Task<int> SaveRowsAloneAsync(Func<Task<int>> saveRows)
+    {
+        Exception? handleable = null;
+        try
+        {
+            var rows = await saveRows().ConfigureAwait(false);
+            if (!IsBroken()) return rows;
+        }
+        catch (DbUpdateException error) when (error.InnerException is not DbException { IsTransient: true })
+        {
+            if (!IsBroken()) throw;
+            handleable = error;
+        }
+        throw new TrilhaException("TRANSACTION_ENDED", "The connection broke at the end of a save, so its transaction has rolled back. Repeat the whole transaction.", handleable, isTransient: true);
+
+        bool IsBroken() => Record is not null && Connection!.DbConnection.State != ConnectionState.Open;
+    }
 
     private async Task<int> SaveInNewTransactionAsync(SaveBatch batch, IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
     {
@@ -158,15 +200,15 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         catch (Exception error)
         {
             if (DatabaseErrors.FindAborted(error) is { } aborted) throw aborted;
-            if (session.Connection.State == ConnectionState.Open) await UndoAsync(session, record).ConfigureAwait(false);
+            if (session.Connection.State == ConnectionState.Open) await UndoAsync(session).ConfigureAwait(false);
             throw;
         }
-        Pending.Saved(batch, record);
+        Pending.Saved(batch, record, WatchRollback());
         written = [];
         return rows;
     }
 
-    private async Task UndoAsync(Session session, TransactionRecord? record)
+    private async Task UndoAsync(Session session)
     {
         try
         {
@@ -175,8 +217,7 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         catch (Exception error)
         {
             // The caller gets the save's own exception, and cannot commit rows that lack their messages.
-            record?.Doom();
-            AmbientTransaction?.Rollback(error);
+            Doom(error);
             // A caller that handles that exception would go on, and EF Core would reconnect and commit each later save by itself.
             if (session.Connection.State != ConnectionState.Open) throw;
         }
@@ -199,6 +240,15 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         {
             await Connection.CloseAsync().ConfigureAwait(false);
         }
+    }
+
+    private Func<bool>? WatchRollback()
+    {
+        if (Record is { IsActive: true } record) return () => record.Status == TransactionStatus.RolledBack;
+        if (dialect == Dialect.Sqlite || AmbientTransaction is not { } ambient) return null;
+        var aborted = false;
+        ambient.TransactionCompleted += (_, ended) => aborted = ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted;
+        return () => aborted;
     }
 
     private Session NewSession(bool async, CancellationToken cancellationToken) =>

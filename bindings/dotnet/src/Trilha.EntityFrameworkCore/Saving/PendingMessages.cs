@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -8,7 +9,23 @@ namespace Trilha;
 /// <param name="Aggregate">An <see cref="EntityEntry"/> or an <see cref="AggregateKey"/>.</param>
 /// <param name="Headers">Its tenant, correlation and due time.</param>
 /// <param name="Position">How many events its entity had raised before it.</param>
-internal sealed record Raised(object Value, object Aggregate, MessageHeaders Headers, int Position);
+internal sealed record Raised(object Value, object Aggregate, MessageHeaders Headers, int Position)
+{
+    /// <summary>Of an enqueue in a transaction: whether that has rolled back.</summary>
+    public Func<bool>? RolledBack { get; init; }
+
+    /// <summary>The entity or the key.</summary>
+    public object Owner => (Aggregate as EntityEntry)?.Entity ?? Aggregate;
+
+    /// <summary>Whether its entity was seen with an unsaved change.</summary>
+    public bool HadRow { get; set; }
+
+    public bool HasRow => Aggregate is EntityEntry { State: not (EntityState.Detached or EntityState.Unchanged) };
+
+    public bool IsOf(object owner) => ReferenceEquals(Owner, owner) || (Owner as AggregateKey)?.Equals(owner) == true;
+
+    public bool Repeats(Type message, object owner) => Value.GetType() == message && IsOf(owner);
+}
 
 /// <summary>What one save takes along.</summary>
 internal sealed record SaveBatch(List<Raised> Durable, List<PostCommitEvent> Events, List<(Collector Collector, object Entity)> Sources)
@@ -20,13 +37,11 @@ internal sealed record SaveBatch(List<Raised> Durable, List<PostCommitEvent> Eve
 internal sealed class PendingMessages(DbContext context, Producer producer)
 {
     private readonly List<Raised> enqueued = [];
-    private readonly List<(object Event, EntityEntry Entry)> expected = [];
+    private readonly ClearedEventCheck cleared = new();
     private (SaveBatch Batch, TransactionRecord? Record)? lastSave, unaccepted;
     private int attempted; // how many of the enqueued messages a save has tried to store
 
-    /// <summary>While it is set, it receives every entity whose events a save clears.</summary>
-    public HashSet<object>? ClearedEntities { get; set; }
-
+    private UndoneWork Undone => field ??= new(context, RaisedBy);
     private ModuleDefinition Module => producer.Module;
 
     /// <summary>Lists the tracked entities without detecting changes again.</summary>
@@ -52,23 +67,32 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
             : new(message, context.Entry(aggregate), headers, EventsOf(aggregate).Count);
     }
 
-    public void Add(object message, object aggregate, EnqueueOptions? options) => enqueued.Add(Describe(message, aggregate, options));
+    public void Add(object message, object aggregate, EnqueueOptions? options, Func<bool>? rolledBack)
+    {
+        var raised = Describe(message, aggregate, options);
+        enqueued.Add(raised with { RolledBack = rolledBack, HadRow = raised.HasRow });
+    }
+
+    /// <summary>The unsaved events and messages of an entity or a key.</summary>
+    public IEnumerable<object> RaisedBy(object owner) => [.. EventsOf(owner), .. enqueued.Where(each => each.IsOf(owner)).Select(each => each.Value)];
 
     public bool RemoveDelayed(string tenant, string key) => enqueued.RemoveAll(each => each.Headers.TenantId == tenant && each.Headers.DelayKey == key) > 0;
 
-    public bool HasWork() => enqueued.Count + expected.Count > 0 || Repeated() is not null || WithEvents().Any();
+    public bool HasWork() => enqueued.Count > 0 || cleared.ExpectsAny || Repeated() is not null || WithEvents().Any();
 
     /// <summary>Notes the durable events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
     public void Expect()
     {
         if (Module.Collectors.Count == 0) return;
         if (context.ChangeTracker.AutoDetectChangesEnabled) context.ChangeTracker.DetectChanges();
-        expected.AddRange(WithEvents().SelectMany(each => each.Events.Where(Module.IsDurable), (each, raised) => (raised, each.Entry)));
+        cleared.Expect(WithEvents().SelectMany(each => each.Events.Where(Module.IsDurable), (each, raised) => (raised, each.Entry)));
     }
 
-    /// <summary>Gathers the next save's work, and removes nothing.</summary>
-    public SaveBatch Collect()
+    /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
+    public SaveBatch Collect(IList<IUpdateEntry> rows)
     {
+        // An entity that is detached gives up its enqueued messages, as it does its events.
+        enqueued.RemoveAll(each => (each.HadRow |= each.HasRow) && each.Aggregate is EntityEntry { State: EntityState.Detached } && context.Entry(each.Owner).State == EntityState.Detached);
         attempted = enqueued.Count;
         SaveBatch batch = new([], [], []);
         List<Raised> durable = [.. enqueued];
@@ -84,20 +108,20 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
                 else if (!isDurable && producer.Host.IsFirstReport((Module.Name, raised.GetType()))) producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
             }
         }
-        RequireExpected(durable);
-        batch.Durable.AddRange([.. Repeated()?.Durable ?? [], .. InRaisedOrder(durable)]);
+        cleared.Require(durable);
+        batch.Durable.AddRange([.. Repeated()?.Durable.Select(each => each with { RolledBack = null }) ?? [], .. InRaisedOrder(durable)]);
         batch.Events.InsertRange(0, Repeated()?.Events ?? []);
+        batch.Events.RemoveAll(each => Undone.WasReloaded(each.Event));
+        Undone.RemoveFrom(batch.Durable, rows.Count > 0);
+        UndoneWork.RequireMessages(rows, batch.Durable);
         return batch;
     }
 
-    public void Saved(SaveBatch batch, TransactionRecord? record)
+    public void Saved(SaveBatch batch, TransactionRecord? record, Func<bool>? rolledBack = null)
     {
         Forget(warn: false);
-        foreach (var (collector, entity) in batch.Sources)
-        {
-            collector.Clear(entity);
-            ClearedEntities?.Add(entity);
-        }
+        foreach (var (collector, entity) in batch.Sources) collector.Clear(entity);
+        UndoneWork.Saved(batch.Durable, rolledBack);
         if (batch.IsEmpty) return;
         lastSave = (batch, record);
         context.SavedChanges -= KeepUnlessAccepted;
@@ -116,13 +140,18 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         if (warn && enqueued.Count > attempted) producer.Host.Logger.MessagesNotSaved([.. enqueued.Select(each => each.Value.GetType().Name).Distinct()]);
         enqueued.Clear();
-        expected.Clear();
+        cleared.Reset();
+        Undone.Reset();
         attempted = 0;
         Accept();
     }
 
-    /// <summary>Call it when the work that enqueued has failed, so that forgetting its messages is no surprise.</summary>
-    public void Failed() => attempted = enqueued.Count;
+    /// <summary>Call it when a save or its transaction has failed.</summary>
+    public void Failed()
+    {
+        attempted = enqueued.Count;
+        Undone.WatchReloads();
+    }
 
     public List<object> EventsOf(object entity)
     {
@@ -150,18 +179,6 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         unaccepted = save.AcceptAllChangesOnSuccess ? null : lastSave;
         lastSave = null;
-    }
-
-    private void RequireExpected(List<Raised> durable)
-    {
-        if (expected.Count == 0) return;
-        var present = durable.Select(each => each.Value).ToHashSet();
-        if (expected.Find(each => each.Entry.State != EntityState.Detached && !present.Contains(each.Event)).Event is { } lost)
-        {
-            throw new InvalidOperationException($"An interceptor cleared the event {lost.GetType().Name} before Trilha could store it. "
-                + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers.");
-        }
-        expected.Clear();
     }
 
     // Only those with events, because a list that is null cannot be cleared.

@@ -113,7 +113,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         if (Try(() => context.GetService<IMigrationsAssembly>().ModelSnapshot, out _) is not { } snapshot) return;
         if (SchemaState.Of(module).MissingFrom(SchemaState.Of(snapshot.Model)) is not { } missing) return;
         var name = context.GetType().Name;
-        throw new InvalidOperationException($"The migrations of {name} lack {missing}. Run `dotnet ef migrations add Trilha --context {name}`, and apply it. "
+        throw new InvalidOperationException($"The migrations of {name} lack {missing}. Run `dotnet ef migrations add NAME --context {name}`, and apply it. "
             + "If that migration is empty, call UseTrilha in the context's IDesignTimeDbContextFactory.");
     }
 }

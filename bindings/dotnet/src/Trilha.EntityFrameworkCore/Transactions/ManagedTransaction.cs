@@ -24,8 +24,9 @@ internal static class ManagedTransaction
             return;
         }
 
-        var strategy = retry ? outbox.Context.Database.CreateExecutionStrategy() : new SingleAttempt(outbox.Context);
-        using var checkpoint = strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
+        var strategy = outbox.Context.Database.CreateExecutionStrategy();
+        var checkpoint = retry && strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
+        if (!retry) strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
         var due = await strategy.ExecuteAsync(token => AttemptAsync(outbox, checkpoint, work, token), cancellationToken).ConfigureAwait(false);
         await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
     }
@@ -73,8 +74,7 @@ internal static class ManagedTransaction
         }
         catch (Exception error)
         {
-            record?.Doom();
-            outbox.AmbientTransaction?.Rollback(error);
+            outbox.Doom(error);
             outbox.Pending.Failed();
             throw;
         }
@@ -85,8 +85,11 @@ internal static class ManagedTransaction
     }
 
     /// <summary>While it runs, EF Core suspends the context's own strategy, which would refuse a transaction that it did not begin.</summary>
-    private sealed class SingleAttempt(DbContext context) : ExecutionStrategy(context, 0, TimeSpan.Zero)
+    private sealed class SingleAttempt(DbContext context, bool buffersQueries) : ExecutionStrategy(context, 0, TimeSpan.Zero)
     {
+        // EF Core buffers results for a strategy that retries, and code that runs one query inside another depends on that.
+        public override bool RetriesOnFailure => buffersQueries;
+
         protected override bool ShouldRetryOn(Exception exception) => false;
     }
 }

@@ -6,9 +6,9 @@ namespace Trilha;
 
 /// <summary>Puts a context back to its state before a transaction, so that a retry does not take rolled-back changes for saved.</summary>
 /// <remarks>Entities of the failed attempt are detached, and earlier ones get their values back. Where that is not enough, the retry is refused.</remarks>
-internal sealed class TrackerCheckpoint(ContextOutbox outbox) : IDisposable
+internal sealed class TrackerCheckpoint(ContextOutbox outbox)
 {
-    // Entities of failed attempts whose events are gone, or may be raised twice.
+    // Entities of failed attempts whose events were not saved, and may be raised twice.
     private readonly HashSet<object> spent = new(ReferenceEqualityComparer.Instance);
     private List<(EntityEntry Entry, PropertyValues Values, List<object?> Related)> earlier = [];
     private bool hadChanges, rewound;
@@ -20,18 +20,15 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox) : IDisposable
         if (Failure is not null && !rewound) Rewind();
         hadChanges = outbox.Context.ChangeTracker.HasChanges();
         earlier = outbox.Pending.Entries().ConvertAll(entry => (entry, entry.OriginalValues.Clone(), Related(entry)));
-        outbox.Pending.ClearedEntities = new(ReferenceEqualityComparer.Instance);
     }
 
     public void CheckAttempt()
     {
-        if (spent.Count > 0 && outbox.Pending.Entries().Select(entry => entry.Entity).Concat(outbox.Pending.ClearedEntities!).FirstOrDefault(spent.Contains) is { } reused)
+        if (spent.Count > 0 && outbox.Pending.Entries().Select(entry => entry.Entity).FirstOrDefault(spent.Contains) is { } reused)
         {
             throw NotRepeatable($"it adds a {reused.GetType().Name} with events that was created outside it");
         }
     }
-
-    public void Dispose() => outbox.Pending.ClearedEntities = null;
 
     private static List<object?> Related(EntityEntry entry) =>
         [.. entry.Navigations.SelectMany(navigation => navigation.Metadata.IsCollection ? (navigation.CurrentValue as IEnumerable)?.Cast<object?>() ?? [] : [navigation.CurrentValue])];
@@ -47,7 +44,6 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox) : IDisposable
             }
         }
         var kept = earlier.Select(each => each.Entry.Entity).ToHashSet(ReferenceEqualityComparer.Instance);
-        spent.UnionWith(outbox.Pending.ClearedEntities!.Where(entity => !kept.Contains(entity)));
         foreach (var entry in outbox.Pending.Entries().Where(entry => !kept.Contains(entry.Entity)))
         {
             if (outbox.Pending.EventsOf(entry.Entity).Count > 0) spent.Add(entry.Entity);
@@ -59,6 +55,7 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox) : IDisposable
             entry.OriginalValues.SetValues(values);
             entry.State = EntityState.Unchanged;
             outbox.Pending.ClearEvents(entry.Entity);
+            UndoneWork.Restored(entry.Entity);
         }
         outbox.Pending.Forget(warn: false);
         rewound = true;

@@ -9,6 +9,7 @@ namespace Trilha;
 internal sealed class Delivery(TrilhaHost host, Destination destination, MessageContext context, CancellationToken cancellationToken)
 {
     private static readonly ActivitySource Activities = new("Trilha", OutboxSchema.CurrentRelease);
+    private static readonly TimeSpan AbortDelay = TimeSpan.FromSeconds(1);
     private static readonly AsyncLocal<Delivery?> Ambient = new();
 
     private TransactionRecord? transaction;
@@ -45,7 +46,9 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         var scope = host.Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);
         context.Scope = scope.ServiceProvider;
-        context.Json = (host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module).Json;
+        var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
+        context.Json = producer.Json;
+        context.DeclaredType = producer.Messages.Values.FirstOrDefault(message => message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version))?.Type;
         try
         {
             await RunMiddlewareAsync(0).ConfigureAwait(false);
@@ -131,6 +134,26 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     {
         transaction = record;
         context.OpenTransaction = record?.Transaction;
+        var handlers = Task.Run(InvokeHandlersAsync, CancellationToken.None);
+        await handlers.WaitAsync(Abandoned).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await handlers.WaitAsync(AbortDelay, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        try
+        {
+            if (!handlers.IsCompleted && record is not null)
+            {
+                host.Logger.HandlerHangs(destination.Name, context.Name, context.MessageId);
+                await record.AbortAsync(handlers).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            // The scope stays until then, because a pool would give its context to another user.
+            await handlers.ConfigureAwait(false);
+        }
+    }
+
+    private async Task InvokeHandlersAsync()
+    {
         foreach (var (message, handler, json) in destination.HandlersOf(context))
         {
             await handler.Invoke(context.Services.GetRequiredService(handler.Handler), context.Read(message.Type, json), context, cancellationToken).ConfigureAwait(false);

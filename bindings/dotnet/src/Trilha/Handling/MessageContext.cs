@@ -72,13 +72,14 @@ public sealed class MessageContext
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
     internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;
+    internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
     internal string? TraceParent { get; init; }
 
-    /// <summary>Reads the payload.</summary>
+    /// <summary>Reads the payload. For a base class, an interface or <c>object</c>, it returns the class that the producer declares, if that module is in this process.</summary>
     /// <exception cref="MessageRejectedException">It does not fit the type.</exception>
-    public TMessage Read<TMessage>() => (TMessage)Read(typeof(TMessage), Json);
+    public TMessage Read<TMessage>() => (TMessage)Read(DeclaredType?.IsAssignableTo(typeof(TMessage)) == true ? DeclaredType : typeof(TMessage), Json);
 
     internal object Read(Type type, JsonSerializerOptions options)
     {

@@ -1,4 +1,5 @@
 using System.Data;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 
 namespace Trilha;
@@ -96,6 +97,10 @@ public sealed class TrilhaBuilder<TContext>
     public TrilhaBuilder<TContext> OnFailure(Action<MessageContext, Exception> hook)
     {
         ArgumentNullException.ThrowIfNull(hook);
+        if (hook.Method.IsDefined(typeof(AsyncStateMachineAttribute), false))
+        {
+            throw new ArgumentException("OnFailure cannot await its hook. For asynchronous work, catch the exception in middleware.", nameof(hook));
+        }
         module.FailureHooks.Add(hook);
         return this;
     }

@@ -17,7 +17,7 @@ internal static class MessageJson
         IncludeFields = true,
         // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-        TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(RequireParameters),
+        TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(RequireParameters).WithAddedModifier(RefuseSubclasses),
     };
 
     /// <summary>Checks the module's message types, once.</summary>
@@ -49,6 +49,18 @@ internal static class MessageJson
         }
     }
 
+    // The serializer writes only the declared type's properties.
+    private static void RefuseSubclasses(JsonTypeInfo type)
+    {
+        if (type is not { Kind: JsonTypeInfoKind.Object, Type.IsSealed: false }) return;
+        type.OnSerializing += value =>
+        {
+            var actual = value.GetType();
+            if (actual == type.Type || actual.Assembly.IsDynamic || actual.GetProperties().Length == type.Type.GetProperties().Length) return;
+            throw new InvalidOperationException($"A message holds a {actual.Name} as a {type.Type.Name}, which would lose its own properties. Mark {type.Type.Name} with [JsonDerivedType].");
+        };
+    }
+
     private static string? FindFault(Type type, string path, JsonSerializerOptions options, Func<Type, bool> isEntity, HashSet<Type> seen)
     {
         type = Nullable.GetUnderlyingType(type) ?? type;
@@ -60,6 +72,10 @@ internal static class MessageJson
 
         var derived = info.PolymorphismOptions?.DerivedTypes ?? [];
         if (derived.Count == 0 && ConstructorFault(info, path) is { } unconstructible) return unconstructible;
+        if (derived.Count == 0 && PrivateFields(type).Any() && !info.Properties.Any(property => property.Set is not null || property.AssociatedParameter is not null || HoldsState(property.AttributeProvider)))
+        {
+            return $"{path} keeps its value in private fields, and would be read back empty. Add a converter for {type.Name} with UseJson.";
+        }
         var properties = type.IsAbstract ? [] : info.Properties.Where(property => property.Get is not null);
         return properties.Select(PropertyFault).Concat(derived.Select(each => FindFault(each.DerivedType, path, options, isEntity, seen))).FirstOrDefault(fault => fault is not null);
 
@@ -103,5 +119,10 @@ internal static class MessageJson
     private static bool HoldsState(ICustomAttributeProvider? member) =>
         member is not PropertyInfo { SetMethod: null, DeclaringType: { } owner } property
         || owner.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Any(field =>
-            field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase));
+            field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase))
+        || (property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) && PrivateFields(owner).Any(field => field.FieldType.IsAssignableTo(property.PropertyType)));
+
+    // Without those behind automatic properties.
+    private static IEnumerable<FieldInfo> PrivateFields(Type type) =>
+        type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Where(field => !field.IsDefined(typeof(CompilerGeneratedAttribute)));
 }

@@ -8,6 +8,8 @@ namespace Trilha;
 /// <summary>What a message takes from its options and surroundings at the moment of its enqueue.</summary>
 internal sealed record MessageHeaders(string TenantId, string? CompanyId, Guid CorrelationId, Guid? CausationId, string? TraceParent, DateTimeOffset? DueAt, string? DelayKey)
 {
+    public const string DefaultTenant = "default";
+
     public static MessageHeaders Capture(ModuleDefinition module, object context, EnqueueOptions? options)
     {
         if (options is { DelayKey: not null, DueAt: null }) throw new ArgumentException("DelayKey needs DueAt.", nameof(options));
@@ -25,7 +27,7 @@ internal sealed record MessageHeaders(string TenantId, string? CompanyId, Guid C
     }
 
     public static string? FindTenant(ModuleDefinition module, object context) =>
-        module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own) ? own : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? "default" : null);
+        module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own) ? own : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? DefaultTenant : null);
 
     public static string RequireTenant(ModuleDefinition module, object context, string? given) =>
         given ?? FindTenant(module, context) ?? throw new TrilhaException("TENANT_MISSING",

@@ -7,7 +7,7 @@ namespace Trilha;
 /// <summary>Gives the errors of Trilha's SQL their codes, by the rules of sql/errors.json.</summary>
 internal static partial class DatabaseErrors
 {
-    public const string Migrate = "Run `dotnet ef migrations add Trilha` and apply it; without migrations, call TrilhaOutbox.InstallAsync().";
+    public const string Migrate = "Run `dotnet ef migrations add NAME` and apply it; without migrations, call TrilhaOutbox.InstallAsync().";
 
     private static readonly JsonElement Catalogue = Load();
 

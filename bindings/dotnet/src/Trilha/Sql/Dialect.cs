@@ -71,6 +71,9 @@ internal abstract class Dialect
     /// <summary>Returns only if the transaction is committed. After any exception but COMMIT_UNKNOWN, it is not.</summary>
     public abstract Task CommitAsync(Session session, string schema, TransactionState state);
 
+    /// <summary>Rolls back while a handler may still use the connection, and makes its further writes fail.</summary>
+    public abstract Task AbortAsync(Session session, TransactionState state, Task handler);
+
     protected static object[] InboxArguments(ModuleDefinition module, MessageContext message, bool ordered)
     {
         object[] identity = [message.TenantId, module.Name, message.MessageId.ToString(), Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span))];

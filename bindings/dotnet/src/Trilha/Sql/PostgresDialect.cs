@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Globalization;
 
 namespace Trilha;
@@ -65,6 +66,15 @@ internal sealed class PostgresDialect : Dialect
 
     public override Task CommitAsync(Session session, string schema, TransactionState state) =>
         PostgresCommit.RunAsync(session, $"SELECT {Prefix(schema)}outbox_require_standby()", state);
+
+    // Npgsql's connections are not thread-safe, so another session ends this one. A role may do that to its own.
+    public override async Task AbortAsync(Session session, TransactionState state, Task handler)
+    {
+        using var other = (DbConnection)((ICloneable)session.Connection).Clone();
+        await other.OpenAsync().ConfigureAwait(false);
+        var sql = $"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE backend_xid = @p0::xid8::xid AND {ServerStart} = @p1";
+        await (session with { Connection = other, Transaction = null }).QueryAsync(sql, state.Id!, state.ServerStart!).ConfigureAwait(false);
+    }
 
     private static TransactionState StateOf(object[] row) =>
         new(row[0] is string { Length: > 0 } mark ? long.Parse(mark, CultureInfo.InvariantCulture) : 0, row[1] as string, (string)row[2]);

@@ -50,6 +50,20 @@ internal sealed class SqliteDialect : Dialect
         return Task.CompletedTask;
     }
 
+    public override async Task AbortAsync(Session session, TransactionState state, Task handler)
+    {
+        await session.QueryAsync("PRAGMA query_only = ON").ConfigureAwait(false);
+        try
+        {
+            session.Transaction!.Rollback();
+        }
+        finally
+        {
+            await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await (session with { Transaction = null }).QueryAsync("PRAGMA query_only = OFF").ConfigureAwait(false);
+        }
+    }
+
     // One statement for all messages, because compiling the view's trigger costs more than running it.
     private async Task EnqueueAsync(Session session, ModuleDefinition module, string view, Column[] columns, List<OutgoingMessage> messages)
     {

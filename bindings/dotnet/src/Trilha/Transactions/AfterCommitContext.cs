@@ -3,7 +3,8 @@ namespace Trilha;
 /// <summary>What a handler of a post-commit event gets beside the event.</summary>
 public sealed class AfterCommitContext
 {
-    internal AfterCommitContext(IServiceProvider services, string? tenantId)
+    /// <summary>Creates one, for a unit test.</summary>
+    public AfterCommitContext(IServiceProvider services, string? tenantId)
     {
         Services = services;
         TenantId = tenantId;

@@ -12,9 +12,10 @@ internal enum TransactionStatus
     Doomed,
 
     Committed,
+    RolledBack,
 
-    /// <summary>It rolled back, or ended where Trilha could not see the result.</summary>
-    Ended,
+    /// <summary>It ended where Trilha could not see the result.</summary>
+    Unknown,
 }
 
 /// <summary>What Trilha knows of one physical transaction. All contexts that share the transaction share its record.</summary>
@@ -119,7 +120,7 @@ internal sealed class TransactionRecord
     {
         if (Status == TransactionStatus.Doomed || Joined.Count > 0)
         {
-            throw new TrilhaException("TRANSACTION_DOOMED", "An inner transaction failed, rolled back or was never committed, so the whole transaction rolls back. Use a savepoint for work that may fail.");
+            throw new TrilhaException("TRANSACTION_DOOMED", "An enqueue failed, or an inner transaction failed or was never committed, so the whole transaction rolls back. Use a savepoint for work that may fail.");
         }
         if (schema is null || !IsActive || HasEnded(Transaction))
         {
@@ -154,15 +155,22 @@ internal sealed class TransactionRecord
         return due;
     }
 
+    /// <summary>Releases the locks of a transaction whose handler hangs. That handler can write nothing more.</summary>
+    public Task AbortAsync(Task handler)
+    {
+        Doom();
+        return dialect.AbortAsync(Session(async: true, CancellationToken.None), state!, handler);
+    }
+
     public void RolledBack()
     {
-        if (IsActive) Status = TransactionStatus.Ended;
+        if (IsActive) Status = TransactionStatus.RolledBack;
     }
 
     /// <summary>Call it before disposing the transaction, which rolls back unless someone has ended it directly.</summary>
     public void End()
     {
-        if (IsActive && marked.Count > 0 && connection.State == ConnectionState.Open && HasEnded(Transaction)) EndUnseen();
+        if (IsActive && connection.State == ConnectionState.Open && HasEnded(Transaction)) EndUnseen();
         RolledBack();
     }
 
@@ -174,7 +182,7 @@ internal sealed class TransactionRecord
     public void EndUnseen()
     {
         if (!IsActive) return;
-        Status = TransactionStatus.Ended;
+        Status = TransactionStatus.Unknown;
         PostCommitEvent.ReportUndelivered([.. marked.Values.SelectMany(save => save.Events), .. unmarked]);
     }
 

@@ -170,5 +170,5 @@ public sealed class Scripted(App app) : IMessageHandler<INote>, IOutboxTransport
         return app.Handle(call);
     }
 
-    public Task SendAsync(MessageContext context, CancellationToken cancellationToken) => HandleAsync(context.Read<Exported>(), context, cancellationToken);
+    public Task SendAsync(MessageContext context, CancellationToken cancellationToken) => HandleAsync(context.Read<INote>(), context, cancellationToken);
 }

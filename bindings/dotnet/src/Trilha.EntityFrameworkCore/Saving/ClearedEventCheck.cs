@@ -1,0 +1,42 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
+
+namespace Trilha;
+
+/// <summary>Notices an application's dispatcher that clears durable events in an interceptor, before Trilha reads them.</summary>
+internal sealed class ClearedEventCheck
+{
+    // Set for the interceptors of an asynchronous save, so a save from a dispatcher's handler is told from one after a failure.
+    private static readonly AsyncLocal<ClearedEventCheck?> Intercepting = new();
+
+    private readonly List<(object Event, EntityEntry Entry)> expected = [];
+    private bool refused;
+
+    public bool ExpectsAny => expected.Count > 0;
+
+    public void Expect(IEnumerable<(object Event, EntityEntry Entry)> events)
+    {
+        if (Intercepting.Value != this && !refused) expected.Clear();
+        expected.AddRange(events);
+        if (ExpectsAny) Intercepting.Value = this;
+    }
+
+    public void Require(List<Raised> durable)
+    {
+        if (!ExpectsAny) return;
+        var present = durable.Select(each => each.Value).ToHashSet();
+        if (expected.Find(each => each.Entry.State != EntityState.Detached && !present.Contains(each.Event)).Event is { } lost)
+        {
+            refused = true;
+            throw new InvalidOperationException($"An interceptor cleared the event {lost.GetType().Name} before Trilha could store it. "
+                + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. To give up a failed save, call ChangeTracker.Clear().");
+        }
+        Reset();
+    }
+
+    public void Reset()
+    {
+        expected.Clear();
+        refused = false;
+    }
+}
