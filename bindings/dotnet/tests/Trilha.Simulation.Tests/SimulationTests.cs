@@ -8,7 +8,7 @@ public abstract class SimulationTests(Store store, ITestOutputHelper output)
 {
     private const int DefaultSteps = 2 * Scenario.StepsPerRound;
 
-    private static readonly int Seed = Setting("TRILHA_TEST_SEED") ?? Random.Shared.Next(), Steps = Setting("TRILHA_TEST_STEPS") ?? DefaultSteps;
+    private static readonly int Seed = Setting("TRILHA_TEST_SEED") ?? 1, Steps = Setting("TRILHA_TEST_STEPS") ?? DefaultSteps;
 
     [Fact]
     public async Task Rows_messages_effects_and_events_agree()

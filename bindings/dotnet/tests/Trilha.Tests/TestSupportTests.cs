@@ -20,8 +20,10 @@ public class TestSupportTests
         using var database = TestDatabase.Missing(Store.Sqlite);
         using SqliteConnection memory = new("Data Source=:memory:");
         memory.Open();
+        // The build folder is outside the solution, where the factory would look.
+        Environment.SetEnvironmentVariable("ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS", AppContext.BaseDirectory);
         await using WebApplicationFactory<Program> root = new();
-        var factory = root.WithWebHostBuilder(web => web.UseContentRoot(AppContext.BaseDirectory).ConfigureLogging(logging => logging.ClearProviders()).ConfigureServices(services =>
+        var factory = root.WithWebHostBuilder(web => web.ConfigureLogging(logging => logging.ClearProviders()).ConfigureServices(services =>
         {
             services.Remove(services.Single(service => service.ServiceType == typeof(IDbContextOptionsConfiguration<PurchasingDb>)));
             services.AddDbContext<PurchasingDb>(options => _ = kind switch

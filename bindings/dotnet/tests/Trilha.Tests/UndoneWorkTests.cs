@@ -70,4 +70,18 @@ public class UndoneWorkTests
         Assert.Equal(redone ? ["6"] : [], app.Messages);
         Assert.Equal(app.Messages, app.Events);
     }
+
+    [Fact]
+    public async Task A_reload_that_leaves_a_child_to_be_saved_is_refused()
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order());
+        await db.Save(order);
+        app.Database.Query("UPDATE orders SET version = 5");
+        order.Lines.Add(new());
+        order.Raise(new Approved($"{++order.Version}"));
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
+        db.Entry(order).Reload();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+    }
 }

@@ -112,7 +112,7 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
         batch.Durable.AddRange([.. Repeated()?.Durable.Select(each => each with { RolledBack = null }) ?? [], .. InRaisedOrder(durable)]);
         batch.Events.InsertRange(0, Repeated()?.Events ?? []);
         batch.Events.RemoveAll(each => Undone.WasReloaded(each.Event));
-        Undone.RemoveFrom(batch.Durable, rows.Count > 0);
+        Undone.RemoveFrom(batch.Durable, rows);
         UndoneWork.RequireMessages(rows, batch.Durable);
         return batch;
     }

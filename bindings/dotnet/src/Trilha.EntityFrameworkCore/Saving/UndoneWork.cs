@@ -61,15 +61,21 @@ internal sealed class UndoneWork(DbContext context, Func<object, IEnumerable<obj
     public bool WasReloaded(object raised) => reloaded.Contains(raised);
 
     /// <summary>Removes the messages of undone work.</summary>
-    public void RemoveFrom(List<Raised> durable, bool hasRows)
+    public void RemoveFrom(List<Raised> durable, IList<IUpdateEntry> rows)
     {
-        foreach (var undone in hasRows ? durable.Where(IsUndone) : [])
+        foreach (var undone in durable.Where(each => IsUndone(each) && rows.Any(row => MayDescribe(each, row))))
         {
             if (durable.Exists(each => !IsUndone(each) && each.Repeats(undone.Value.GetType(), undone.Owner))) continue;
             throw Refusal($"{undone.Value.GetType().Name} belongs to work that was rolled back or reloaded, and this save may hold a part of that work.");
         }
         durable.RemoveAll(IsUndone);
     }
+
+    // A reload concerns only the entity and what it holds. After a rollback, any row may be left over.
+    private static bool MayDescribe(Raised undone, IUpdateEntry row) =>
+        undone.RolledBack?.Invoke() == true || undone.HasRow || undone.Aggregate is not EntityEntry owner
+        || row.EntityType.GetForeignKeys().Any(key => key.PrincipalToDependent is not null && key.PrincipalEntityType.IsAssignableFrom(owner.Metadata)
+            && key.Properties.Select(row.GetCurrentValue).SequenceEqual(key.PrincipalKey.Properties.Select(part => owner.Property(part).CurrentValue)));
 
     private static TrilhaException Refusal(string cause) => new("TRANSACTION_NOT_REPEATABLE",
         $"{cause} Call ChangeTracker.Clear() before you go on, and load or create the entities again in each attempt.");
