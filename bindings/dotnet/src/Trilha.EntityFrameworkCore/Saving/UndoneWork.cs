@@ -71,10 +71,14 @@ internal sealed class UndoneWork(DbContext context, Func<object, IEnumerable<obj
         durable.RemoveAll(IsUndone);
     }
 
+    // A failed save leaves the other entities of a shared table marked as modified.
+    private static bool HasChange(IUpdateEntry row) => row.EntityState != EntityState.Modified || row.EntityType.GetComplexProperties().Any()
+        || row.EntityType.GetProperties().Any(property => !property.GetValueComparer().Equals(row.GetCurrentValue(property), row.GetOriginalValue(property)));
+
     // A reload concerns only the entity and what it holds. After a rollback, any row may be left over.
     private static bool MayDescribe(Raised undone, IUpdateEntry row) =>
         undone.RolledBack?.Invoke() == true || undone.HasRow || undone.Aggregate is not EntityEntry owner
-        || row.EntityType.GetForeignKeys().Any(key => key.PrincipalToDependent is not null && key.PrincipalEntityType.IsAssignableFrom(owner.Metadata)
+        || row.EntityType.GetForeignKeys().Any(key => HasChange(row) && key.PrincipalToDependent is not null && key.PrincipalEntityType.IsAssignableFrom(owner.Metadata)
             && key.Properties.Select(row.GetCurrentValue).SequenceEqual(key.PrincipalKey.Properties.Select(part => owner.Property(part).CurrentValue)));
 
     private static TrilhaException Refusal(string cause) => new("TRANSACTION_NOT_REPEATABLE",
