@@ -28,6 +28,7 @@ README = (ROOT / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)
 PROGRAM = re.search(r"(?s)```csharp\n(.*?)```", README)[1]
 SCRATCH = tempfile.TemporaryDirectory(prefix="João Silva ")
+START = "bin/Debug/net10.0/Shop --urls http://127.0.0.1:0"
 TIMEOUT_S = 120
 
 
@@ -49,9 +50,9 @@ def packages():
     cache = BUILD / "nuget-cache"
     for stale in cache.glob("trilha*"):
         shutil.rmtree(stale)
-    os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(folder), NUGET_PACKAGES=str(cache), DOTNET_CLI_HOME=str(cache / "home"),
-                      DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false",
-                      DOTNET_BUNDLE_EXTRACT_BASE_DIR=SCRATCH.name)
+    os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(folder), NUGET_PACKAGES=str(cache),
+                      DOTNET_CLI_HOME=str(cache / "home"), DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false",
+                      MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false", DOTNET_BUNDLE_EXTRACT_BASE_DIR=SCRATCH.name)
     return folder
 
 
@@ -67,8 +68,8 @@ class Shop:
             server = urllib.parse.urlsplit(os.environ.get("TRILHA_TEST_POSTGRES_URL") or tap.skip("no PostgreSQL server"))
             self.server, self.url = server.geturl(), server._replace(path=self.name).geturl()
             create = create.replace("Microsoft.EntityFrameworkCore.Sqlite", "Npgsql.EntityFrameworkCore.PostgreSQL")
-            program = program.replace('UseSqlite("Data Source=shop.db")',
-                                      f'UseNpgsql("Host={server.hostname};Port={server.port};Username={server.username};Password={server.password};Database={self.name}")')
+            login = f"Host={server.hostname};Port={server.port};Username={server.username};Password={server.password};Database={self.name}"
+            program = program.replace('UseSqlite("Data Source=shop.db")', f'UseNpgsql("{login}")')
         shell(create, self.folder.parent)
         (self.folder / "Program.cs").write_text(program)
         self.run(MIGRATE)
@@ -93,7 +94,7 @@ class Shop:
 
     def invoices_after_an_order(self, count=1):
         log = self.folder.parent / "log"
-        with log.open("w") as output, subprocess.Popen(["bin/Debug/net10.0/Shop", "--urls", "http://127.0.0.1:0"], cwd=self.folder, stdout=output, stderr=output) as app:
+        with log.open("w") as output, subprocess.Popen(START.split(), cwd=self.folder, stdout=output, stderr=output) as app:
             def until(get):
                 deadline = time.monotonic() + TIMEOUT_S
                 while not (found := get()):
@@ -164,7 +165,8 @@ def test_a_bundle_adopts_an_outbox_of_release_0_4_0_with_its_message(shop):
         postgres.query(shop.url, f"SELECT outbox_shop.outbox_enqueue{values}")
     else:
         with contextlib.closing(sqlite3.connect(shop.folder / "shop.db", isolation_level=None)) as database:
-            database.execute(f"INSERT INTO outbox_shop_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id) VALUES {values}")
+            columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id"
+            database.execute(f"INSERT INTO outbox_shop_outbox_enqueue ({columns}) VALUES {values}")
     shop.run("dotnet ef migrations bundle --no-build; ./efbundle; dotnet restore")
     assert shop.invoices_after_an_order(2) == [5, 12]
 
@@ -172,13 +174,16 @@ def test_a_bundle_adopts_an_outbox_of_release_0_4_0_with_its_message(shop):
 def test_a_new_route_needs_a_migration_which_needs_no_native_library():
     shop = shop_on("postgresql")
     shop.edit(".Handle<", '.Message<OrderPlaced>("shop.order.placed", to: "mail").Handle<')
-    shop.edit("    public DbSet<Order>", '    protected override void OnModelCreating(ModelBuilder model) => model.HasDefaultSchema("own");\n    public DbSet<Order>')
+    shop.edit("public DbSet<Order>", 'protected override void OnModelCreating(ModelBuilder model) => model.HasDefaultSchema("own"); public DbSet<Order>')
     shop.edit("o.UseNpgsql", 'o.UseSnakeCaseNamingConvention().UseNpgsql')
     shop.empty()
     shop.edit("var app =", "builder.Services.AddOpenApi();\nvar app =")  # with the last package, each build starts the application
-    shop.run("for name in EFCore.NamingConventions Microsoft.AspNetCore.OpenApi Microsoft.Extensions.ApiDescription.Server; do dotnet add package $name --version '10.*' --no-restore; done; dotnet build")
-    assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run("ulimit -c 0; timeout 100 bin/Debug/net10.0/Shop --urls http://127.0.0.1:0", status=1)
-    shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete; dotnet ef database update --no-build; dotnet ef migrations add Next --no-build")
+    for name in ("EFCore.NamingConventions", "Microsoft.AspNetCore.OpenApi", "Microsoft.Extensions.ApiDescription.Server"):
+        shop.run(f"dotnet add package {name} --version '10.*' --no-restore")
+    shop.run("dotnet build")
+    assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run(f"ulimit -c 0; timeout 100 {START}", status=1)
+    shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete")
+    shop.run("dotnet ef database update --no-build; dotnet ef migrations add Next --no-build")
     assert [call for call in shop.calls("Mail") if "Trilha" in call] == ["AddTrilhaRoute", "RemoveTrilhaRoute"]
     assert shop.calls("Next") == []
     assert "mail" in shop.run(f"psql {shop.url} -c 'SELECT * FROM outbox_shop.outbox_routes()'")

@@ -6,7 +6,7 @@ namespace Trilha;
 /// <summary>Notices an application's dispatcher that clears durable events in an interceptor, before Trilha reads them.</summary>
 internal sealed class ClearedEventCheck
 {
-    // Set for the interceptors of an asynchronous save, so a save from a dispatcher's handler is told from one after a failure.
+    // Set for the interceptors of an asynchronous save, to distinguish a save in a dispatcher's handler from one after a failure.
     private static readonly AsyncLocal<ClearedEventCheck?> Intercepting = new();
 
     private readonly List<(object Event, EntityEntry Entry)> expected = [];
