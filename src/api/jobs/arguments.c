@@ -7,15 +7,21 @@
 #include "json/json.h"
 
 /* The arguments that may have several values. */
-static const char LISTS[] = "credentialProcess destinations files maxInFlight routes sources tipos where";
+static const char LISTS[] =
+    "credentialProcess destinations files maxInFlight routes sources tipos where "
+    "webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
 static const char OBJECTS[] = "retention";
+/* Those that are lists of objects. */
+static const char OBJECT_LISTS[] = "webhooks";
 
 typedef struct trilha_job_argument {
   const char *name;
   trilha_text *values;
   size_t count;
   bool is_object;
+  trilha_job *items;
+  size_t item_count;
 } argument;
 
 static bool is_among(trilha_text name, const char *names) {
@@ -30,7 +36,7 @@ static bool is_among(trilha_text name, const char *names) {
 static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_value *value, trilha_error *err) {
   const trilha_json_value *end = trilha_json_next(value);
   argument *a = &job->arguments[job->argument_count++];
-  a->name = trilha_arena_copy(&job->arena, name);
+  *a = (argument){.name = trilha_arena_copy(&job->arena, name)};
   a->values = trilha_arena_array(&job->arena, (size_t)(end - value), sizeof *a->values);
   if (a->name == NULL || a->values == NULL) return trilha_error_no_memory(err);
   const bool is_list = is_among(name, LISTS);
@@ -50,6 +56,34 @@ static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_va
   return TRILHA_OK;
 }
 
+static trilha_status add_all(trilha_job *job, const trilha_job_kind *kind, const char *prefix,
+                             const trilha_json_value *object, trilha_error *err);
+
+/* `name` is followed by a dot and a terminator. */
+static trilha_status add_items(trilha_job *job, const trilha_job_kind *kind, trilha_text name,
+                               const trilha_json_value *list, trilha_error *err) {
+  size_t count = 0;
+  bool fits = list->type == TRILHA_JSON_ARRAY;
+  for (const trilha_json_value *item = list + 1; fits && item < trilha_json_next(list); item = trilha_json_next(item)) {
+    fits = item->type == TRILHA_JSON_OBJECT;
+    count++;
+  }
+  if (!fits)
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "%.*s must be an array of objects", (int)name.size,
+                            name.data);
+  argument *a = &job->arguments[job->argument_count++];
+  *a = (argument){.name = trilha_arena_copy(&job->arena, name)};
+  a->items = trilha_arena_array(&job->arena, count + 1, sizeof *a->items);
+  if (a->name == NULL || a->items == NULL) return trilha_error_no_memory(err);
+  trilha_status status = TRILHA_OK;
+  for (const trilha_json_value *item = list + 1; status == TRILHA_OK && a->item_count < count;
+       item = trilha_json_next(item)) {
+    a->items[a->item_count] = (trilha_job){0};
+    status = add_all(&a->items[a->item_count++], kind, name.data, item, err);
+  }
+  return status;
+}
+
 /* `prefix` is empty, or the name of the argument that `object` is, with a dot. */
 static trilha_status add_members(trilha_job *job, const trilha_job_kind *kind, const char *prefix,
                                  const trilha_json_value *object, trilha_error *err) {
@@ -67,19 +101,20 @@ static trilha_status add_members(trilha_job *job, const trilha_job_kind *kind, c
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "%s has no argument '%.*s'; it has: %s",
                               kind->name, (int)name.size, name.data,
                               *kind->arguments == '\0' ? "none" : kind->arguments);
-    if (key[1].type != TRILHA_JSON_NULL) status = add(job, name, key + 1, err);
+    if (key[1].type == TRILHA_JSON_NULL) continue;
+    status = is_among(name, OBJECT_LISTS) ? add_items(job, kind, name, key + 1, err) : add(job, name, key + 1, err);
     if (status == TRILHA_OK && key[1].type == TRILHA_JSON_OBJECT)
       status = add_members(job, kind, name.data, key + 1, err);
   }
   return status;
 }
 
-static trilha_status add_all(trilha_job *job, const trilha_job_kind *kind, const trilha_json_value *object,
-                             trilha_error *err) {
+static trilha_status add_all(trilha_job *job, const trilha_job_kind *kind, const char *prefix,
+                             const trilha_json_value *object, trilha_error *err) {
   if (object->type != TRILHA_JSON_OBJECT)
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "the arguments must be a JSON object");
   job->arguments = trilha_arena_array(&job->arena, (size_t)(trilha_json_next(object) - object), sizeof *job->arguments);
-  return job->arguments == NULL ? trilha_error_no_memory(err) : add_members(job, kind, "", object, err);
+  return job->arguments == NULL ? trilha_error_no_memory(err) : add_members(job, kind, prefix, object, err);
 }
 
 /* Arguments can be passwords and keys. */
@@ -93,7 +128,7 @@ trilha_status trilha_job_arguments_read(trilha_job *job, const trilha_job_kind *
   if (json == NULL) return TRILHA_OK;
   trilha_status status = trilha_json_parse(trilha_text_of(json), &TRILHA_JSON_LIMITS, &document, NULL, err);
   if (status != TRILHA_OK) return status;
-  status = add_all(job, kind, document->values, err);
+  status = add_all(job, kind, "", document->values, err);
   wipe((trilha_text){document->text, document->text_size});
   trilha_json_document_free(document);
   return status;
@@ -102,7 +137,19 @@ trilha_status trilha_job_arguments_read(trilha_job *job, const trilha_job_kind *
 void trilha_job_arguments_done(trilha_job *job) {
   for (size_t i = 0; i < job->argument_count; i++)
     for (size_t j = 0; j < job->arguments[i].count; j++) wipe(job->arguments[i].values[j]);
+  for (size_t i = 0; i < job->argument_count; i++)
+    for (size_t j = 0; j < job->arguments[i].item_count; j++) trilha_job_arguments_done(&job->arguments[i].items[j]);
   trilha_arena_done(&job->arena);
+}
+
+trilha_job *trilha_job_items(const trilha_job *job, const char *name, size_t *ret_count) {
+  *ret_count = 0;
+  for (size_t i = job->argument_count; i-- > 0;) {
+    if (strcmp(job->arguments[i].name, name) != 0) continue;
+    *ret_count = job->arguments[i].item_count;
+    return job->arguments[i].items;
+  }
+  return NULL;
 }
 
 const trilha_text *trilha_job_list(const trilha_job *job, const char *name, size_t *ret_count) {

@@ -112,6 +112,7 @@ static void stop(void *subject) {
 static void destroy(void *subject) {
   trilha_hosted *h = subject;
   trilha_relay_free(h->relay);
+  for (size_t i = 0; i < TRILHA_OUTBOX_DESTINATIONS_MAX; i++) trilha_webhook_free(h->webhooks[i]);
   trilha_periodic_done(&h->purger);
   pthread_cond_destroy(&h->stopped);
   pthread_mutex_destroy(&h->mutex);

@@ -8,11 +8,13 @@
 #include "base/periodic.h"
 #include "doctor/doctor.h"
 #include "jobs/jobs_internal.h"
+#include "trilha/webhook.h"
 
 typedef struct trilha_hosted {
   trilha_job job; /* owns the texts of the options */
   trilha_outbox_options outbox;
   trilha_transport transports[TRILHA_OUTBOX_DESTINATIONS_MAX];
+  trilha_webhook *webhooks[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* by transport; NULL for another kind */
   size_t transport_count;
   trilha_relay *relay; /* NULL: it only purges */
   bool once, purges;
@@ -35,5 +37,12 @@ trilha_diagnostics trilha_hosted_diagnostics(trilha_hosted *hosted);
 /* Reports what is wrong with the handle's relays of this outbox. Returns whether one of them purges. `options->visit`
  * is called as by trilha_async_visit(). */
 bool trilha_hosted_check(trilha_async *async, const trilha_doctor_options *options, const trilha_doctor_outbox *where);
+
+#define TRILHA_HOSTED_WEBHOOKS                                                                              \
+  "webhooks webhooks.destination webhooks.url webhooks.secrets webhooks.structured webhooks.allowNetworks " \
+  "webhooks.authorization webhooks.headers webhooks.caFile webhooks.proxy webhooks.idPerRevision "
+/* Makes `item` the transport at `index`. */
+trilha_status trilha_hosted_add_webhook(trilha_hosted *hosted, trilha_job *item, size_t index,
+                                        trilha_error *err) TRILHA_MUST_USE;
 
 #endif

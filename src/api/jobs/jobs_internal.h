@@ -30,7 +30,7 @@ typedef struct trilha_job_kind {
 /* Each ends with a zero item. */
 extern const trilha_job_kind trilha_consumer_jobs[], trilha_dead_letter_jobs[], trilha_event_jobs[],
     trilha_health_jobs[], trilha_outbox_jobs[], trilha_setup_jobs[], trilha_subject_jobs[], trilha_metrics_jobs[],
-    trilha_repair_jobs[], trilha_retention_jobs[];
+    trilha_repair_jobs[], trilha_retention_jobs[], trilha_grant_jobs[];
 
 /* Sends `job->out` ahead of the result, and empties it. */
 trilha_status trilha_job_send_part(trilha_job *job, trilha_error *err);
@@ -48,6 +48,8 @@ trilha_text trilha_job_required(trilha_job *job, const char *name);
 const trilha_text *trilha_job_list(const trilha_job *job, const char *name, size_t *ret_count);
 /* A list of arrays of `width` texts each, as one list. */
 const trilha_text *trilha_job_tuples(trilha_job *job, const char *name, size_t width, size_t *ret_count);
+/* A list of objects. The getters read the member b of an item of the list a as a.b, and report to that item. */
+trilha_job *trilha_job_items(const trilha_job *job, const char *name, size_t *ret_count);
 /* Refuses U+0000. */
 const char *trilha_job_string(trilha_job *job, const char *name);
 /* These refuse a negative number. */

@@ -11,7 +11,7 @@ static const trilha_job_kind OPTIONS = {
     .arguments = TRILHA_JOB_OUTBOX
     "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
     "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
-    "restart " TRILHA_JOB_RETENTION "retention.intervalMs retention.url retention.user"};
+    "restart " TRILHA_JOB_RETENTION "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS};
 
 /* No restart can repair these, so they are refused at once. */
 static trilha_status check_location(const char *name, const char *url, const char *schema, trilha_error *err) {
@@ -72,17 +72,18 @@ static void read_retention(trilha_hosted *h) {
 
 static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned lease_ms, trilha_error *err) {
   trilha_job *job = &h->job;
-  size_t count;
+  size_t count, webhook_count;
+  trilha_job *webhooks = trilha_job_items(job, "webhooks", &webhook_count);
   const trilha_text *names = trilha_job_list(job, "destinations", &count),
                     to_bus = trilha_job_text(job, "busDestination");
   const trilha_transport common = {.guarantee = read_guarantee(job), .because = trilha_job_string(job, "because")};
-  h->transport_count = count + (to_bus.data != NULL);
+  h->transport_count = count + webhook_count + (to_bus.data != NULL);
   if (h->transport_count > TRILHA_OUTBOX_DESTINATIONS_MAX)
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_INVALID", "a relay has at most %d destinations",
                             TRILHA_OUTBOX_DESTINATIONS_MAX);
   if (h->transport_count == 0 && !h->purges)
     return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
-                            "a relay needs destinations with handlers, busDestination or retention");
+                            "a relay needs destinations with handlers, webhooks, busDestination or retention");
   if (to_bus.data != NULL && job->handle == NULL)
     return trilha_error_set(err, TRILHA_USAGE, "LOG_NOT_OPEN",
                             "busDestination needs the event log: open Trilha with the log");
@@ -92,8 +93,10 @@ static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned 
     h->transports[i].destination = names[i];
     status = trilha_async_hosted_transport(job->caller.async, token, lease_ms, &h->transports[i], err);
   }
+  for (size_t i = 0; status == TRILHA_OK && i < webhook_count; i++)
+    status = trilha_hosted_add_webhook(h, &webhooks[i], count + i, err);
   if (to_bus.data != NULL)
-    h->transports[count] =
+    h->transports[count + webhook_count] =
         (trilha_transport){to_bus, trilha_send_to_bus, job->handle, .guarantee = TRILHA_GUARANTEE_DURABLE};
   return status;
 }

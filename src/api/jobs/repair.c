@@ -198,15 +198,16 @@ static trilha_status probe_destination(trilha_job *job, trilha_error *error) {
 }
 
 static trilha_status record_receipt(trilha_job *job, trilha_error *error) {
-  const trilha_outbox_receipt receipt = {.message_id = trilha_job_required(job, "message_id"),
-                                         .destination = trilha_job_required(job, "destination"),
-                                         .fact = trilha_job_required(job, "fact"),
-                                         .revision = trilha_job_integer(job, "revision"),
-                                         .operation_id = trilha_job_text(job, "operation_id"),
-                                         .stated_at = trilha_job_text(job, "stated_at"),
-                                         .source = TRILHA_TEXT("operator"),
-                                         .user = trilha_job_required(job, "user"),
-                                         .note = trilha_job_text(job, "note")};
+  const trilha_outbox_receipt receipt = {
+      .message_id = trilha_job_required(job, "message_id"),
+      .destination = trilha_job_required(job, "destination"),
+      .fact = trilha_job_required(job, "fact"),
+      .revision = trilha_job_integer(job, "revision"),
+      .operation_id = trilha_job_text(job, "operation_id"),
+      .stated_at = trilha_job_text(job, "stated_at"),
+      .source = trilha_text_of(trilha_job_flag(job, "callback") ? "callback" : "operator"),
+      .user = trilha_job_required(job, "user"),
+      .note = trilha_job_text(job, "note")};
   bool is_new = false;
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_record(job->outbox, &receipt, &is_new, error);
@@ -238,7 +239,7 @@ const trilha_job_kind trilha_repair_jobs[] = {
     {"probeDestination", probe_destination, .arguments = TRILHA_JOB_OUTBOX "destination user reason",
      .without_log = true},
     {"recordReceipt", record_receipt,
-     .arguments = TRILHA_JOB_OUTBOX "message_id destination fact revision operation_id stated_at note user",
+     .arguments = TRILHA_JOB_OUTBOX "message_id destination fact revision operation_id stated_at note user callback",
      .without_log = true},
     {0},
 };
