@@ -3966,7 +3966,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_subject_pending(jsonb)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
-    ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', '')),
+    ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
+    ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'outbox_migration' WHERE n.nspname = 'billing'),
@@ -4669,6 +4670,23 @@ CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
         THEN (e ->> 1)::bigint >= (SELECT extract(epoch FROM least((SELECT min(coalesce(m.written_at, m.created_at)) FROM "billing".outbox_message m),
             (SELECT min(d.written_at) FROM "billing".outbox_delayed d),
             (SELECT min(i.accepted_at) FROM "billing".inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
+$$;
+CREATE FUNCTION billing.outbox_tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    same_owner boolean := (SELECT bool_and(pg_get_userbyid(p.proowner) = current_user) FROM pg_proc p
+        WHERE p.proname = 'tenant_audit_write' AND p.pronamespace = to_regnamespace('core'));
+BEGIN
+    IF same_owner IS NULL THEN
+        RAISE EXCEPTION 'the audit trail of this database is missing or outdated: run `trilha init` on it' USING ERRCODE = 'TL072';
+    ELSIF NOT same_owner THEN
+        RAISE EXCEPTION 'the audit trail and this outbox have different owners: give them one, or call core.tenant_audit_write, with the duty writer'
+            USING ERRCODE = '42501';
+    END IF;
+    PERFORM core.tenant_audit_write(tenant_id, entity, entity_id, change_type, action, user_name, metadata);
+END
 $$;
 CREATE FUNCTION billing.outbox_tenant_backlogs(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint, failing bigint, paused boolean)
     LANGUAGE sql STABLE SECURITY DEFINER

@@ -4137,6 +4137,18 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF coalesce(length(tenant_id), 0) NOT BETWEEN 1 AND 255 THEN
+        RAISE EXCEPTION 'the tenant of an audit entry must have 1 to 255 characters' USING ERRCODE = 'TL071';
+    END IF;
+    PERFORM core.audit_write(entity, entity_id, change_type, action, user_name, metadata);
+    INSERT INTO core.audit_tenant (tenant_id, audit_id) VALUES (tenant_id, currval('core.audit_log_id_seq'));
+END
+$$;
 CREATE FUNCTION core.trilha_grant(role_name text, duty text) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4367,6 +4379,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'date_deprecation()', '', 'EXECUTE', ''),
     ('table', 'audit_log', 'operator', 'SELECT', ''),
     ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
+    ('table', 'audit_tenant', 'operator', 'SELECT', ''),
     ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', ''),
     ('table', 'event_key', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log_partition', 'reader,writer,operator', 'SELECT', ''),
@@ -4466,6 +4479,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', ''),
     ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', ''),
+    ('function', 'tenant_audit_write(text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'watcher_answers(integer[], text[], text[], text[], bigint[])', 'reader,writer,operator', 'EXECUTE', ''),
     ('sequence', 'event_log_flushed', '', 'USAGE', ''),
     ('function', 'event_flush_mark(bigint, timestamptz)', '', 'EXECUTE', ''),
@@ -4724,6 +4738,10 @@ CREATE SEQUENCE core.audit_log_id_seq
     NO MAXVALUE
     CACHE 1;
 ALTER SEQUENCE core.audit_log_id_seq OWNED BY core.audit_log.id;
+CREATE TABLE core.audit_tenant (
+    tenant_id text NOT NULL,
+    audit_id bigint NOT NULL
+);
 CREATE TABLE core.colony_schema (
     colonia character varying(100) NOT NULL,
     schema_name text NOT NULL,
@@ -5157,6 +5175,8 @@ ALTER TABLE ONLY core.archived_event
     ADD CONSTRAINT archived_event_pkey PRIMARY KEY (sequence_number);
 ALTER TABLE ONLY core.audit_log
     ADD CONSTRAINT audit_log_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.audit_tenant
+    ADD CONSTRAINT audit_tenant_pkey PRIMARY KEY (tenant_id, audit_id);
 ALTER TABLE ONLY core.colony_schema
     ADD CONSTRAINT colony_schema_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.colony_schema
@@ -5302,6 +5322,8 @@ CREATE TRIGGER archive_part_verified BEFORE UPDATE OF state ON core.archive_part
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
 CREATE TRIGGER audit_log_sequence BEFORE INSERT ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER audit_tenant_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_tenant FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
+ALTER TABLE core.audit_tenant ENABLE ALWAYS TRIGGER audit_tenant_append_only;
 CREATE TRIGGER consumer_lease_ends_retirement AFTER INSERT OR UPDATE OF holder ON core.consumer_lease FOR EACH ROW WHEN ((((new.grupo)::text !~~ 'live %'::text) AND (new.holder <> 'trilha restore'::text))) EXECUTE FUNCTION core.consumer_end_retirement();
 CREATE TRIGGER consumer_lease_not_acquired_while_paused BEFORE INSERT ON core.consumer_lease FOR EACH ROW WHEN ((new.expires_at > clock_timestamp())) EXECUTE FUNCTION core.lease_refuse_paused();
 CREATE TRIGGER consumer_lease_not_renewed_while_paused BEFORE UPDATE OF expires_at ON core.consumer_lease FOR EACH ROW WHEN (((new.token = old.token) AND (new.expires_at > old.expires_at))) EXECUTE FUNCTION core.lease_refuse_paused();
@@ -5775,6 +5797,9 @@ GRANT ALL ON FUNCTION core.restore_state() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move boolean) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.sequence_guard() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.take_event_log_turn() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text, metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
@@ -5812,6 +5837,7 @@ GRANT INSERT(metadata) ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(metadata) ON TABLE core.audit_log TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_operator;
 GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_writer;
+GRANT SELECT ON TABLE core.audit_tenant TO trilha_operator;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_operator;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_reader;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_writer;

@@ -75,6 +75,9 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261231131500_kafka_progress.sql',
     '../../../sql/postgres/migrations/20261231230000_routines.sql',
     '../../../sql/postgres/migrations/20261231235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20270101030000_audit_tenant.sql',
+    '../../../sql/postgres/migrations/20270101230000_routines.sql',
+    '../../../sql/postgres/migrations/20270101235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -59,6 +59,17 @@ def test_a_row_commits_and_rolls_back_with_its_transaction() -> None:
         assert [listed.count(word) for word in ('"ana"', "undone", '"unknown"', "2/3")] == [1, 0, 1, 1], listed
 
 
+def test_a_row_belongs_to_the_tenant_that_it_was_written_for() -> None:
+    for store, run, write in both_stores():
+        core = "core." if isinstance(store, PostgresStore) else "core_"
+        call = "SELECT core.tenant_audit_write" if core == "core." else "INSERT INTO core_tenant_audit_write VALUES "
+        for tenant in ("acme", "globex"):
+            run(f"{call}('{tenant}', {arguments(user_name=f'of {tenant}')})")
+            assert write() == ""
+        rows = run(f"SELECT t.tenant_id, a.user_name FROM {core}audit_tenant t JOIN {core}audit_log a ON a.id = t.audit_id ORDER BY a.id")
+        assert list(rows) == [("acme", "of acme"), ("globex", "of globex")]
+
+
 def test_the_verbs_are_those_of_the_library() -> None:
     source = (ROOT / "src/log/audit/action.c").read_text(encoding="utf-8")
     irregular, not_past = (re.findall(r'"(\w+)"', words) for words in re.findall(r"\[\] = \{(.*?)\}", source, re.S))

@@ -118,6 +118,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP VIEW core_archive_horizon; DROP VIEW core_archive_awaited; DROP VIEW core_dead_letter_purgeable;"
               "DROP TABLE core_archive_fingerprint; DROP TABLE core_expiry_clearance;"
               "DROP INDEX core_dead_letter_queue_resolved_idx; DROP VIEW core_audit_write;"
+              "DROP VIEW core_tenant_audit_write; DROP TABLE core_audit_tenant;"
               "DROP TABLE core_audit_log; DROP TABLE core_fencing; DROP TABLE core_colony_schema; DROP TABLE "
               "core_consumer_lease;"
               "DROP TABLE core_dead_letter_lease; DROP TABLE core_reprocess_request; DROP TABLE core_handler_guarantee;"
