@@ -151,12 +151,16 @@ def test_every_kind_of_drift_is_reported_and_repaired():
         c.sql("anon", "GRANT SELECT (payload) ON core.event_log TO friend; GRANT SELECT ON shop.outbox_message TO friend")
         drifted = c.privileges()
         planned = c.trilha("owner", "init", "--dry-run", "--verbose").err
-        assert "would repair: role public has privileges outside" in planned and "GRANT USAGE ON SCHEMA core TO app" in planned, planned
+        assert "kept: role public has privileges outside" in planned and "GRANT USAGE ON SCHEMA core TO app" in planned, planned
         assert c.privileges() == drifted
         warnings = c.install()
-        assert all(f"repaired: role {role} " in warnings for role in ("app", "public", "owner")), warnings
+        assert all(f"repaired: role {role} " in warnings for role in ("app", "owner")), warnings
         assert all(f"kept: role {role} " in warnings for role in ("anon", "app", "friend")), warnings
-        assert c.held_by("-") == set() and {row for row in drifted if row[2] in ("anon", "friend")} <= c.privileges()
+        assert drifted <= c.privileges()
+        assert "revoke public --duty extra" in c.trilha("owner", "doctor", status=1).out
+        c.trilha("owner", "revoke", "public", "--duty", "extra")
+        c.trilha("owner", "outbox", "revoke", "public", *SHOP, "--duty", "extra")
+        assert c.held_by("-") == set()
         assert "--duty extra" in c.trilha("owner", "doctor", status=0).out
         for role in ("friend", "anon", "app"):
             assert c.trilha("owner", "revoke", role, "--duty", "extra").err == ""
@@ -240,10 +244,67 @@ def test_an_upgrade_keeps_hand_made_grants_until_the_operator_removes_them():
               "GRANT SELECT ON ALL TABLES IN SCHEMA core, shop TO backup")
         before = {row for row in c.privileges() if row[2] in ("report", "backup")}
         warnings = c.install()
-        assert "kept: role report" in warnings and "kept: role backup" in warnings and "pg_read_all_data" in warnings, warnings
-        assert {row for row in c.privileges() if row[2] in ("report", "backup")} == before
+        assert "kept: role report" in warnings and "role backup" not in warnings and "pg_read_all_data" in warnings, warnings
+        assert before <= c.privileges() and c.held_by("report") == {"shop.producer_outbox"}
+        c.server.client("pg_dump", c.url("backup"))
         c.trilha("owner", "outbox", "revoke", "report", *SHOP, "--duty", "extra")
         assert not c.may("report", "SELECT * FROM shop.producer_outbox") and c.may("backup", "SELECT * FROM shop.producer_outbox")
+
+
+def test_a_backup_role_keeps_dumping_after_repeated_installs_new_colonies_and_partitions():
+    with Cluster("backup", "app") as c:
+        c.install()
+        c.sql("owner", "GRANT USAGE ON SCHEMA core, shop TO backup;" + "".join(
+            f"GRANT SELECT ON ALL {kind} IN SCHEMA core, shop TO backup; ALTER DEFAULT PRIVILEGES IN SCHEMA core, shop GRANT SELECT ON {kind} TO backup;"
+            for kind in ("TABLES", "SEQUENCES")))
+        assert c.install() == ""
+        assert "role backup can read every table, payloads included" in c.trilha("owner", "doctor").out
+        c.sql("owner", grant_everything("app") + default_privileges("app"))
+        before = c.privileges()
+        assert "kept: role app" in c.install()
+        for words in (("init",), ("outbox", "install", *SHOP)):
+            c.sql("owner", c.trilha("owner", *words, "--print-sql").out)
+        assert c.privileges() == before
+        c.publish("owner")
+        c.trilha("owner", "consume", "--colony", "stock", "--type", "pedido.criado", "--once", "--each", "--exec", "true")
+        c.trilha("owner", "log", "partition", "--yes")
+        assert "P-1" in c.server.client("pg_dump", c.url("backup")) and "core.event_log_1" not in c.held_by("app")
+        c.trilha("owner", "revoke", "backup", "--duty", "extra")
+        c.install()
+        assert not c.may("backup", READ)
+
+
+def test_default_privileges_are_closed_once_after_a_restore_and_spare_a_backup_role():
+    reads = "".join(f"ALTER DEFAULT PRIVILEGES GRANT {what} TO backup;" for what in ("SELECT ON TABLES", "SELECT ON SEQUENCES", "USAGE ON SCHEMAS"))
+    with Cluster("backup", "anon") as c:
+        c.sql("owner", reads)
+        for words in (("init",), ("outbox", "install", *SHOP)):
+            c.trilha("owner", *words, "--write-sql", "migrations")
+        for path in sorted((c.path / "migrations").iterdir()):
+            c.sql("owner", path.read_text(encoding="utf-8"))
+        c.create_database("restored", "owner")
+        c.sql("owner", default_privileges("anon"), "restored")
+        c.server.client("psql", "-Xq1", "-v", "ON_ERROR_STOP=1", c.url("owner", "restored"), stdin=c.server.client("pg_dump", c.url("backup")))
+        assert c.may("anon", READ, "restored")
+        assert "repaired: role anon" in c.install(database="restored") and c.held_by("anon", "restored") == set()
+        c.server.client("pg_dump", c.url("backup", "restored"))
+        c.sql("owner", "GRANT SELECT ON core.event_log, shop.producer_outbox TO anon", "restored")
+        c.install(database="restored")
+        assert c.held_by("anon", "restored") == {"core.event_log", "shop.producer_outbox"}
+
+
+def test_the_view_of_positions_obeys_the_logs_row_security():
+    with Cluster("tenant") as c:
+        c.trilha("owner", "init")
+        c.trilha("owner", "grant", "tenant", "--duty", "reader")
+        c.sql("owner", f"{APPEND}; {APPEND}; INSERT INTO core.archived_event VALUES (0, now(), NULL, gen_random_uuid(), NULL, 'a.b')")
+        positions = "SELECT sequence_number FROM core.event_position"
+        assert len(c.sql("tenant", positions)) == 3
+        c.sql("owner", "ALTER TABLE core.event_log ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON core.event_log USING (sequence_number = 2)")
+        assert c.sql("tenant", positions) == [("2",)] and len(c.sql("owner", positions)) == 3
+        c.sql("owner", "ALTER VIEW core.event_position RESET (security_invoker); ANALYZE core.archived_event")
+        warnings = c.trilha("owner", "init").err
+        assert "SET (security_invoker = true)" in warnings and "core.archived_event ENABLE ROW LEVEL SECURITY" in warnings, warnings
 
 
 def test_the_reader_of_an_outbox_sees_its_state_and_changes_nothing():

@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import urllib.parse
 
 import previous
@@ -142,6 +143,66 @@ def test_exported_files_give_way_with_one_transaction_or_many():
                 if files := export(site, command):
                     succeeds(site, "psql", start_psql(site, "psql", *options, *(f"--file={file}" for file in files)))
             assert_current(site)
+
+
+@contextlib.contextmanager
+def slow_requests(site, sessions_at_once):
+    """Each transaction stays open for 0.6 to 2 s after its enqueue. None may fail."""
+    def request(key):
+        with Session(site.url("producer")) as session:
+            while not stopping.is_set():
+                session.run(f"BEGIN; {enqueue(key)} SELECT pg_sleep(0.6 + 1.4 * random()); COMMIT")
+
+    stopping = threading.Event()
+    site.start("worker", *scenario.worker_for(site, "erp"), "--stdout", role="relay", program=released())
+    with concurrent.futures.ThreadPoolExecutor(sessions_at_once) as pool:
+        results = pool.map(request, range(sessions_at_once))
+        try:
+            until(lambda: site.read("worker.out"), "messages flow")
+            yield
+        finally:
+            stopping.set()
+        list(results)
+
+
+@tap.only_if(RELEASE == "0.3.0")
+def test_the_command_finishes_beside_overlapping_slow_transactions_within_its_limit():
+    with installed() as site, slow_requests(site, 12):
+        assert "from 1 to 600000" in site.run(*INSTALL, "--max-pause", "600001", status=None).stderr
+        refused = site.run(*INSTALL, "--max-pause", "100", "--wait", "15", status=None)
+        assert refused.returncode and "`trilha outbox install --schema billing --max-pause 10000`" in refused.stderr, refused
+        start_two_replicas(site, "--wait", "60")
+        assert_current(site)
+
+
+@tap.only_if(RELEASE == "0.3.0")
+def test_a_script_finishes_beside_overlapping_slow_transactions_while_its_tool_locks_its_history():
+    with installed() as site, slow_requests(site, 12):
+        site.execute('CREATE TABLE "__EFMigrationsHistory" ()')
+        script = site.write("upgrade.sql", site.run(*INSTALL, "--print-sql", "--pending", "--no-transaction").stdout)
+        succeeds(site, "psql", start_psql(site, "psql", "--single-transaction", '--command=LOCK "__EFMigrationsHistory"', "--file", script))
+        assert {row["what"] for row in site.json(*INSTALL, "--dry-run")} == {"present"}
+
+
+@tap.only_if(RELEASE != "0.1.0")
+def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
+    held = """SELECT oid::regclass::text FROM pg_class WHERE relacl::text ~ '{0}' UNION SELECT proname FROM pg_proc WHERE proacl::text ~ '{0}' ORDER BY 1"""
+    for scripted in (False, True):
+        with installed() as site:
+            backup, report = site.role("reader"), "pg_monitor"  # a role without a duty
+            site.execute(f"""GRANT USAGE ON SCHEMA core, billing TO {backup}, {report}; GRANT SELECT ON core.event_position, billing.producer_outbox TO {report};
+                GRANT SELECT ON ALL TABLES IN SCHEMA core, billing TO {backup}; GRANT SELECT ON ALL SEQUENCES IN SCHEMA core, billing TO {backup};
+                ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {report}; ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {report}""")
+            before = psql(site.url(), held.format(report))
+            for command in COMMANDS:
+                if scripted:
+                    succeeds(site, "psql", start_psql(site, "psql", *(f"--file={file}" for file in export(site, command))))
+                else:
+                    site.run(*command)
+            subprocess.run(["pg_dump", "--schema=core", "--schema=billing", site.url("reader")], stdout=subprocess.DEVNULL, check=True)
+            after = psql(site.url(), held.format(report))
+            assert after == before, set(after.split()) ^ set(before.split())
+            psql(as_superuser(site), f"SET ROLE {report}; SELECT * FROM core.event_position")
 
 
 # Tables that grow with the traffic. Only these released migrations read them under their locks; upgrading.md lists them.

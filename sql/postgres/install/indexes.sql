@@ -37,6 +37,7 @@ WHERE n.nspname = '{{schema}}' AND t.relname = '{{table}}' AND t.relkind = 'r' A
 SET search_path = pg_catalog, pg_temp;
 SET statement_timeout = 0;
 SET lock_timeout = 0;
+SELECT set_config('transaction_timeout', '0', false) WHERE current_setting('transaction_timeout', true) IS NOT NULL;
 SET default_transaction_read_only = off;
 DO $$ BEGIN SET client_connection_check_interval = '100ms'; EXCEPTION WHEN invalid_parameter_value THEN NULL; END $$;
 

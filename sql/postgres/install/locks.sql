@@ -1,6 +1,6 @@
 -- How an upgrade gets its locks without harming the application (docs/adr/0086-a-migration-gives-way.md). The marks are those of rights.sql, and:
 --   {{body}} rows from tools/embed-locks     {{holders}}, {{session}} the fragments of those names
---   {{wait}} how long to wait for one transaction     {{attempts}} how often to try
+--   {{wait}} milliseconds until it gives up     {{caller_retries}} whether it should return early     {{max_pause}} the operator's limit in ms, or NULL
 -- A lock's strength says what it blocks: 0 nothing, 1 VACUUM, 2 also writes, 3 also reads.
 
 -- name: session
@@ -20,6 +20,7 @@ coalesce((SELECT format('session %s (%s)', a.pid, concat_ws(', ', nullif(a.appli
 DO $begin$
 BEGIN
     PERFORM set_config('idle_in_transaction_session_timeout', '30s', true), set_config('lock_timeout', '5s', true);
+    PERFORM set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true) IS NOT NULL;
     BEGIN
         PERFORM set_config('client_connection_check_interval', '100ms', true);
     EXCEPTION WHEN invalid_parameter_value THEN NULL; -- a server on Windows
@@ -39,8 +40,13 @@ $begin$;
 DECLARE
     this_database CONSTANT oid := (SELECT d.oid FROM pg_database d WHERE d.datname = current_database());
     modes CONSTANT text[] := ARRAY['SHARE UPDATE EXCLUSIVE', 'EXCLUSIVE', 'ACCESS EXCLUSIVE'];
-    -- A migration tool's transaction may have locks already, which this block cannot release.
-    has_written CONSTANT boolean := pg_current_xact_id_if_assigned() IS NOT NULL;
+    -- A migration tool's transaction may have locks already, which this block cannot release. The application does not use the tool's history table.
+    has_written CONSTANT boolean := EXISTS (SELECT FROM pg_locks l WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation'
+        AND l.mode NOT IN ('AccessShareLock', 'SIReadLock') AND NOT EXISTS (SELECT FROM pg_class c WHERE c.oid = l.relation
+            AND (c.relkind IN ('i', 'I', 't') OR c.relname ~* 'migrations(_?history|_lock|_id_seq)?$|^(trilha|outbox)_migration$|^flyway_schema_history$')));
+    give_up_at CONSTANT timestamptz := clock_timestamp() + {{wait}} * interval '1ms';
+    max_pause interval := {{max_pause}}::integer * interval '1ms'; -- how long one attempt may make the application wait
+    lasted interval; -- how long the open transactions took to end
     tables oid[];
     strengths integer[];
     lock_order oid[];
@@ -67,17 +73,28 @@ BEGIN
     WHERE NOT EXISTS (SELECT FROM pg_locks l WHERE l.pid = pg_backend_pid() AND l.relation = w.oid
         AND array_position(ARRAY['ShareUpdateExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'], l.mode) >= w.strength);
     EXIT locks WHEN tables IS NULL;
+    IF max_pause <= interval '0' THEN
+        RAISE EXCEPTION '--max-pause and TRILHA_MAX_PAUSE_MS take a whole number of milliseconds from 1 to 600000' USING ERRCODE = 'TL001';
+    END IF;
+    -- By default, stay well below the timeouts of the roles that are connected.
+    SELECT coalesce(max_pause, greatest('500ms', least('3s', min((m[1] || coalesce(m[2], 'ms'))::interval) / 2))) INTO max_pause
+    FROM pg_db_role_setting s, unnest(s.setconfig) c, regexp_match(c, '^(?:lock|statement|transaction)_timeout=([0-9.]+) *(ms|s|min)?$') m
+    WHERE m[1]::numeric > 0 AND s.setdatabase IN (0, this_database)
+        AND (s.setrole = 0 OR s.setrole IN (SELECT a.usesysid FROM pg_stat_activity a WHERE a.datid = this_database AND a.pid <> pg_backend_pid()));
     SELECT min(t.timeout), max(t.timeout) INTO shortest, longest FROM (SELECT current_setting('deadlock_timeout')::interval
         UNION ALL SELECT (m[1] || coalesce(m[2], 'ms'))::interval FROM pg_db_role_setting s, unnest(s.setconfig) c,
             regexp_match(c, '^deadlock_timeout=([0-9.]+) *(ms|s|min)?$') m WHERE s.setdatabase IN (0, this_database)) t(timeout);
-    -- The busiest table is probably the one that transactions lock first.
-    lock_order := ARRAY(SELECT t FROM unnest(tables) t LEFT JOIN {{holders}} l ON l.relation = t GROUP BY t ORDER BY count(DISTINCT l.pid) DESC, t);
+    -- An enqueue begins with outbox_routing. Otherwise the busiest table is probably the one that transactions lock first.
+    lock_order := ARRAY(SELECT t FROM unnest(tables) t LEFT JOIN {{holders}} l ON l.relation = t GROUP BY t
+        ORDER BY bool_or(l.relation = to_regclass('{{p}}outbox_routing')) IS TRUE DESC, count(DISTINCT l.pid) DESC, t);
 
     <<attempts>>
-    FOR attempt IN 1..{{attempts}} LOOP
+    FOR attempt IN 1..CASE WHEN {{caller_retries}} THEN 12 ELSE 600 END LOOP
+        EXIT WHEN attempt > 1 AND clock_timestamp() > give_up_at;
         -- Outlast the open transactions without joining a lock queue, so that a long one delays only the upgrade.
         began := clock_timestamp();
         deadline := began + pause;
+        lasted := '0';
         awaited := ARRAY(SELECT l.virtualtransaction FROM {{holders}} l);
         WHILE awaited <> '{}' OR clock_timestamp() < deadline LOOP
             PERFORM pg_sleep(CASE WHEN clock_timestamp() < began + interval '200ms' THEN 0.01 ELSE 0.1 END), pg_stat_clear_snapshot();
@@ -95,6 +112,7 @@ BEGIN
             END IF;
             IF seen.relation IS NULL THEN awaited := '{}'; CONTINUE; END IF;
             deadline := clock_timestamp() + pause;
+            lasted := clock_timestamp() - began;
             IF seen.vacuums AND NOT has_written THEN
                 -- PostgreSQL cancels an autovacuum that makes a session wait for deadlock_timeout. This mode delays no read or write.
                 BEGIN
@@ -105,11 +123,12 @@ BEGIN
                     WHEN lock_not_available OR deadlock_detected THEN NULL;
                 END;
             END IF;
-            EXIT attempts WHEN clock_timestamp() > began + interval '{{wait}}';
+            EXIT attempts WHEN clock_timestamp() > give_up_at OR ({{caller_retries}} AND lasted > max_pause + interval '500ms');
         END LOOP;
 
         began := clock_timestamp();
-        deadline := began + interval '500ms';
+        -- Short attempts never succeed while longer transactions overlap. Later ones allow for their length, unless that is beyond the limit anyway.
+        deadline := began + least(max_pause, greatest('500ms', CASE WHEN attempt > 2 AND lasted < max_pause THEN 2 * lasted END));
         BEGIN
             FOREACH target IN ARRAY lock_order LOOP
                 -- LOCK TABLE on a view would take its tables too.
@@ -150,7 +169,9 @@ BEGIN
             pause := (clock_timestamp() - began + interval '20ms') * (1 + random());
         END;
     END LOOP;
-    RAISE lock_not_available USING MESSAGE = obstacle, HINT = 'The migration gave way to the application, which keeps working. Run it again.';
+    RAISE lock_not_available USING MESSAGE = obstacle, DETAIL = 'The migration gave way to the application, which keeps working. Run it again.',
+        HINT = format('If long transactions always overlap, let them wait for it: `trilha %s --max-pause %s`',
+        CASE WHEN {{shared}} THEN 'init' ELSE 'outbox install --schema {{schema}}' END, least(600000, greatest(10000, 2 * {{max_pause}})));
 END locks;
 
 -- name: lock_tables_statement

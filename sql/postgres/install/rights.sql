@@ -41,33 +41,49 @@ SELECT d.role_name, string_agg(d.duty, ', ' ORDER BY d.duty) FROM ({{recorded}})
 WHERE EXISTS (SELECT FROM pg_proc p, aclexplode(p.proacl) a
     WHERE p.oid = '{{p}}outbox_refuse_change()'::regprocedure AND pg_get_userbyid(a.grantee) = d.role_name) GROUP BY 1 ORDER BY 1;
 
+-- name: is_restored
+-- Was the schema restored from a dump since the last rights step? An installation creates the table of migrations first, whereas a dump has routines
+-- before tables. The rights step then creates this function again. The upper bound allows for OIDs that have wrapped around.
+coalesce(to_regclass('{{p}}{{n}}migration')::oid::bigint - to_regprocedure('{{p}}{{n}}rights_repair(text, text)')::oid::bigint BETWEEN 1 AND 100000000, false);
+
+-- name: last_step
+-- What the last rights step knew, as JSON. It left its manifest in the text of a function. A new schema, or one of 0.1.0, has none.
+jsonb_build_object('restored', {{is_restored}}, 'manifest', (SELECT p.prosrc FROM pg_proc p
+    WHERE p.oid = to_regprocedure('{{p}}{{n}}rights_differences(text)') AND strpos(p.prosrc, 'manifest(') > 0));
+
 -- name: differences
 -- One row per statement that is needed. $1 is a role that has just lost a duty, or NULL. Reads only the catalog and the duties.
 -- The stages: 1 change an owner, 2 revoke, 3 revoke what another role granted, 4 grant. Each can change what the later ones need.
--- Stage 5 revokes a grant that somebody made by hand. It is reported and not run, unless its role is $1.
+-- Stage 5 revokes a grant that somebody made by hand. It is reported and not run, unless its role is $1. Stage 6 only names a backup role.
+-- The catalog does not say how a grant was made, so default privileges are revoked only from an object that is new: created or restored since the last step.
 /* acknowledges nothing */
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 {{manifest}}),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         {{shared}} AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = '{{n}}migration' WHERE n.nspname = '{{schema}}'),
-listed AS MATERIALIZED (SELECT m.*, CASE WHEN m.kind <> 'function' THEN to_regclass('{{p}}' || m.name)::oid
+last_step AS MATERIALIZED (SELECT s.* FROM jsonb_to_record(coalesce(nullif(current_setting('trilha.last_rights_step', true), '')::jsonb,
+    {{last_step}})) s(restored boolean, manifest text)),
+listed AS MATERIALIZED (SELECT m.*, k.was_listed, s.restored OR k.was_listed IS NOT TRUE AS is_new,
+    CASE WHEN m.kind <> 'function' THEN to_regclass('{{p}}' || m.name)::oid
         WHEN EXISTS (SELECT FROM pg_proc p WHERE p.proname = split_part(m.name, '(', 1)::name) THEN to_regprocedure('{{p}}' || m.name)::oid END AS oid
-    FROM manifest m),
+    FROM manifest m, last_step s, LATERAL (SELECT strpos(s.manifest, format('(%L, %L,', m.kind, m.name)) > 0 OFFSET 0) k(was_listed)),
 -- A table brings its partitions and its serial and identity sequences.
-relation(oid) AS (SELECT l.oid FROM listed l WHERE l.kind <> 'function'
-    UNION SELECT c.oid FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
+relation(oid, is_new) AS (SELECT l.oid, l.is_new FROM listed l WHERE l.kind <> 'function'
+    UNION SELECT c.oid, r.is_new FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
         AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
     JOIN pg_class c ON c.oid = d.objid AND (c.relkind = 'S' OR (c.relispartition AND c.relkind IN ('r', 'p')))),
-object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner) AS MATERIALIZED (
+object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner, is_new) AS MATERIALIZED (
     -- Adopted tables keep their owner, and a table's sequence follows the table.
     SELECT false, c.oid, CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl,
         CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
         c.relname IN ('event_log', 'dead_letter_queue') OR (c.relkind = 'S' AND EXISTS (SELECT FROM pg_depend d
-            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i')))
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i'))),
+        c.oid IN (SELECT r.oid FROM relation r WHERE r.is_new AND r.oid IS NOT NULL)
     FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT r.oid FROM relation r))
     UNION ALL
-    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false
+    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false,
+        p.oid IN (SELECT l.oid FROM listed l WHERE l.is_new AND l.kind = 'function' AND l.oid IS NOT NULL)
     FROM pg_proc p WHERE p.oid = ANY (ARRAY(SELECT l.oid FROM listed l WHERE l.kind = 'function'))),
 actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MATERIALIZED (
     SELECT o.label, o.owner, '', a.* FROM object o, aclexplode(coalesce(o.acl, acldefault(o.acl_kind, o.owner))) a
@@ -83,11 +99,22 @@ holder(role, duty) AS MATERIALIZED (
     -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
     UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
     HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
+-- The tables from before this upgrade. Those of 0.1.0 are older than the table of duties.
+earlier_table AS MATERIALIZED (SELECT c.relowner, c.relacl, c.relrowsecurity FROM pg_class c WHERE c.relkind IN ('r', 'p') AND c.oid = ANY (ARRAY(
+    SELECT l.oid FROM listed l WHERE l.kind = 'table' AND coalesce(l.was_listed, l.oid < to_regclass('{{p}}{{n}}duty')::oid, true)))),
+-- A backup role reads every row of every table, and writes none.
+backup(role) AS MATERIALIZED (
+    SELECT r.oid FROM earlier_table t, aclexplode(t.relacl) a, pg_roles r
+    WHERE r.oid = a.grantee AND a.privilege_type = 'SELECT' AND a.grantor = t.relowner AND (r.rolbypassrls OR NOT t.relrowsecurity)
+        AND r.rolname IS DISTINCT FROM $1::text GROUP BY r.oid HAVING count(*) = (SELECT count(*) FROM earlier_table)
+    EXCEPT SELECT a.grantee FROM actual a WHERE starts_with(a.label, 'TABLE ') AND a.privilege IN ('INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'TRIGGER')),
 wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     SELECT o.label, coalesce(c.name, ''), h.role, l.privilege
     FROM listed l JOIN object o ON o.oid = l.oid AND o.is_routine = (l.kind = 'function')
     JOIN holder h ON h.duty = ANY (string_to_array(l.duties, ',')) AND h.role <> o.owner
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
+    UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
+    WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
@@ -107,7 +134,7 @@ needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     FROM home h, aclexplode(h.nspacl) a
     WHERE a.grantee NOT IN (h.nspowner, h.owner) AND a.grantor = h.nspowner AND pg_has_role(h.nspowner, 'USAGE')
         AND (h.created_by_trilha OR (a.privilege_type = 'USAGE' AND pg_get_userbyid(a.grantee) = $1::text))
-        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d))
+        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d UNION SELECT b.role FROM backup b))
         AND NOT EXISTS (SELECT FROM pg_class c WHERE c.relnamespace = h.oid AND c.relkind NOT IN ('i', 'I', 'c')
             AND c.oid NOT IN (SELECT o.oid FROM object o WHERE NOT o.is_routine))
         AND NOT EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = h.oid AND p.oid NOT IN (SELECT o.oid FROM object o WHERE o.is_routine))
@@ -119,13 +146,18 @@ by_default(grantee, kind, privilege) AS MATERIALIZED (
     SELECT a.grantee, CASE d.defaclobjtype WHEN 'r' THEN 'TABLE' WHEN 'S' THEN 'SEQUENCE' WHEN 'f' THEN 'ROUTINE' WHEN 'n' THEN 'SCHEMA' END, a.privilege_type
     FROM home h, pg_default_acl d, aclexplode(d.defaclacl) a WHERE d.defaclnamespace IN (0, h.oid)
         AND (d.defaclrole IN (h.owner, quote_ident(current_user)::regrole::oid) OR d.defaclrole IN (SELECT o.owner FROM object o))),
-staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR n.grantee = 0 OR pg_get_userbyid(n.grantee) = $1::text OR (n.stage = 2 AND n.column_name = ''
-            AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
+new_object(label) AS MATERIALIZED (SELECT o.label FROM object o WHERE o.is_new
+    UNION ALL SELECT 'SCHEMA ' || h.oid::regnamespace FROM home h, last_step s WHERE s.restored OR s.manifest IS NULL),
+staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR pg_get_userbyid(n.grantee) = $1::text
+            OR (n.grantee = 0 AND ($1::text = 'public' OR EXISTS (SELECT FROM listed l WHERE l.is_new)))
+            OR (n.stage = 2 AND n.column_name = '' AND n.label IN (SELECT * FROM new_object)
+                AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
         n.grantee, n.label, n.column_name, n.privilege, n.grantor, n.pattern FROM needed n)
 SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
     format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
         n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
-FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3;
+FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern
+UNION ALL SELECT 6, pg_get_userbyid(b.role)::text, 'SCHEMA {{schema}}', NULL FROM backup b ORDER BY 1, 2, 3;
 
 -- name: shared_roles
 -- Creates the cluster-wide roles where the owner may. Without them, duties are granted to logins directly.
@@ -152,6 +184,14 @@ $roles$;
 
 -- name: repair
 -- Under the migration lock, after all migrations. The functions run with the caller's rights, and only the owner may call them.
+-- Replacing them erases what the last step knew, so a setting holds that until the repair is done.
+DO $remember$
+BEGIN
+    PERFORM set_config('trilha.last_rights_step', {{last_step}}::text, true);
+    IF {{is_restored}} THEN DROP FUNCTION {{p}}{{n}}rights_repair(text, text); END IF;
+END
+$remember$;
+
 CREATE OR REPLACE FUNCTION {{p}}{{n}}rights_differences(leaving text) RETURNS TABLE (stage integer, role_name text, object text, statement text)
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $function$
 {{differences}}
@@ -220,7 +260,7 @@ $function$;
 -- A later role of the same name must not inherit the duties of a dropped one.
 DELETE FROM {{p}}{{n}}duty d WHERE d.granted AND d.role_name <> 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = d.role_name);
 
-DO $repair$ BEGIN PERFORM {{p}}{{n}}rights_repair(NULL, NULL); END $repair$;
+DO $repair$ BEGIN PERFORM {{p}}{{n}}rights_repair(NULL, NULL); PERFORM set_config('trilha.last_rights_step', '', true); END $repair$;
 
 -- name: state
 -- No locks. Is there an installed or adoptable object; the table of duties; may this role act as the owner?
@@ -246,6 +286,16 @@ JOIN pg_database b ON b.oid = s.dbid AND b.datname <> current_database()
 WHERE r.rolname IN ('trilha_reader', 'trilha_writer', 'trilha_operator')
     AND EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = to_regclass('core.trilha_migration') AND a.grantee = r.oid)
 HAVING count(*) > 0;
+
+-- name: row_security_gaps
+-- No locks. What shows events that the log's row security hides, and the statement that stops it.
+/* acknowledges nothing */
+SELECT c.oid::regclass::text, g.statement FROM pg_class l, pg_class c, (VALUES
+    ('core.event_position', 'ALTER VIEW core.event_position SET (security_invoker = true)'),
+    ('core.archived_event', 'ALTER TABLE core.archived_event ENABLE ROW LEVEL SECURITY')) g(name, statement)
+WHERE l.oid = to_regclass('core.event_log') AND l.relrowsecurity AND c.oid = to_regclass(g.name) AND CASE c.relkind
+    WHEN 'v' THEN NOT coalesce((SELECT o.option_value::boolean FROM pg_options_to_table(c.reloptions) o WHERE o.option_name = 'security_invoker'), false)
+    ELSE NOT c.relrowsecurity AND pg_stat_get_live_tuples(c.oid) > 0 END;
 
 -- name: grant
 -- $1 role, $2 duty. Takes the migration lock.

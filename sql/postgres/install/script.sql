@@ -62,6 +62,7 @@ END IF;
 
 -- name: close_new_objects
 -- A tool may commit after each file. Until the rights step in the last one, only the owner may use what a file creates.
+-- What may be a backup role, because it can only read the table of migrations, keeps its SELECT until that step decides.
 DO $close$
 DECLARE
     statement text;
@@ -70,15 +71,16 @@ BEGIN
         WITH manifest(kind, name) AS (VALUES
 {{manifest}}),
         relation AS (SELECT to_regclass('{{p}}' || m.name)::oid AS oid FROM manifest m WHERE m.kind <> 'function')
-        SELECT DISTINCT format('REVOKE ALL ON %s FROM %s', o.label, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
-        FROM (SELECT 'TABLE ' || c.oid::regclass, c.relowner, c.relacl FROM pg_class c
+        SELECT DISTINCT format('REVOKE %s ON %s FROM %s', a.privilege_type, o.label, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+        FROM (SELECT CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl FROM pg_class c
             WHERE c.oid IN (SELECT r.oid FROM relation r) OR (c.relkind = 'S' AND c.oid IN (SELECT d.objid FROM pg_depend d, relation r
                 WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid))
             UNION ALL
             SELECT 'ROUTINE ' || p.oid::regprocedure, p.proowner, coalesce(p.proacl, acldefault('f', p.proowner)) FROM pg_proc p
             WHERE p.oid IN (SELECT to_regprocedure('{{p}}' || m.name) FROM manifest m WHERE m.kind = 'function')) o(label, owner, acl),
             aclexplode(o.acl) a
-        WHERE a.grantee <> o.owner
+        WHERE a.grantee <> o.owner AND NOT (a.privilege_type = 'SELECT' AND a.grantee IN (SELECT b.grantee FROM pg_class c, aclexplode(c.relacl) b
+            WHERE c.oid = '{{p}}{{n}}migration'::regclass AND b.grantee <> 0 GROUP BY 1 HAVING bool_and(b.privilege_type = 'SELECT')))
     LOOP
         EXECUTE statement;
     END LOOP;

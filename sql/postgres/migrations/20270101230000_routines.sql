@@ -3,6 +3,66 @@
 -- Partition maintenance replaces routines too, under this lock.
 DO $$ BEGIN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END $$;
 
+-- source: core/cursors_prepare.sql 2ac156125ad4f91b755553b0c0f8b534a50e3038aa14715bfbaa604c11eec63c
+
+-- Registers a colony and creates its cursor table. False: another colony has that schema. Both unique indexes are conflict arbiters: with only one,
+-- two processes that register the same colony at once could take each other for another colony.
+CREATE OR REPLACE FUNCTION core.cursors_prepare(p_colonia text, p_schema text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    schema_is_new CONSTANT boolean := to_regnamespace(quote_ident(p_schema)) IS NULL;
+BEGIN
+    PERFORM 1 FROM core.colony_schema WHERE colonia = p_colonia;
+    IF FOUND THEN RETURN true; END IF;
+    INSERT INTO core.colony_schema (colonia, schema_name) VALUES (p_colonia, p_schema) ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN RETURN EXISTS (SELECT FROM core.colony_schema WHERE colonia = p_colonia); END IF;
+    IF schema_is_new THEN EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', p_schema); END IF;
+    IF to_regclass(format('%I.consumer_offset', p_schema)) IS NULL THEN
+        EXECUTE format('CREATE TABLE IF NOT EXISTS %I.consumer_offset ('
+            'tipo_evento VARCHAR(255) NOT NULL, last_sequence BIGINT NOT NULL DEFAULT 0, '
+            'updated_at TIMESTAMPTZ(2) NOT NULL DEFAULT CURRENT_TIMESTAMP, '
+            'CONSTRAINT consumer_offset_pkey PRIMARY KEY (tipo_evento))', p_schema);
+        PERFORM core.grant_to_backup_roles(format('%I.consumer_offset', p_schema)::regclass, CASE WHEN schema_is_new THEN to_regnamespace(quote_ident(p_schema)) END);
+    END IF;
+    RETURN true;
+END
+$$;
+
+-- source: core/grant_to_backup_roles.sql 66ff0fb70fa849a87986708e93b5cec46781ffa926d3a382f02a543d82d72202
+
+-- Lets the roles that read all of the log's tables read one that is created between upgrades, so that their pg_dump keeps working.
+CREATE OR REPLACE FUNCTION core.grant_to_backup_roles(p_table regclass, p_new_schema regnamespace) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    backup text;
+BEGIN
+    -- No duty reads this table, so most databases are spared the comparison.
+    IF NOT EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = 'core.trilha_duty'::regclass AND a.grantee <> c.relowner) THEN RETURN; END IF;
+    FOR backup IN SELECT d.role_name FROM core.trilha_rights_differences(NULL) d WHERE d.stage = 6 LOOP
+        EXECUTE format('GRANT SELECT ON %s TO %I', p_table, backup);
+        IF p_new_schema IS NOT NULL THEN EXECUTE format('GRANT USAGE ON SCHEMA %s TO %I', p_new_schema, backup); END IF;
+    END LOOP;
+END
+$$;
+
+-- source: core/partition_reset_rights.sql 09e562b7b89a0da681a1e9d9aecad6992393bbbd84425c8a37077e511a0579ac
+
+-- Leaves a table with the given owner and without any other role's privileges, which ALTER DEFAULT PRIVILEGES may have granted.
+-- Only backup roles may read a partition directly.
+CREATE OR REPLACE FUNCTION core.partition_reset_rights(p_table regclass, p_owner regrole) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    grantee oid;
+BEGIN
+    EXECUTE format('ALTER TABLE %s OWNER TO %s', p_table, p_owner);
+    FOR grantee IN SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = p_table
+        UNION SELECT a.grantee FROM pg_attribute t, aclexplode(t.attacl) a WHERE t.attrelid = p_table AND NOT t.attisdropped EXCEPT SELECT p_owner::oid
+    LOOP
+        EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', p_table, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END);
+    END LOOP;
+    IF p_table <> 'core.event_log'::text::regclass THEN PERFORM core.grant_to_backup_roles(p_table, NULL); END IF;
+END
+$$;
+
 -- source: core/tenant_audit_write.sql bb750b3251d0595db03f3ae8f56d02d571a7c9c5219c3828c04b4d022b09ebcf
 
 -- Adds a row to the audit trail in the caller's transaction, and records its tenant.

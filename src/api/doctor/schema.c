@@ -98,6 +98,13 @@ static void on_rights_diagnostic(void *user, const trilha_diagnostic *diagnostic
   } else if (strcmp(name, "rights.kept") == 0) {
     trilha_doctor_fix(d, d->where == NULL ? "revoke ROLE --duty extra" : "outbox revoke ROLE --duty extra");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s", "%s", message);
+  } else if (strcmp(name, "rights.public") == 0) {
+    trilha_doctor_fix(d, d->where == NULL ? "revoke public --duty extra" : "outbox revoke public --duty extra");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s", "%s", message);
+  } else if (strcmp(name, "rights.backup_role") == 0) {
+    trilha_doctor_report(d, TRILHA_FINDING_OK, "%s", "%s", message);
+  } else if (strcmp(name, "rights.row_security") == 0) {
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s", "%s", message);
   } else if (strcmp(name, "rights.shared_roles") == 0) {
     trilha_doctor_fix(d, "grant LOGIN --duty writer");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s", "%s", message);

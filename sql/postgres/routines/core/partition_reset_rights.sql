@@ -1,4 +1,5 @@
 -- Leaves a table with the given owner and without any other role's privileges, which ALTER DEFAULT PRIVILEGES may have granted.
+-- Only backup roles may read a partition directly.
 CREATE OR REPLACE FUNCTION core.partition_reset_rights(p_table regclass, p_owner regrole) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     grantee oid;
@@ -9,5 +10,6 @@ BEGIN
     LOOP
         EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', p_table, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END);
     END LOOP;
+    IF p_table <> 'core.event_log'::text::regclass THEN PERFORM core.grant_to_backup_roles(p_table, NULL); END IF;
 END
 $$;

@@ -51,6 +51,7 @@ static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_options options = trilha_cli_options(cli);
   trilha_error error = {0};
   if (trilha_cli_has(args, "nestjs")) return trilha_cli_write_starter(cli, args);
+  trilha_cli_apply_max_pause(args);
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
   options.lock_timeout_ms = trilha_cli_migration_wait_ms(args);

@@ -165,6 +165,10 @@ static int print_script(trilha_cli *cli, const trilha_script_options *options) {
   return TRILHA_EXIT_OK;
 }
 
+void trilha_cli_apply_max_pause(const trilha_cli_args *args) {
+  if (trilha_cli_has(args, "max-pause")) (void)setenv("TRILHA_MAX_PAUSE_MS", trilha_cli_value(args, "max-pause"), 1);
+}
+
 unsigned trilha_cli_migration_wait_ms(const trilha_cli_args *args) {
   const int64_t seconds = trilha_cli_number(args, "wait", 0);
   return seconds > INT32_MAX / 1000 ? INT32_MAX : (unsigned)seconds * 1000;

@@ -21,9 +21,14 @@
 #define TRILHA_CLI_MIGRATION_WAIT \
     {"wait", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", \
      {"how long to wait for sessions in the way; default 600, on SQLite 30", \
-      "quanto tempo esperar por sessões no caminho; padrão 600, no SQLite 30"}}
+      "quanto tempo esperar por sessões no caminho; padrão 600, no SQLite 30"}}, \
+    {"max-pause", 0, TRILHA_CLI_NUMBER, false, 1, "MS", \
+     {"PostgreSQL: how long the application may wait while an upgrade gets its locks; default 3000", \
+      "PostgreSQL: quanto a aplicação pode esperar enquanto uma atualização obtém seus bloqueios; padrão 3000"}}
 /* clang-format on */
 
+/* Passes --max-pause to the library, which reads TRILHA_MAX_PAUSE_MS. Call it before any thread starts. */
+void trilha_cli_apply_max_pause(const trilha_cli_args *args);
 /* The value of --wait as a lock_timeout_ms. */
 unsigned trilha_cli_migration_wait_ms(const trilha_cli_args *args);
 

@@ -47,6 +47,7 @@ static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha_cli_apply_max_pause(args);
   if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, true);
   return trilha_cli_has(args, "print-sql") ? print_sql(cli, args) : install(cli, args);
 }

@@ -18,8 +18,12 @@ typedef struct trilha_pg_marks {
   const trilha_sql_migration *migration; /* when set, {{manifest}} holds only the objects that it creates */
   const char *body;                      /* inserted as it is */
   const struct trilha_sql_index *index;
-  bool caller_retries; /* lock_tables gives up soon, so that the caller can release the migration lock */
+  int64_t round_ms; /* lock_tables gives up by then, so that the caller can release the migration lock; 0: a script */
 } trilha_pg_marks;
+
+/* TRILHA_MAX_PAUSE_MS: how long an upgrade may make the application wait. 0: not set. -1: invalid, which lock_tables
+ * reports. */
+int64_t trilha_pg_max_pause_ms(void);
 
 void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks);
 /* The same, with a semicolon. */
@@ -51,7 +55,7 @@ typedef struct trilha_pg_rights {
   const char *outbox;
   bool dry_run;
   bool is_owner, migrating;
-  PGresult *differences, *missing_roles, *assumed_duties, *shared_reach;
+  PGresult *differences, *missing_roles, *assumed_duties, *shared_reach, *row_security_gaps;
 } trilha_pg_rights;
 
 /* Compares the rights with the manifests, before any migration runs. `migrating`: some migration is pending. */
@@ -77,8 +81,9 @@ typedef struct trilha_pg_upgrade {
   trilha_status (*verify)(struct trilha_pg_upgrade *u, trilha_error *err);
   int adopted; /* how many of the first migrations another tool has applied; they are only recorded */
   trilha_pg_connection *c;
-  trilha_deadline next_report;
-  bool prepared; /* the work that precedes the transaction was done */
+  trilha_deadline deadline, next_report;
+  bool prepared;       /* the work that precedes the transaction was done */
+  char lock_hint[256]; /* what lock_tables advised when it gave up */
 } trilha_pg_upgrade;
 
 /* Returns TIMEOUT (STORE_BUSY) if other sessions were in the way for s->migration_wait_ms. */

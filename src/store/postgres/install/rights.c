@@ -6,9 +6,9 @@
 #include "store/postgres/install/install.h"
 #include "store/postgres/outbox/outbox.h"
 
-enum { STAGE, ROLE, OBJECT, STATEMENT };                   /* columns of the query differences */
-enum { STAGE_OWNER = 1, STAGE_GRANT = 4, STAGE_KEPT = 5 }; /* stages 2 and 3 revoke */
-enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER };            /* columns of the query state */
+enum { STAGE, ROLE, OBJECT, STATEMENT };                                     /* columns of the query differences */
+enum { STAGE_OWNER = 1, STAGE_GRANT = 4, STAGE_KEPT = 5, STAGE_BACKUP = 6 }; /* stages 2 and 3 revoke */
+enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER };                              /* columns of the query state */
 
 trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection *c, bool migrating,
                                        trilha_error *err) {
@@ -45,8 +45,10 @@ trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection 
     if (status != TRILHA_OK) trilha_error_while(err, "setting the rights");
   }
   if (status != TRILHA_OK || r->outbox != NULL || !r->is_owner) return status;
-  return trilha_pg_install_query(c, trilha_sql_install_shared_reach, &(trilha_pg_marks){0}, NULL, &r->shared_reach,
-                                 err);
+  const trilha_pg_marks marks = {0};
+  status = trilha_pg_install_query(c, trilha_sql_install_shared_reach, &marks, NULL, &r->shared_reach, err);
+  if (status != TRILHA_OK) return status;
+  return trilha_pg_install_query(c, trilha_sql_install_row_security_gaps, &marks, NULL, &r->row_security_gaps, err);
 }
 
 void trilha_pg_rights_done(trilha_pg_rights *r) {
@@ -54,6 +56,7 @@ void trilha_pg_rights_done(trilha_pg_rights *r) {
   trilha_pg_clear(&r->missing_roles);
   trilha_pg_clear(&r->assumed_duties);
   trilha_pg_clear(&r->shared_reach);
+  trilha_pg_clear(&r->row_security_gaps);
 }
 
 /* --- reporting --------------------------------------------------------------------------------------------------- */
@@ -81,23 +84,33 @@ static void report_role(const trilha_pg_rights *r, int first, int end, const tri
   trilha_buffer_add_format(&text, "%s: role %s %s %s", outcome, role, fault, string_at(r->differences, first, OBJECT));
   if (end - first > 1) trilha_buffer_add_format(&text, " and %d more", end - first - 1);
   if (stage != STAGE_OWNER && stage != STAGE_GRANT && strcmp(role, "public") != 0)
-    trilha_buffer_add_format(&text, "; if it needs access, give it a duty with `trilha %sgrant`",
-                             r->outbox == NULL ? "" : "outbox ");
+    trilha_buffer_add_format(
+        &text, "; if it needs access, give it a duty with `trilha %sgrant`, or pg_read_all_data for a backup",
+        r->outbox == NULL ? "" : "outbox ");
   if (kept)
-    trilha_buffer_add_format(&text,
-                             ". Hand-made grants do not extend to new objects, so a backup needs pg_read_all_data. To "
-                             "remove them, run `trilha %srevoke ROLE --duty extra`",
-                             r->outbox == NULL ? "" : "outbox ");
+    trilha_buffer_add_format(&text, ". To remove them, run `trilha %srevoke %s --duty extra`",
+                             r->outbox == NULL ? "" : "outbox ", role);
   trilha_fields fields = {0};
   trilha_fields_string(&fields, "role", role);
   trilha_fields_string(&fields, "action", action);
   trilha_fields_i64(&fields, "statements", end - first);
-  if (kept)
+  if (kept && strcmp(role, "public") == 0)
+    trilha_emit(sink, TRILHA_WARNING, "rights.public", trilha_buffer_text(&text).data, &fields);
+  else if (kept)
     trilha_emit(sink, TRILHA_WARNING, "rights.kept", trilha_buffer_text(&text).data, &fields);
   else
     trilha_emit(sink, TRILHA_WARNING, "rights.differ", trilha_buffer_text(&text).data, &fields);
   for (int row = first; row < end; row++)
     trilha_emit(sink, TRILHA_INFO, "rights.statement", string_at(r->differences, row, STATEMENT), NULL);
+}
+
+static void report_backup_role(const char *role, const trilha_diagnostics *sink) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "role", role);
+  trilha_buffer_add_format(&text, "role %s can read every table, payloads included, and gets that right on new tables",
+                           role);
+  trilha_emit(sink, TRILHA_INFO, "rights.backup_role", trilha_buffer_text(&text).data, &fields);
 }
 
 static void report_differences(const trilha_pg_rights *r, const trilha_diagnostics *sink) {
@@ -108,7 +121,10 @@ static void report_differences(const trilha_pg_rights *r, const trilha_diagnosti
     while (end < count && trilha_pg_get_i64(d, end, STAGE) == stage &&
            strcmp(string_at(d, end, ROLE), string_at(d, first, ROLE)) == 0)
       end++;
-    if (stage != STAGE_GRANT || !r->migrating) report_role(r, first, end, sink); /* an upgrade may extend a duty */
+    if (stage == STAGE_BACKUP)
+      report_backup_role(string_at(d, first, ROLE), sink);
+    else if (stage != STAGE_GRANT || !r->migrating)
+      report_role(r, first, end, sink); /* an upgrade may extend a duty */
   }
 }
 
@@ -131,6 +147,12 @@ void trilha_pg_rights_report(const trilha_pg_rights *r, const trilha_diagnostics
                              "not need with `trilha outbox revoke`",
                              string_at(r->assumed_duties, row, 0), string_at(r->assumed_duties, row, 1));
     trilha_emit(sink, TRILHA_WARNING, "rights.duties_assumed", trilha_buffer_text(&text).data, NULL);
+    trilha_buffer_clear(&text);
+  }
+  for (int row = 0; r->row_security_gaps != NULL && row < PQntuples(r->row_security_gaps); row++) {
+    trilha_buffer_add_format(&text, "%s shows the ids and types of events that the log's row security hides: run %s",
+                             string_at(r->row_security_gaps, row, 0), string_at(r->row_security_gaps, row, 1));
+    trilha_emit(sink, TRILHA_WARNING, "rights.row_security", trilha_buffer_text(&text).data, NULL);
     trilha_buffer_clear(&text);
   }
   if (r->shared_reach == NULL || PQntuples(r->shared_reach) == 0) return;

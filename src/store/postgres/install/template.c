@@ -1,4 +1,5 @@
 /* store/postgres/install/template: the SQL that installs the log or an outbox, for running and for printing. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -7,7 +8,7 @@
 #include "store/postgres/install/install.h"
 #include "store/postgres/outbox/outbox.h"
 
-enum { TO_THE_END = 1 << 20 };
+enum { TO_THE_END = 1 << 20, SCRIPT_WAIT_MS = 600000 };
 
 #define CATCH_ABSENT_TOO                                                                                       \
   "    EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR " \
@@ -115,6 +116,14 @@ static void add_manifest(trilha_buffer *out, const trilha_pg_marks *marks) {
   }
 }
 
+int64_t trilha_pg_max_pause_ms(void) {
+  const char *text = getenv("TRILHA_MAX_PAUSE_MS");
+  if (text == NULL || *text == '\0') return 0;
+  char *rest = NULL;
+  const long long ms = strtoll(text, &rest, 10);
+  return rest[strspn(rest, " \t\r\n")] != '\0' || ms < 1 || ms > SCRIPT_WAIT_MS ? -1 : ms;
+}
+
 /* The marks that stand for a plain text. NULL for the others. */
 static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
   const struct {
@@ -133,8 +142,8 @@ static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
   if (marks->migration != NULL && trilha_text_is(mark, "checksum")) return marks->migration->sha256;
   if (marks->index != NULL && trilha_text_is(mark, "index")) return marks->index->name;
   if (marks->index != NULL && trilha_text_is(mark, "table")) return marks->index->table;
-  if (trilha_text_is(mark, "wait")) return marks->caller_retries ? "1s" : "10min";
-  if (trilha_text_is(mark, "attempts")) return marks->caller_retries ? "12" : "600";
+  if (trilha_text_is(mark, "caller_retries")) return marks->round_ms > 0 ? "true" : "false";
+  if (trilha_text_is(mark, "max_pause") && trilha_pg_max_pause_ms() == 0) return "NULL";
   return NULL;
 }
 
@@ -159,6 +168,10 @@ void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *
       trilha_buffer_add_string(out, text);
     } else if (trilha_text_is(mark, "p")) {
       add_for_schema(out, marks->outbox, "{{p}}");
+    } else if (trilha_text_is(mark, "wait")) {
+      trilha_buffer_add_format(out, "%lld", (long long)(marks->round_ms > 0 ? marks->round_ms : SCRIPT_WAIT_MS));
+    } else if (trilha_text_is(mark, "max_pause")) {
+      trilha_buffer_add_format(out, "%lld", (long long)trilha_pg_max_pause_ms());
     } else if (trilha_text_is(mark, "manifest")) {
       add_manifest(out, marks);
     } else {

@@ -66,10 +66,12 @@ static trilha_status describe_locks(trilha_pg_upgrade *u, trilha_error *err) {
 }
 
 /* The message of lock_tables names the session in the way, and needs no addition. */
-static trilha_status explain(const PGresult *failed, trilha_error *err) {
+static trilha_status explain(trilha_pg_upgrade *u, const PGresult *failed, trilha_error *err) {
   const trilha_status status = trilha_pg_failure(failed, err);
-  if (strcmp(err->sqlstate, "55P03") == 0)
-    snprintf(err->text, sizeof err->text, "%s", PQresultErrorField(failed, PG_DIAG_MESSAGE_PRIMARY));
+  if (strcmp(err->sqlstate, "55P03") != 0) return status;
+  const char *hint = PQresultErrorField(failed, PG_DIAG_MESSAGE_HINT);
+  snprintf(err->text, sizeof err->text, "%s", PQresultErrorField(failed, PG_DIAG_MESSAGE_PRIMARY));
+  snprintf(u->lock_hint, sizeof u->lock_hint, "%s", hint == NULL ? "" : hint);
   return status;
 }
 
@@ -81,7 +83,7 @@ static trilha_status run_named(trilha_pg_upgrade *u, const char *sql, trilha_err
     return trilha_pg_lost(pg, NULL, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", err);
   trilha_status status = TRILHA_OK;
   for (PGresult *result; (result = PQgetResult(pg)) != NULL; PQclear(result)) {
-    if (status == TRILHA_OK && PQresultStatus(result) == PGRES_FATAL_ERROR) status = explain(result, err);
+    if (status == TRILHA_OK && PQresultStatus(result) == PGRES_FATAL_ERROR) status = explain(u, result, err);
     if (PQntuples(result) == 1 && PQnfields(result) == 1 && strcmp(PQfname(result, 0), "applying") == 0)
       snprintf(name, sizeof name, "%s", PQgetvalue(result, 0, 0));
   }
@@ -90,12 +92,19 @@ static trilha_status run_named(trilha_pg_upgrade *u, const char *sql, trilha_err
   return status == TRILHA_OK && PQsetnonblocking(pg, 1) != 0 ? trilha_error_no_memory(err) : status;
 }
 
+/* Long enough for the short attempts and a few long ones. Between rounds the upgrade reports its wait. */
+static int64_t round_ms(const trilha_pg_upgrade *u) {
+  enum { SHORTEST_MS = 1000, USUAL_MS = 25000, PAUSES = 6 };
+  const int64_t ms = trilha_deadline_left_ms(u->deadline, USUAL_MS + PAUSES * trilha_pg_max_pause_ms());
+  return ms < SHORTEST_MS ? SHORTEST_MS : ms;
+}
+
 /* The locks and all migrations travel in one message, so the application does not wait for the network. */
 static trilha_status apply_pending(trilha_pg_upgrade *u, trilha_error *err) {
   TRILHA_BUFFER_SCOPED rows = {0};
   TRILHA_BUFFER_SCOPED sql = {0};
   add_pending_locks(u, &rows);
-  trilha_pg_marks marks = {.outbox = u->outbox, .body = rows.data, .caller_retries = true};
+  trilha_pg_marks marks = {.outbox = u->outbox, .body = rows.data, .round_ms = round_ms(u)};
   trilha_pg_add_statement(&sql, trilha_sql_install_prepare, &marks);
   if (rows.size > 0) trilha_pg_add_statement(&sql, trilha_sql_install_lock_tables_statement, &marks);
   for (int i = 0; i < u->found.count; i++) {
@@ -136,17 +145,18 @@ void trilha_pg_upgrade_report_wait(trilha_pg_upgrade *u, const char *obstacle) {
 }
 
 static trilha_status attempt_until_deadline(trilha_pg_upgrade *u, trilha_pg_rights *rights, trilha_error *err) {
-  const trilha_deadline deadline = trilha_deadline_in_ms(u->s->migration_wait_ms);
+  u->deadline = trilha_deadline_in_ms(u->s->migration_wait_ms);
   for (;;) {
     trilha_status status = attempt(u, rights, err);
     const bool busy = strcmp(err->sqlstate, "55P03") == 0 || strcmp(err->sqlstate, "40P01") == 0;
     if (!busy || u->c->pg == NULL || run(u, trilha_sql_postgres_transaction_rollback, NULL) != TRILHA_OK ||
-        trilha_deadline_passed(deadline))
+        trilha_deadline_passed(u->deadline))
       return status;
     trilha_pg_upgrade_report_wait(u, err->text);
     trilha_error_clear(err);
     trilha_pg_rights_done(rights);
     u->adopted = 0;
+    *u->lock_hint = '\0';
     trilha_clock_sleep_ms(RETRY_PAUSE_MS);
   }
 }
@@ -161,9 +171,9 @@ static void add_advice(const trilha_pg_upgrade *u, bool committed, trilha_error 
   trilha_error_clear(err);
   trilha_error_set(err, cause.status, cause.code,
                    "%s. %s. Running processes keep working, but one of 0.2.0 or earlier cannot restart once the event "
-                   "log is upgraded. Remove the cause and run `trilha %s%s` again",
+                   "log is upgraded. Remove the cause and run `trilha %s%s` again%s%s",
                    cause.text, state, u->outbox == NULL ? "init" : "outbox install --schema ",
-                   u->outbox == NULL ? "" : u->outbox);
+                   u->outbox == NULL ? "" : u->outbox, *u->lock_hint == '\0' ? "" : ". ", u->lock_hint);
   memcpy(err->sqlstate, cause.sqlstate, sizeof err->sqlstate);
 }
 
