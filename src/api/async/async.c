@@ -11,6 +11,7 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/sized.h"
 #include "base/wait.h"
 #include "os/os.h"
@@ -32,7 +33,7 @@ trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), vo
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, &before);
-  const int failed = trilha_os_thread_start(ret_thread, run, user);
+  const int failed = trilha_thread_start(ret_thread, run, user);
   pthread_sigmask(SIG_SETMASK, &before, NULL);
   if (failed == 0) return TRILHA_OK;
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a thread could not be started");

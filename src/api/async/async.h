@@ -29,6 +29,11 @@ trilha_status trilha_async_check_process(const trilha_async *async, trilha_error
 trilha_status trilha_async_refuse_without_log(trilha_error *err);
 /* Zeroed storage for the caller, which lives as long as `async`. */
 trilha_exit_hook *trilha_async_exit_hook(trilha_async *async);
+/* Shuts down without a grace period. Returns how many publishes that cancelled. */
+size_t trilha_async_cancel_at_exit(trilha_async *async);
+/* After an exit has given up on the threads: completes their publishes and posts the last item, so that a drain ends.
+ * Returns how many publishes have an unknown outcome. */
+size_t trilha_async_abandon(trilha_async *async);
 /* Cancels all work and joins the threads, also after a failed start. */
 void trilha_async_stop_threads(trilha_async *async);
 void trilha_async_free(trilha_async *take_async);

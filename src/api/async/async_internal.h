@@ -159,6 +159,7 @@ typedef struct trilha_async_publish_queue {
   struct trilha_async_writer {
     trilha_async *async;
     trilha_publish_batch *batch;
+    const struct trilha_async_request *staged; /* the first request of its batch, until that completes */
     pthread_t thread;
     bool running;
   } writers[TRILHA_ASYNC_WRITERS];

@@ -167,6 +167,51 @@ bool trilha_async_cancel(trilha_async *async, uint64_t token) {
   return found;
 }
 
+/* --- exit --- */
+
+size_t trilha_async_cancel_at_exit(trilha_async *async) {
+  pthread_mutex_lock(&async->mutex);
+  const size_t queued = async->publishes.queued;
+  async->closing = true;
+  while (async->publishes.first != NULL) withdraw(async, NULL, "the process is exiting");
+  pthread_mutex_unlock(&async->mutex);
+  trilha_async_shutdown(async, 0);
+  return queued;
+}
+
+/* Locked. The writer may still fill in `r`, so the caller gets a substitute. */
+static void complete_as_unknown(trilha_async *async, const request *r) {
+  request *substitute = request_new(&(trilha_publication){0}, r->node.item.token);
+  if (substitute == NULL) return;
+  substitute->bytes = r->bytes;
+  substitute->result.status =
+      trilha_error_set(&substitute->result.error, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                       "the process is exiting, and the database has not answered");
+  complete(async, substitute);
+}
+
+size_t trilha_async_abandon(trilha_async *async) {
+  enum { LOCK_MS = 200 };
+  for (const trilha_deadline end = trilha_deadline_in_ms(LOCK_MS); pthread_mutex_trylock(&async->mutex) != 0;
+       trilha_clock_sleep_ms(1))
+    if (trilha_deadline_passed(end)) return 0;
+  const size_t uncompleted = async->publishes.uncompleted;
+  trilha_async_cancel_publishes(async);
+  for (size_t i = 0; i < TRILHA_ASYNC_WRITERS; i++)
+    for (const request *r = async->publishes.writers[i].staged; r != NULL; r = r->next) complete_as_unknown(async, r);
+  if (async->closed_node != NULL) trilha_async_post(async, async->closed_node);
+  async->closed_node = NULL;
+  trilha_async_unlock_and_wake(async);
+  return uncompleted;
+}
+
+/* Locked. trilha_async_abandon() completes this writer's batch. */
+static void park_if_abandoned(trilha_async *async) {
+  if (!trilha_exit_gave_up()) return;
+  pthread_mutex_unlock(&async->mutex);
+  for (;;) trilha_exit_park();
+}
+
 /* --- writing: locked, with the mutex released for the work itself ------------------------------------------------ */
 
 typedef struct staged {
@@ -178,7 +223,7 @@ static bool has_room(const staged *s) {
   return s->count < TRILHA_EVENTLOG_BATCH_MAX && s->bytes < TRILHA_EVENTLOG_BATCH_BYTES_MAX / 2;
 }
 
-static void prepare_queued(const struct trilha_async_writer *writer, staged *s) {
+static void prepare_queued(struct trilha_async_writer *writer, staged *s) {
   trilha_async_publish_queue *q = &writer->async->publishes;
   request *from = q->first;
   *(s->last == NULL ? &s->first : &s->last->next) = from;
@@ -190,6 +235,7 @@ static void prepare_queued(const struct trilha_async_writer *writer, staged *s) 
     s->bytes += s->last->bytes;
   } while (q->first != NULL && has_room(s));
   s->last->next = NULL;
+  writer->staged = s->first;
   TRILHA_ASSERT((q->first == NULL) == (q->queued == 0));
   if (q->first == NULL) q->last = NULL;
   pthread_mutex_unlock(&writer->async->mutex);
@@ -205,7 +251,7 @@ static void sleep_until(trilha_async *async, size_t queued, int64_t until_ns) {
 }
 
 /* Fills a batch until it may be committed. Empty: the queue is closed. */
-static staged prepare(const struct trilha_async_writer *writer) {
+static staged prepare(struct trilha_async_writer *writer) {
   trilha_async *async = writer->async;
   trilha_async_publish_queue *q = &async->publishes;
   staged s = {0};
@@ -245,10 +291,11 @@ static void complete_batch(trilha_async *async, const staged *s) {
   for (; r != NULL; r = r->next) complete(async, r);
 }
 
-static void commit(const struct trilha_async_writer *writer, const staged *s) {
+static void commit(struct trilha_async_writer *writer, const staged *s) {
   trilha_async *async = writer->async;
   trilha_async_publish_queue *q = &async->publishes;
   const int64_t began_ns = trilha_clock_monotonic_ns();
+  park_if_abandoned(async);
   TRILHA_ASSERT(!q->committing); /* batches commit one at a time, in call order */
   q->committing = true;
   q->committer = pthread_self();
@@ -256,6 +303,8 @@ static void commit(const struct trilha_async_writer *writer, const staged *s) {
   pthread_mutex_unlock(&async->mutex);
   trilha_publish_batch_commit(writer->batch);
   pthread_mutex_lock(&async->mutex);
+  park_if_abandoned(async);
+  writer->staged = NULL;
   q->committing = false;
   q->unannounced = NULL;
   expect_callers(q, began_ns);
@@ -268,7 +317,7 @@ static void commit(const struct trilha_async_writer *writer, const staged *s) {
 }
 
 void *trilha_async_write(void *user) {
-  const struct trilha_async_writer *writer = user;
+  struct trilha_async_writer *writer = user;
   trilha_async *async = writer->async;
   trilha_async_publish_queue *q = &async->publishes;
   pthread_mutex_lock(&async->mutex);

@@ -65,7 +65,7 @@ void *trilha_async_supervise(void *user) {
   TRILHA_ASSERT(async->heads == NULL && async->backlog == 0 && async->publishes.first == NULL);
   TRILHA_ASSERT(async->first_dead_letter == NULL);
   async->closed = true;
-  trilha_async_post(async, async->closed_node);
+  if (async->closed_node != NULL) trilha_async_post(async, async->closed_node);
   async->closed_node = NULL;
   trilha_async_wake(async);
   pthread_cond_broadcast(&async->publishes.arrived);

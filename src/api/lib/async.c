@@ -1,23 +1,39 @@
 /* lib/async: opens and closes a handle together with its asynchronous queues. */
 #include "async/async.h"
 
+#include <poll.h>
+#include <stdio.h>
+#include <unistd.h>
+
 #include "base/error.h"
 #include "base/sized.h"
 #include "jobs/jobs.h"
 #include "lib/handle.h"
 #include "store/postgres/postgres.h"
 
+/* The only line that the library prints: an exiting host takes no more diagnostics. It avoids stdio's locks. */
+static void report_at_exit(size_t publishes, const char *outcome) {
+  char line[160];
+  if (publishes == 0) return;
+  const int size =
+      snprintf(line, sizeof line, "trilha: the process exited before its handle was drained; publishes %s: %zu\n",
+               outcome, publishes);
+  struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
+  if (poll(&out, 1, 0) == 1 && out.revents == POLLOUT) (void)!write(out.fd, line, (size_t)size);
+}
+
 static void cancel_at_exit(void *async) {
-  trilha_async_shutdown(async, 0);
+  report_at_exit(trilha_async_cancel_at_exit(async), "cancelled");
+}
+
+static void abandon_at_exit(void *async) {
+  report_at_exit(trilha_async_abandon(async), "that may not be stored");
 }
 
 static void stop_at_exit(void *async) {
   const trilha *handle = trilha_async_handle(async);
   trilha_async_stop_threads(async);
-  if (handle != NULL) {
-    trilha_service_give_leases_back(handle->service);
-    trilha_otlp_finish(handle->otlp);
-  }
+  if (handle != NULL) trilha_service_give_leases_back(handle->service);
   trilha_postgres_stop_listeners();
 }
 
@@ -59,7 +75,8 @@ static trilha_status open_all(const trilha_options *log, const trilha_async_opti
                          : start_with_log(async, *log, &own, error);
   if (status == TRILHA_OK) {
     trilha_exit_hook *hook = trilha_async_exit_hook(async);
-    *hook = (trilha_exit_hook){.cancel = cancel_at_exit, .stop = stop_at_exit, .user = async};
+    *hook =
+        (trilha_exit_hook){.cancel = cancel_at_exit, .stop = stop_at_exit, .abandon = abandon_at_exit, .user = async};
     trilha_exit_add(hook);
     *ret_async = async;
   } else if (async != NULL) {

@@ -5,6 +5,7 @@
 
 #include "audit/audit.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/position_name.h"
 #include "base/sized.h"
 #include "lib/handle.h"
@@ -242,6 +243,7 @@ void trilha_consumer_stop(trilha_consumer *consumer) {
 }
 
 void trilha_consumer_free(trilha_consumer *consumer) {
+  if (trilha_exit_gave_up()) return;
   trilha_consumer_destroy(consumer);
 }
 

@@ -4,6 +4,7 @@
 
 #include "archive/archive.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/idle.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
@@ -165,6 +166,7 @@ trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys
 }
 
 void trilha_close(trilha *handle) {
+  if (trilha_exit_gave_up()) return;
   if (handle == NULL) return;
   trilha_service_free(handle->service);
   trilha_bus_free(handle->bus);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
@@ -177,6 +178,7 @@ void trilha_relay_counted(const trilha_relay *relay, trilha_relay_counts *ret_co
 }
 
 void trilha_relay_free(trilha_relay *relay) {
+  if (trilha_exit_gave_up()) return;
   trilha_relay_release(relay);
 }
 

@@ -1,16 +1,19 @@
 /* base/aead: AES-256-GCM through OpenSSL's EVP interface. */
 #include "base/aead.h"
+#include "base/exit.h"
 
 #include <limits.h>
 #include <openssl/evp.h>
 
 void trilha_aead_done(trilha_aead *aead) {
+  trilha_exit_park();
   EVP_CIPHER_CTX_free(aead->context); /* wipes the key schedule */
   aead->context = NULL;
 }
 
 /* Naming the cipher costs a provider lookup, so that is done once for a context. */
 static bool process(trilha_aead *aead, const trilha_aead_message *m, int encrypt) {
+  trilha_exit_park();
   const EVP_CIPHER *cipher = NULL;
   int written = 0;
   if (m->size > INT_MAX || m->associated.size > INT_MAX) return false;

@@ -9,8 +9,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/exit.h"
 
 void trilha_sha256(trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
+  trilha_exit_park();
   unsigned size = 0;
   /* The one-shot digest fails only without memory or without a default provider; an empty answer must never pass for a
    * digest. */
@@ -19,12 +21,14 @@ void trilha_sha256(trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
 }
 
 bool trilha_md5(trilha_text data, unsigned char out[TRILHA_MD5_SIZE]) {
+  trilha_exit_park();
   if (EVP_Digest(data.size == 0 ? "" : data.data, data.size, out, NULL, EVP_md5(), NULL) == 1) return true;
   ERR_clear_error(); /* or the next TLS call on this thread would report it */
   return false;
 }
 
 bool trilha_hmac_sha256(trilha_text key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
+  trilha_exit_park();
   if (key.size > INT_MAX) return false;
   unsigned size = 0;
   const void *content = data.size == 0 ? "" : data.data;
@@ -51,6 +55,7 @@ static bool absorb_pad(EVP_MD_CTX *state, const unsigned char block[SHA256_BLOCK
 }
 
 trilha_hmac_key *trilha_hmac_key_new(trilha_text key) {
+  trilha_exit_park();
   unsigned char block[SHA256_BLOCK_SIZE] = {0};
   if (key.size > sizeof block)
     trilha_sha256(key, block);
@@ -71,6 +76,7 @@ trilha_hmac_key *trilha_hmac_key_new(trilha_text key) {
 }
 
 void trilha_hmac_key_free(trilha_hmac_key *key) {
+  trilha_exit_park();
   if (key == NULL) return;
   EVP_MD_CTX_free(key->inner); /* wipes its state */
   EVP_MD_CTX_free(key->outer);
@@ -78,6 +84,7 @@ void trilha_hmac_key_free(trilha_hmac_key *key) {
 }
 
 bool trilha_hmac_key_sign(const trilha_hmac_key *key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
+  trilha_exit_park();
   EVP_MD_CTX *state = EVP_MD_CTX_new();
   if (state == NULL) return false;
   bool ok = EVP_MD_CTX_copy_ex(state, key->inner) == 1 && EVP_DigestUpdate(state, data.data, data.size) == 1 &&

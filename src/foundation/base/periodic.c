@@ -5,7 +5,6 @@
 
 #include "base/exit.h"
 #include "base/wait.h"
-#include "os/os.h"
 
 static bool wait_for_next_run(trilha_periodic *task) {
   const trilha_deadline due = trilha_deadline_in_ms(task->next.ms), early = trilha_deadline_in_ms(task->next.woken_ms);
@@ -38,7 +37,7 @@ trilha_status trilha_periodic_start(trilha_periodic *task, int64_t delay_ms, con
   if (task->running_in != 0) return TRILHA_OK;
   atomic_store(&task->stopping, false);
   task->next = (trilha_interval){.ms = delay_ms, .woken_ms = delay_ms};
-  const int failed = trilha_os_thread_start(&task->thread, repeat, task);
+  const int failed = trilha_thread_start(&task->thread, repeat, task);
   if (failed != 0) return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "%s", failure);
   task->running_in = getpid();
   return TRILHA_OK;

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "os/os.h"
+#include "base/exit.h"
 
 typedef enum worker_state { IDLE, RUNNING, EXPIRING, ABANDONED, ENDING } worker_state;
 
@@ -90,7 +90,7 @@ static worker *worker_take(trilha_timed_pool *pool, trilha_error *err) {
   }
   w->pool = pool;
   trilha_cond_init(&w->changed);
-  int failed = trilha_os_thread_start(&w->thread, work, w);
+  int failed = trilha_thread_start(&w->thread, work, w);
   if (failed == 0) return w;
   worker_free(w);
   trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the handler's thread could not be started");

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "archive/s3_internal.h"
+#include "base/exit.h"
 #include "base/uuid.h"
 #include "fetch/connection.h"
 
@@ -85,7 +86,7 @@ static bool must_stop(const exchange *e) {
 /* libcurl calls it at least once a second. */
 static int on_progress(void *user, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d) {
   (void)a, (void)b, (void)c, (void)d;
-  return must_stop(user);
+  return trilha_exit_aborts_transfer() || must_stop(user);
 }
 
 static bool add_header(struct curl_slist **headers, const char *name, const char *value) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "os/os.h"
 
 void trilha_entry_free(trilha_entry *take_entry) {
@@ -91,7 +92,7 @@ static void *serve(void *user) {
 trilha_status trilha_pager_start(trilha_pager *p, trilha_consumer *c, trilha_pool *pool, trilha_error *err) {
   *p = (trilha_pager){.consumer = c, .pool = pool};
   trilha_os_semaphore_init(&p->asked);
-  const int failed = trilha_os_thread_start(&p->thread, serve, p);
+  const int failed = trilha_thread_start(&p->thread, serve, p);
   if (failed == 0) return TRILHA_OK;
   trilha_os_semaphore_destroy(&p->asked);
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "a consumer's thread could not be started");

@@ -10,10 +10,10 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/wait.h"
 #include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
-#include "os/os.h"
 
 enum { FENCE_AGAIN_MS = 200 };
 
@@ -184,7 +184,7 @@ trilha_job *trilha_pool_take(trilha_pool *pool, size_t reserved) {
 
 static trilha_status run_on_thread(trilha_pool *pool, slot *s, trilha_error *err) {
   if (pool->thread_count <= pool->running) {
-    const int failed = trilha_os_thread_start(&pool->threads[pool->thread_count], work, pool);
+    const int failed = trilha_thread_start(&pool->threads[pool->thread_count], work, pool);
     if (failed != 0)
       return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed,
                                     "a thread for the handler could not be started; lower the concurrency");

@@ -1,7 +1,7 @@
 /* eventlog/read_ahead: see read_ahead.h. */
 #include "eventlog/read_ahead.h"
 
-#include "os/os.h"
+#include "base/exit.h"
 
 static trilha_event_answer *page_at(trilha_read_ahead *a, size_t number) {
   return &a->pages[number % TRILHA_READ_AHEAD_PAGES_MAX];
@@ -45,7 +45,7 @@ bool trilha_read_ahead_begin(trilha_read_ahead *a, trilha_store *store, const tr
   *a = (trilha_read_ahead){.store = store, .options = options, .after = after, .page_rows = page_rows};
   pthread_mutex_init(&a->lock, NULL);
   pthread_cond_init(&a->changed, NULL);
-  if (trilha_os_thread_start(&a->thread, read_pages, a) == 0) return true;
+  if (trilha_thread_start(&a->thread, read_pages, a) == 0) return true;
   destroy(a);
   return false;
 }

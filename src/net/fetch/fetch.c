@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "fetch/connection.h"
 
 typedef struct exchange {
@@ -24,7 +25,7 @@ static size_t on_data(char *data, size_t one, size_t size, void *user) {
 static int on_progress(void *user, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d) {
   (void)a, (void)b, (void)c, (void)d;
   const exchange *e = user;
-  return e->request->stop != NULL && atomic_load(e->request->stop);
+  return trilha_exit_aborts_transfer() || (e->request->stop != NULL && atomic_load(e->request->stop));
 }
 
 /* The first option that is refused decides. */

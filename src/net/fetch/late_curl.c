@@ -2,6 +2,7 @@
 #include "fetch/late_curl.h"
 
 #include "base/assert.h"
+#include "base/exit.h"
 
 static const char *const names[] = {TRILHA_CURL(TRILHA_LATE_NAME)};
 
@@ -21,6 +22,7 @@ trilha_status trilha_curl_load(trilha_error *err) {
 }
 
 const trilha_curl *trilha_curl_functions(void) {
+  trilha_exit_park();
   bool there = trilha_late_is_loaded(&curl.state) || trilha_curl_load(NULL) == TRILHA_OK;
   TRILHA_ASSERT(there);
   return &curl.functions;

@@ -2,6 +2,7 @@
 #include "kafka/late_rdkafka.h"
 
 #include "base/assert.h"
+#include "base/exit.h"
 
 static const char *const names[] = {TRILHA_RDKAFKA(TRILHA_LATE_NAME)};
 
@@ -21,6 +22,7 @@ trilha_status trilha_rdkafka_load(trilha_error *err) {
 }
 
 const trilha_rdkafka *trilha_rdkafka_functions(void) {
+  trilha_exit_park();
   TRILHA_ASSERT(trilha_late_is_loaded(&rdkafka.state));
   return &rdkafka.functions;
 }

@@ -11,10 +11,10 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/uuid.h"
 #include "base/wait.h"
 #include "fetch/fetch.h"
-#include "os/os.h"
 #include "otlp/otlp_internal.h"
 
 enum { FIRST_PAUSE_MS = 1000, DROPS_TOLD_EVERY_MS = 60000 };
@@ -27,6 +27,7 @@ struct trilha_otlp {
 
   pthread_t thread;
   bool runs;
+  trilha_exit_hook exit_hook;
   pthread_mutex_t mutex; /* guards what follows */
   pthread_cond_t ended_changed;
   bool ended;
@@ -197,6 +198,8 @@ static void *export_loop(void *user) {
 
 /* --- the start ---------------------------------------------------------------------------------------------------- */
 
+static void finish(void *exporter);
+
 trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry *telemetry,
                                 const trilha_diagnostics *diagnostics, trilha_otlp **ret_otlp, trilha_error *err) {
   trilha_otlp *o = calloc(1, sizeof *o);
@@ -216,9 +219,11 @@ trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry
   trilha_buffer_init(&o->answer, 0);
   o->measured = calloc(1, sizeof *o->measured);
   trilha_status status = o->measured == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
-  int failed = status == TRILHA_OK ? trilha_os_thread_start(&o->thread, export_loop, o) : 0;
+  int failed = status == TRILHA_OK ? trilha_thread_start(&o->thread, export_loop, o) : 0;
   if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "spans cannot be exported");
   o->runs = status == TRILHA_OK;
+  o->exit_hook = (trilha_exit_hook){.stop = finish, .user = o};
+  if (o->runs) trilha_exit_add_client(&o->exit_hook);
   if (o->runs)
     *ret_otlp = o;
   else
@@ -251,15 +256,17 @@ static void end_thread(trilha_otlp *o) {
   pthread_join(o->thread, NULL);
 }
 
-void trilha_otlp_finish(trilha_otlp *o) {
-  if (o == NULL || !o->runs) return;
+static void finish(void *exporter) {
+  trilha_otlp *o = exporter;
+  if (!o->runs) return;
   end_thread(o);
   o->runs = false;
 }
 
 void trilha_otlp_stop(trilha_otlp *o) {
   if (o == NULL) return;
-  trilha_otlp_finish(o);
+  trilha_exit_remove_client(&o->exit_hook);
+  finish(o);
   trilha_otlp_settings_done(&o->settings);
   free(o->measured);
   trilha_buffer_done(&o->body);

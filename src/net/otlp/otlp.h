@@ -28,7 +28,5 @@ trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry
 void trilha_otlp_counted(trilha_otlp *otlp, trilha_otlp_counts *ret_counts);
 /* Sends what waits within the option's flush_ms; what does not go is dropped. NULL is allowed. */
 void trilha_otlp_stop(trilha_otlp *otlp);
-/* The same without freeing it. */
-void trilha_otlp_finish(trilha_otlp *otlp);
 
 #endif

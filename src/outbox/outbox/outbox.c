@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 
 enum { PATTERN_BYTES_MAX = 1024, DESTINATION_BYTES_MAX = 63 };
 
@@ -13,6 +14,7 @@ trilha_status trilha_outbox_missing(trilha_error *error, const char *what) {
 }
 
 void trilha_outbox_close(trilha_outbox *outbox) {
+  if (trilha_exit_gave_up()) return;
   if (outbox == NULL) return;
   outbox->store->op->close(outbox->store);
   free(outbox);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/hash.h"
 #include "base/idle.h"
 #include "base/uuid.h"
@@ -312,7 +313,7 @@ static void run_threads(trilha_relay *relay) {
   pthread_t threads[TRILHA_RELAY_WORKERS_MAX];
   unsigned started = 1;
   while (started < relay->options.workers &&
-         trilha_os_thread_start(&threads[started], run_worker, &relay->workers[started]) == 0)
+         trilha_thread_start(&threads[started], run_worker, &relay->workers[started]) == 0)
     started++;
   if (started < relay->options.workers)
     trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.threads",

@@ -1,6 +1,6 @@
 /* relay/senders: threads that call a transport's send, so that a slow destination's lanes do not wait for each other.
  * They are started when they are first needed and live as long as their worker. */
-#include "os/os.h"
+#include "base/exit.h"
 #include "relay/relay_internal.h"
 
 void trilha_relay_senders_init(trilha_relay_senders *senders) {
@@ -42,8 +42,7 @@ static void *send_jobs(void *user) {
 bool trilha_relay_senders_give(trilha_relay_senders *senders, trilha_sending *lane, unsigned threads_max) {
   pthread_mutex_lock(&senders->lock);
   bool wanting = senders->jobs.count >= senders->idle && senders->started < threads_max;
-  if (wanting && trilha_os_thread_start(&senders->threads[senders->started], send_jobs, senders) == 0)
-    senders->started++;
+  if (wanting && trilha_thread_start(&senders->threads[senders->started], send_jobs, senders) == 0) senders->started++;
   bool taken = senders->started > 0;
   if (taken) trilha_relay_put(&senders->jobs, lane);
   pthread_cond_signal(&senders->some);

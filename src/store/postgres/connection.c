@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "postgres_internal.h"
 
 static const int64_t poll_ms_max = 3600000; /* without a deadline: looks at the clock once an hour */
@@ -39,8 +40,19 @@ static void hear_notice(void *user, const PGresult *result) {
   if (trilha_pg_is_cancelled_wait(result)) c->wait_cancelled = true;
 }
 
+static atomic_bool used_kerberos; /* a connection of this process was encrypted with it */
+
+/* By default libpq asks Kerberos for a ticket, which aborts the process once the loader has finalised that library. */
+static const char *gss_mode_during_exit(const trilha_pg_target *target) {
+  PQconninfoOption *options = trilha_pg_effective_options(target->conninfo);
+  const char *mode = options == NULL ? NULL : trilha_pg_conninfo_value(options, "gssencmode");
+  const bool is_unused = mode != NULL && strcmp(mode, "prefer") == 0 && !atomic_load(&used_kerberos);
+  PQconninfoFree(options);
+  return is_unused ? "disable" : "";
+}
+
 static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, const char *attributes,
-                     const char *password, trilha_pg_connection *c) {
+                     const char *password, const char *gss_mode, trilha_pg_connection *c) {
   static const trilha_pg_host as_given = {"", "", ""}; /* libpq ignores empty values */
   const trilha_pg_host *host = endpoint->host == NULL ? &as_given : endpoint->host;
   const char *address = *endpoint->address != '\0' ? endpoint->address : host->address;
@@ -57,10 +69,10 @@ static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *e
                                "port",
                                "target_session_attrs",
                                "password",
+                               "gssencmode",
                                NULL};
-  const char *const values[] = {"trilha",         "10",     "5",        "3",     "25000",
-                                target->conninfo, "UTF8",   host->name, address, host->port,
-                                attributes,       password, NULL};
+  const char *const values[] = {"trilha",   "10",    "5",        "3",        "25000",  target->conninfo, "UTF8",
+                                host->name, address, host->port, attributes, password, gss_mode,         NULL};
   PGconn *pg = PQconnectStartParams(names, values, 1);
   if (pg != NULL) PQsetNoticeReceiver(pg, hear_notice, c);
   return pg;
@@ -117,16 +129,20 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
   *ret_silent = false;
   trilha_status status = trilha_pg_current_password(target, false, &password, err);
   if (status != TRILHA_OK) return status;
-  c->pg = start(target, endpoint, attributes, password, c);
+  const bool before_exit = trilha_exit_hold_destructors();
+  const char *gss_mode = before_exit ? "" : gss_mode_during_exit(target);
+  c->pg = start(target, endpoint, attributes, password, gss_mode, c);
   status = await_login(c, password == NULL ? target->password : password, deadline, ret_silent, &cause);
   if (may_have_refused_password(c->pg) && trilha_pg_current_password(target, true, &newer, NULL) == TRILHA_OK &&
       newer != NULL && (password == NULL || strcmp(newer, password) != 0)) {
     PQfinish(c->pg);
-    c->pg = start(target, endpoint, attributes, newer, c);
+    c->pg = start(target, endpoint, attributes, newer, gss_mode, c);
     status = await_login(c, newer, deadline, ret_silent, err);
   } else if (status != TRILHA_OK) {
     status = trilha_error_copy(err, &cause);
   }
+  if (status == TRILHA_OK && PQgssEncInUse(c->pg)) atomic_store(&used_kerberos, true);
+  if (before_exit) trilha_exit_release_destructors();
   trilha_pg_free_secret(password);
   trilha_pg_free_secret(newer);
   return status;

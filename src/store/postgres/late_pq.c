@@ -2,6 +2,7 @@
 #include "late_pq.h"
 
 #include "base/assert.h"
+#include "base/exit.h"
 
 static const char *const names[] = {TRILHA_LIBPQ(TRILHA_LATE_NAME)};
 
@@ -21,6 +22,7 @@ trilha_status trilha_libpq_load(trilha_error *err) {
 }
 
 const trilha_libpq *trilha_libpq_functions(void) {
+  trilha_exit_park();
   bool there = trilha_late_is_loaded(&libpq.state) || trilha_libpq_load(NULL) == TRILHA_OK;
   TRILHA_ASSERT(there);
   return &libpq.functions;

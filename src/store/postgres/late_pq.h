@@ -12,7 +12,7 @@
 /* clang-format off */
 #define TRILHA_LIBPQ(F) \
   F(PQbackendPID) F(PQcancel) F(PQclear) F(PQcmdStatus) F(PQconnectPoll) F(PQconnectStartParams) F(PQconninfo) \
-  F(PQconnectionUsedPassword) \
+  F(PQconnectionUsedPassword) F(PQgssEncInUse) \
   F(PQconninfoFree) F(PQconninfoParse) F(PQconsumeInput) F(PQenterPipelineMode) F(PQerrorMessage) F(PQexec) \
   F(PQexecParams) F(PQexitPipelineMode) F(PQfinish) F(PQflush) F(PQfname) F(PQfreeCancel) F(PQfreemem) \
   F(PQgetCancel) F(PQgetResult) F(PQgetisnull) F(PQgetlength) F(PQgetvalue) F(PQhost) F(PQinstanceData) \
@@ -58,6 +58,7 @@ const trilha_libpq *trilha_libpq_functions(void);
 #define PQgetisnull              (trilha_libpq_functions()->PQgetisnull)
 #define PQgetlength              (trilha_libpq_functions()->PQgetlength)
 #define PQgetvalue               (trilha_libpq_functions()->PQgetvalue)
+#define PQgssEncInUse            (trilha_libpq_functions()->PQgssEncInUse)
 #define PQhost                   (trilha_libpq_functions()->PQhost)
 #define PQdb                     (trilha_libpq_functions()->PQdb)
 #define PQport                   (trilha_libpq_functions()->PQport)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "os/os.h"
 #include "pool.h"
 
@@ -283,7 +284,7 @@ void trilha_pg_listener_wake(trilha_pg_pool *pool) {
   if (listener->runs)
     trilha_os_wake(&listener->waker);
   else
-    listener->runs = trilha_os_thread_start(&listener->thread, run, pool) == 0;
+    listener->runs = trilha_thread_start(&listener->thread, run, pool) == 0;
 }
 
 void trilha_pg_listener_recheck(trilha_pg_pool *pool) {

@@ -1,18 +1,23 @@
 /* tests/api/async/exit: a host that exits with its handle open. The program starts itself as that host. */
+#include <netinet/in.h>
 #include <openssl/crypto.h>
+#include <poll.h>
 #include <pthread.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "async/loop.h"
+#include "base/exit.h"
+#include "base/hash.h"
 #include "trilha/password.h"
 
-enum { EXIT_STATUS = 7, PUBLISHES = 50, ROUNDS = 4, DRAINING_HOSTS = 2 };
+enum { EXIT_STATUS = 7, PUBLISHES = 50, BACKLOG = 3000, ROUNDS = 4, DRAINING_HOSTS = 2 };
 
 static char *program;
-static char **draining_hosts; /* linked with the shared and with the static library */
+static char **draining_hosts; /* linked with the shared and with the static library; then libpq_host */
 static trilha_async *hosted;
 static _Atomic int stored;
 static bool closes_late;
@@ -41,10 +46,42 @@ static void linger(void) {
   trilha_clock_sleep_ms(100);
 }
 
-static void must_be_skipped(void) {
-#ifdef __GLIBC__
-  if (getenv("PLAIN_HOST") == NULL) abort();
-#endif
+static _Atomic bool wakes, went_on;
+
+static void *hash_when_woken(void *unused) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  while (!wakes) trilha_clock_sleep_ms(1);
+  trilha_sha256(TRILHA_TEXT("late"), digest);
+  went_on = true;
+  return NULL;
+}
+
+/* Holds the lock of a stream, for which fflush(NULL) would wait. */
+static void *read_for_ever(void *unused) {
+  int ends[2];
+  char line[8];
+  FILE *input = pipe(ends) == 0 ? fdopen(ends[0], "r") : NULL;
+  if (input != NULL) (void)!fgets(line, sizeof line, input);
+  abort();
+}
+
+/* Runs after Trilha has given up. Its first line makes the test unlock the database, which wakes the writer. */
+static void drain_and_close(void) {
+  int completed = 0;
+  (void)dprintf(STDERR_FILENO, "older handler\n");
+  wakes = true;
+  trilha_clock_sleep_ms(500);
+  for (bool closed = false; !closed && trilha_async_wait(hosted, -1);) {
+    const trilha_async_item *first = trilha_async_take(hosted, 0);
+    for (const trilha_async_item *item = first; item != NULL; item = item->next) {
+      completed += item->kind == TRILHA_ASYNC_PUBLISHED;
+      closed |= item->kind == TRILHA_ASYNC_CLOSED;
+    }
+    trilha_async_items_free(first);
+  }
+  trilha_async_close(hosted);
+  trilha_close(blocking);
+  if (went_on || completed != BACKLOG) abort();
 }
 
 static void *publish_for_ever(void *unused) {
@@ -108,6 +145,41 @@ static int blocking_host(const trilha_options *options, trilha_text tipo) {
   return EXIT_STATUS;
 }
 
+static int collector; /* accepts connections, and never answers */
+
+static void close_when_exported(void) {
+  if (poll(&(struct pollfd){.fd = collector, .events = POLLIN}, 1, 0) != 1) abort();
+  trilha_close(blocking);
+}
+
+static int exporting_host(const trilha_options *options, trilha_text tipo) {
+  struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+  socklen_t size = sizeof address;
+  char url[64];
+  const trilha_publication event = {.tipo = tipo, .origem = TRILHA_TEXT("D-1"), .payload = TRILHA_TEXT("{}")};
+  trilha_options exporting = *options;
+  collector = socket(AF_INET, SOCK_STREAM, 0);
+  if (bind(collector, (struct sockaddr *)&address, size) != 0 || listen(collector, 8) != 0 ||
+      getsockname(collector, (struct sockaddr *)&address, &size) != 0)
+    return 1;
+  (void)snprintf(url, sizeof url, "http://127.0.0.1:%d", ntohs(address.sin_port));
+  exporting.otlp.endpoint = url;
+  last_handler = close_when_exported;
+  if (trilha_open(&exporting, &blocking, NULL) != TRILHA_OK) return 1;
+  return trilha_publish(blocking, &event, NULL, NULL) == TRILHA_OK ? EXIT_STATUS : 1;
+}
+
+static int blocked_host(const trilha_options *options) {
+  pthread_t sleeper;
+  last_handler = drain_and_close;
+  start(read_for_ever);
+  if (trilha_thread_start(&sleeper, hash_when_woken, NULL) != 0 || trilha_open(options, &blocking, NULL) != TRILHA_OK)
+    return 1;
+  for (int i = 0; i < BACKLOG; i++)
+    if (loop_try(&(loop){.async = hosted}, "teste.hashed", 1, NULL, NULL) != TRILHA_OK) return 1;
+  return trilha_async_wait(hosted, 500) ? 1 : EXIT_STATUS;
+}
+
 static int host(const char *mode, const char *url, const char *keyring) {
   const trilha_options options = {
       .store_url = url, .keyring = keyring, .unsafe_no_fsync = true, .lock_timeout_ms = 10 * PATIENCE_MS};
@@ -116,13 +188,11 @@ static int host(const char *mode, const char *url, const char *keyring) {
       .colonia = TRILHA_TEXT("d1"), .types = &tipo, .type_count = 1, .guarantee = TRILHA_GUARANTEE_DURABLE};
   alarm(PATIENCE_MS / 1000);
   if (strcmp(mode, "blocking API") == 0) return blocking_host(&options, tipo);
+  if (strcmp(mode, "telemetry") == 0) return exporting_host(&options, tipo);
   closes_late = strcmp(mode, "closes late") == 0;
-  last_handler = strcmp(mode, "blocked") == 0 ? must_be_skipped : linger;
+  last_handler = linger;
   if (trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
-  if (strcmp(mode, "blocked") == 0) {
-    if (loop_try(&(loop){.async = hosted}, "teste.hashed", 1, NULL, NULL) != TRILHA_OK) return 1;
-    return trilha_async_wait(hosted, 500) ? 1 : EXIT_STATUS;
-  }
+  if (strcmp(mode, "blocked") == 0) return blocked_host(&options);
   if (trilha_async_consume(hosted, &consumer, false, 1, NULL, NULL) != TRILHA_OK) return 1;
   start(publish_for_ever);
   start(check_for_ever);
@@ -176,11 +246,53 @@ static void a_later_exit_handler_may_close_the_handle(void **state) {
   expect_clean_exit(with_hashed_type(state), "closes late");
 }
 
-static void an_exit_does_not_wait_for_a_locked_database(void **state) {
-  loop *l = with_hashed_type(state);
+static void exit_beside_a_lock(loop *l, char *const *words) {
+  int ends[2], status = 0;
+  long cancelled = 0, unknown = 0;
+  bool handler_ran = false;
+  char line[256];
+  pid_t child = 0;
+  posix_spawn_file_actions_t actions;
   loop_sql(l, "BEGIN");
   if (l->f->is_postgres) loop_sql(l, "LOCK TABLE core.event_log IN SHARE MODE");
-  expect_clean_exit(l, "blocked");
+  assert_int_equal(pipe(ends), 0);
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
+  assert_int_equal(posix_spawn(&child, words[0], &actions, NULL, words, environ), 0);
+  posix_spawn_file_actions_destroy(&actions);
+  close(ends[1]);
+  FILE *errors = fdopen(ends[0], "r");
+  while (fgets(line, sizeof line, errors) != NULL) {
+    print_message("# %s", line);
+    if (strstr(line, "publishes cancelled:") != NULL) cancelled = strtol(strrchr(line, ' '), NULL, 10);
+    if (strstr(line, "may not be stored:") != NULL) unknown = strtol(strrchr(line, ' '), NULL, 10);
+    if (strcmp(line, "older handler\n") != 0) continue;
+    handler_ran = true;
+    loop_sql(l, "ROLLBACK");
+  }
+  (void)fclose(errors);
+  assert_int_equal(waitpid(child, &status, 0), child);
+  assert_true(handler_ran && WIFEXITED(status) && cancelled > 0);
+  assert_int_equal(WEXITSTATUS(status), EXIT_STATUS);
+  assert_int_equal(cancelled + unknown, BACKLOG);
+}
+
+static void an_exit_beside_a_locked_database_counts_its_losses_and_runs_the_older_handlers(void **state) {
+  loop *l = with_hashed_type(state);
+  char env[] = "/usr/bin/env", plain[] = "PLAIN_HOST=1", mode[] = "blocked";
+  char *words[] = {env, plain, program, mode, l->f->url, l->f->keyring, NULL};
+  exit_beside_a_lock(l, words);
+  exit_beside_a_lock(l, words + 2);
+}
+
+static void a_program_that_links_libpq_exits_while_a_library_connects(void **state) {
+  const loop *l = with_hashed_type(state);
+  char *words[] = {draining_hosts[DRAINING_HOSTS], l->f->url, l->f->keyring, NULL};
+  assert_int_equal(exit_status_of(words), 0);
+}
+
+static void an_exit_flushes_the_telemetry_of_a_blocking_handle(void **state) {
+  expect_clean_exit(with_hashed_type(state), "telemetry");
 }
 
 static void an_exit_stops_the_threads_of_a_blocking_handle(void **state) {
@@ -188,16 +300,18 @@ static void an_exit_stops_the_threads_of_a_blocking_handle(void **state) {
 }
 
 int main(int argc, char **argv) {
-  if (argc == 4) return host(argv[1], argv[2], argv[3]);
+  if (argc == 4 && strchr(argv[1], '/') == NULL) return host(argv[1], argv[2], argv[3]);
   if (trilha_fixture_skips()) return 0;
-  if (argc != 1 + DRAINING_HOSTS) return 2;
+  if (argc != 2 + DRAINING_HOSTS) return 2;
   program = argv[0];
   draining_hosts = argv + 1;
   const struct CMUnitTest tests[] = {
       LOOP_TEST(a_host_exits_while_its_threads_publish_and_run_jobs),
       LOOP_TEST(exit_handlers_and_destructors_can_publish_and_drain),
       LOOP_TEST(a_later_exit_handler_may_close_the_handle),
-      LOOP_TEST(an_exit_does_not_wait_for_a_locked_database),
+      LOOP_TEST(an_exit_beside_a_locked_database_counts_its_losses_and_runs_the_older_handlers),
+      LOOP_TEST(a_program_that_links_libpq_exits_while_a_library_connects),
+      LOOP_TEST(an_exit_flushes_the_telemetry_of_a_blocking_handle),
       LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
   };
   return cmocka_run_group_tests_name("async-exit", tests, NULL, NULL);

@@ -5,7 +5,7 @@
 #include "consumer/kafka/log_reader.h"
 
 #include "base/error.h"
-#include "os/os.h"
+#include "base/exit.h"
 #include "store/operator.h"
 
 enum { BACKLOG_ROWS = 100 }; /* after a shorter page, a thread would cost more than it saves */
@@ -144,6 +144,6 @@ trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skip
     r->consumer->positions[i].last_sequence = r->after[i].last_sequence;
   if (next == NULL || (page->count < BACKLOG_ROWS && page->bytes < TRILHA_KAFKA_PAGE_BYTES / 2)) return TRILHA_OK;
   r->page = next;
-  r->reading_ahead = trilha_os_thread_start(&r->thread, fill_page, r) == 0;
+  r->reading_ahead = trilha_thread_start(&r->thread, fill_page, r) == 0;
   return TRILHA_OK;
 }

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "bus/import.h"
 #include "consumer/kafka/kafka_internal.h"
 #include "consumer/kafka/mapping.h"
-#include "os/os.h"
 
 /* A run that is read ahead rests on the registry and the handled ids of that moment, so it is kept only briefly. */
 enum { AHEAD_LEAST = 100, AHEAD_KEPT_MS = 500 };
@@ -128,7 +128,7 @@ void trilha_kafka_read_ahead_begin(trilha_kafka_feed *f) {
   if (f->window != NULL || f->run_size < TRILHA_KAFKA_RUN_RECORDS || f->held_count < f->run->count + AHEAD_LEAST)
     return;
   f->ahead_expires = trilha_deadline_in_ms(AHEAD_KEPT_MS);
-  f->reading_ahead = trilha_os_thread_start(&f->reader, fill_ahead, f) == 0;
+  f->reading_ahead = trilha_thread_start(&f->reader, fill_ahead, f) == 0;
 }
 
 void trilha_kafka_read_ahead_end(trilha_kafka_feed *f, size_t passed) {

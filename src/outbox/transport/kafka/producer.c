@@ -16,9 +16,9 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/wait.h"
 #include "kafka/link.h"
-#include "os/os.h"
 #include "relay/sending.h"
 
 enum { IN_FLIGHT_MOST = 16384, POLL_MS = 50, PAUSE_FIRST_MS = 100, PAUSE_MOST_MS = 5000, ASK_AGAIN_MS = 100 };
@@ -35,6 +35,7 @@ struct trilha_kafka_producer {
   trilha_kafka_settings *settings;
   trilha_diagnostics diagnostics;
   pthread_t thread;
+  trilha_exit_hook exit_hook;
   _Atomic bool ending;
   _Atomic(const char *) holding; /* why nothing is taken; NULL: connected. Set under `mutex` */
   _Atomic size_t in_flight;
@@ -195,8 +196,10 @@ static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafk
 static bool gather(trilha_kafka_producer *p, pending *sent, trilha_error *err) {
   const bool last = !trilha_sending_has_successor(sent->sending);
   pthread_mutex_lock(&p->mutex);
-  const bool held = atomic_load(&p->holding) != NULL;
-  if (held) {
+  const bool closed = atomic_load(&p->ending), held = closed || atomic_load(&p->holding) != NULL;
+  if (closed) {
+    trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "the Kafka producer was closed");
+  } else if (held) {
     trilha_error_copy(err, &p->outage);
   } else {
     if (p->gathered == NULL) p->send_by = trilha_deadline_in_ms(GATHER_MS);
@@ -272,6 +275,13 @@ static void release(trilha_kafka_producer *p) {
   free(p);
 }
 
+/* Ends the thread, and with its client those of librdkafka. */
+static void stop(void *producer) {
+  trilha_kafka_producer *p = producer;
+  if (atomic_exchange(&p->ending, true)) return;
+  pthread_join(p->thread, NULL);
+}
+
 static trilha_status start(trilha_kafka_producer *p, trilha_error *err) {
   trilha_error first = {0};
   p->link = (trilha_kafka_link){.client.settings = p->settings,
@@ -285,9 +295,12 @@ static trilha_status start(trilha_kafka_producer *p, trilha_error *err) {
     hold(p, &first);
   else if (first.status != TRILHA_OK)
     return trilha_error_copy(err, &first);
-  const int failed = trilha_os_thread_start(&p->thread, run, p);
-  if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the Kafka producer's thread cannot start");
+  const int failed = trilha_thread_start(&p->thread, run, p);
+  if (failed != 0)
+    return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the Kafka producer's thread cannot start");
+  p->exit_hook = (trilha_exit_hook){.stop = stop, .user = p};
+  trilha_exit_add_client(&p->exit_hook);
+  return TRILHA_OK;
 }
 
 trilha_status trilha_kafka_producer_new(trilha_text settings, const trilha_diagnostics *diagnostics,
@@ -309,8 +322,9 @@ trilha_status trilha_kafka_producer_new(trilha_text settings, const trilha_diagn
 }
 
 void trilha_kafka_producer_free(trilha_kafka_producer *take_producer) {
+  if (trilha_exit_gave_up()) return;
   if (take_producer == NULL) return;
-  atomic_store(&take_producer->ending, true);
-  pthread_join(take_producer->thread, NULL);
+  trilha_exit_remove_client(&take_producer->exit_hook);
+  stop(take_producer);
   release(take_producer);
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/fault.h"
 #include "base/sized.h"
 #include "base/text.h"
@@ -288,6 +289,7 @@ trilha_status trilha_reaction_make(const trilha_reaction_options *options, trilh
 }
 
 void trilha_reaction_free(trilha_reaction *reaction) {
+  if (trilha_exit_gave_up()) return;
   trilha_reaction *r = reaction;
   if (r == NULL) return;
   for (size_t i = 0; i < r->idle_count; i++) r->idle[i]->op->close(r->idle[i]);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/sized.h"
 #include "base/timed.h"
 #include "transport/reaction/envelopes.h"
@@ -103,6 +104,7 @@ trilha_status trilha_timed_transport_timeouts(const trilha_timed_transport *time
 }
 
 void trilha_timed_transport_free(trilha_timed_transport *take_timed) {
+  if (trilha_exit_gave_up()) return;
   if (take_timed == NULL) return;
   trilha_timed_pool_free(take_timed->pool);
   free(take_timed);

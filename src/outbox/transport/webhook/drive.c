@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "os/os.h"
 #include "transport/webhook/webhook_internal.h"
 
@@ -208,7 +209,7 @@ trilha_status trilha_webhook_drive_begin(trilha_webhook *w, trilha_error *err) {
   curl_multi_setopt(w->multi, CURLMOPT_SOCKETDATA, w);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERFUNCTION, set_timer);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERDATA, w);
-  w->runs = trilha_os_thread_start(&w->thread, drive, w) == 0;
+  w->runs = trilha_thread_start(&w->thread, drive, w) == 0;
   if (w->runs) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_THREAD", "a thread could not be started");
 }

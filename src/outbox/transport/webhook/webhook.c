@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "base/sized.h"
 #include "os/os.h"
 #include "relay/sending.h"
@@ -172,6 +173,7 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
 }
 
 void trilha_webhook_free(trilha_webhook *webhook) {
+  if (trilha_exit_gave_up()) return;
   trilha_webhook *w = webhook;
   if (w == NULL) return;
   trilha_webhook_drive_end(w);
