@@ -69,6 +69,13 @@ def test_the_systems_libpq_verifies_against_the_systems_certificates():
     check_verification()
 
 
+def test_doctor_notes_a_server_that_is_not_verified() -> None:
+    with tls_server() as (database, authority), Folder() as folder:
+        for query, noted in (("ssl=true", True), (f"sslmode=verify-ca&sslrootcert={authority}", False)):
+            outcome = folder.run("doctor", TRILHA_STORE=f"{database.url}?{query}")
+            assert outcome.status == 0 and ("server is not verified" in outcome.out) == noted, outcome
+
+
 def libpq_18() -> str:
     found = subprocess.run([ROOT / "tools/install-postgres", "18", "--find"], capture_output=True, text=True, check=False)
     if found.returncode != 0:

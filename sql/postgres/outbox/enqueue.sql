@@ -11,3 +11,7 @@ SELECT e.message_id, e.due_at, e.replaced FROM {{p}}outbox_enqueue_delayed($1::t
 -- name: cancel_delayed
 -- In the caller's transaction. $1 tenant, $2 key.
 SELECT {{p}}outbox_cancel_delayed($1::text, $2::text);
+
+-- name: cancel_delayed_outcome
+-- In the caller's transaction. $1 tenant, $2 key.
+SELECT {{p}}outbox_cancel_delayed_outcome($1::text, $2::text);

@@ -19,3 +19,9 @@ SELECT due_us, replacements > 0 FROM {{p}}outbox_delayed WHERE message_id = ?1;
 -- name: cancel_delayed
 -- In the caller's transaction. ?1 tenant, ?2 key. Index: outbox_delayed_key.
 DELETE FROM {{p}}outbox_delayed WHERE tenant_id = ?1 AND delay_key = ?2;
+
+-- name: delay_key_in_any_tenant
+-- In the caller's transaction. ?1 key. Index: outbox_delayed_key, twice for each tenant that has keys.
+WITH RECURSIVE tenant(id) AS (SELECT min(tenant_id) FROM {{p}}outbox_delayed WHERE delay_key IS NOT NULL
+    UNION ALL SELECT (SELECT min(tenant_id) FROM {{p}}outbox_delayed WHERE delay_key IS NOT NULL AND tenant_id > tenant.id) FROM tenant WHERE tenant.id IS NOT NULL)
+SELECT 1 FROM tenant CROSS JOIN {{p}}outbox_delayed d ON d.tenant_id = tenant.id AND d.delay_key = ?1 LIMIT 1;

@@ -44,6 +44,7 @@ enum {
   STANDBYS,
   PRIMARIES,
   UNREACHABLE,
+  TLS_UNVERIFIED,
   FILE_PATH,
   FACTS
 };
@@ -130,6 +131,11 @@ static const char *hosts_of(const trilha_doctor *d, const fact *f) {
 }
 
 static void check_hosts(trilha_doctor *d, const fact *facts) {
+  if (facts[TLS_UNVERIFIED].known)
+    trilha_doctor_report(
+        d, TRILHA_FINDING_OK,
+        "the connection is encrypted, but the server is not verified. To verify it, set sslmode=verify-full",
+        "a conexão é cifrada, mas o servidor não é verificado. Para verificá-lo, use sslmode=verify-full");
   if (facts[PRIMARIES].value > 1) {
     trilha_buffer_add_string(&d->fix, "pg_rewind --help");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
@@ -249,6 +255,7 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
                        [STANDBYS] = {.name = "standbys_connected"},
                        [PRIMARIES] = {.name = "primaries"},
                        [UNREACHABLE] = {.name = "hosts_unreachable"},
+                       [TLS_UNVERIFIED] = {.name = "tls_unverified"},
                        [FILE_PATH] = {.name = "file"}};
   trilha_error error = {0};
   if (trilha_inspect_database(url, keep_fact, facts, &error) != TRILHA_OK) {

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "lib/handle.h"
+#include "trilha/registry.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
   return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
@@ -153,6 +154,15 @@ trilha_status trilha_registry_apply(trilha *handle, const trilha_type_version *v
   if (status != TRILHA_OK) return status;
   if (versions == NULL && count != 0) return missing(error, "versions");
   return trilha_registry_apply_versions(handle->registry, versions, count, dry_run, user, ret_results, error);
+}
+
+trilha_status trilha_registry_apply_strict(trilha *handle, const trilha_type_version *versions, size_t count,
+                                           bool dry_run, trilha_text user, trilha_registry_result *ret_results,
+                                           trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (versions == NULL && count != 0) return missing(error, "versions");
+  return trilha_registry_apply_versions_strict(handle->registry, versions, count, dry_run, user, ret_results, error);
 }
 
 trilha_status trilha_registry_deprecate(trilha *handle, trilha_text tipo, trilha_text versao, bool dry_run,

@@ -51,3 +51,21 @@ trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, co
   return status == TRILHA_OK ? trilha_sqlite_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error)
                              : status;
 }
+
+trilha_status trilha_outbox_cancel_delayed_outcome_postgres(struct pg_conn *connection, const char *schema,
+                                                            trilha_text tenant_id, trilha_text key,
+                                                            trilha_cancel_outcome *ret_outcome, trilha_error *error) {
+  trilha_status status = trilha_outbox_check_call(connection, schema, true, ret_outcome != NULL, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
+  return status == TRILHA_OK ? trilha_postgres_cancel_outcome(connection, schema, tenant_id, key, ret_outcome, error)
+                             : status;
+}
+
+trilha_status trilha_outbox_cancel_delayed_outcome_sqlite(struct sqlite3 *connection, const char *schema,
+                                                          trilha_text tenant_id, trilha_text key,
+                                                          trilha_cancel_outcome *ret_outcome, trilha_error *error) {
+  trilha_status status = trilha_outbox_check_call(connection, schema, false, ret_outcome != NULL, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
+  return status == TRILHA_OK ? trilha_sqlite_cancel_outcome(connection, schema, tenant_id, key, ret_outcome, error)
+                             : status;
+}

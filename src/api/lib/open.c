@@ -51,9 +51,9 @@ static trilha_status open_store(const trilha_options *options, bool unmigrated, 
   return adapter->open(&store_options, ret_store, err);
 }
 
-static trilha_status attach_archive(trilha_store *store, trilha_error *err) {
+static trilha_status attach_archive(trilha_store *store, const trilha_diagnostics *diagnostics, trilha_error *err) {
   const bool is_sqlite = strcmp(store->op->kind(store), "sqlite") == 0;
-  return trilha_archive_attach(store, is_sqlite ? &trilha_sqlite_archive : &trilha_postgres_archive, err);
+  return trilha_archive_attach(store, is_sqlite ? &trilha_sqlite_archive : &trilha_postgres_archive, diagnostics, err);
 }
 
 /* Migrates an empty store; one that already has a schema, of whatever age, is left to the ordinary open. */
@@ -111,7 +111,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   if (options->user != NULL && (handle->user = strdup(options->user)) == NULL) return trilha_error_no_memory(err);
   if ((handle->store_url = strdup(store_url_of(options))) == NULL) return trilha_error_no_memory(err);
   trilha_status status = open_store(options, false, &handle->store, err);
-  if (status == TRILHA_OK) status = attach_archive(handle->store, err);
+  if (status == TRILHA_OK) status = attach_archive(handle->store, &handle->diagnostics, err);
   if (status == TRILHA_OK && options->keyring != NULL)
     status = trilha_keyring_load(trilha_text_of(options->keyring), &handle->keyring, err);
   if (status == TRILHA_OK) status = trilha_registry_new(handle->store, refresh_ms, sink, &handle->registry, err);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+/* An event type may have this prefix too. Commands that take a position by name then mistake it for a topic. */
 static const char prefix[] = "kafka:";
 
 static int64_t partition_number(const char *digits, const char *end) {

@@ -115,7 +115,8 @@ static void choose_layout(trilha_records *r) {
   while (r->start < r->text.size && is_blank(r->text.data[r->start])) r->scan_line += r->text.data[r->start++] == '\n';
   if (r->scanned < r->start) r->scanned = r->start;
   if (r->start == r->text.size) return;
-  /* An array of objects is recognised before its line ends, because that line may be the whole file. */
+  /* An array of objects is recognised before its line ends, because that line may be the whole file. So a stray "[{"
+   * before NDJSON makes it one array, whose errors are reported. */
   const trilha_text inside =
       without_leading_blanks((trilha_text){r->text.data + r->start + 1, r->text.size - r->start - 1});
   if (r->only_objects && r->text.data[r->start] == '[' && inside.size > 0 &&

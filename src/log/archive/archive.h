@@ -13,7 +13,7 @@ typedef struct trilha_archive trilha_archive;
 /* Replaces the store's read operations and append with ones that cross the archive. Call it before the store is shared.
  * Closing the store frees the archive. */
 trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_operations *port,
-                                    trilha_error *err) TRILHA_MUST_USE;
+                                    const trilha_diagnostics *diagnostics, trilha_error *err) TRILHA_MUST_USE;
 /* Of a store that trilha_archive_attach() was called for. */
 trilha_archive *trilha_archive_of(const trilha_store *store);
 

@@ -61,6 +61,7 @@ struct trilha_archive {
   const trilha_delivery_operations *database_delivery;
   trilha_store *store;
   const trilha_archive_operations *port;
+  trilha_diagnostics diagnostics;
   trilha_archive_watch watch;
   _Atomic int64_t sound_to; /* no event up to this number was left behind in the database */
 

@@ -288,7 +288,8 @@ static void close_store(trilha_store *store) {
   free(a);
 }
 
-trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_operations *port, trilha_error *err) {
+trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_operations *port,
+                                    const trilha_diagnostics *diagnostics, trilha_error *err) {
   trilha_archive *a = malloc(sizeof *a);
   if (a == NULL) return trilha_error_no_memory(err);
   *a = (trilha_archive){.op = *store->op,
@@ -296,7 +297,8 @@ trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_op
                         .database = store->op,
                         .database_delivery = store->delivery,
                         .store = store,
-                        .port = port};
+                        .port = port,
+                        .diagnostics = *diagnostics};
   pthread_mutex_init(&a->watch.mutex, NULL);
   pthread_mutex_init(&a->mutex, NULL);
   a->statements = *a->op.statements;

@@ -7,6 +7,7 @@
 
 #include "archive/expiry.h"
 #include "archive/place.h"
+#include "base/diagnostics.h"
 #include "base/fault.h"
 
 enum { BATCH_ROWS = 200, BATCH_BYTES = 1 << 20 }; /* publishers wait for each batch */
@@ -29,6 +30,7 @@ typedef struct survey {
   trilha_buffer json;
   trilha_archive_pace pace;
   int64_t added, renumbered;
+  size_t listed; /* files at the location, stray or not */
 } survey;
 
 static void survey_done(survey *s) {
@@ -135,6 +137,12 @@ static void attribute(survey *s) {
   }
 }
 
+static void warn_unchecked(const survey *s, const char *message) {
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "location", s->place->location);
+  trilha_emit(&s->archive->diagnostics, TRILHA_WARNING, "archive.unchecked", message, &fields);
+}
+
 static trilha_status look(survey *s, bool must_list, trilha_error *err) {
   trilha_error cause = {0};
   trilha_status status = trilha_archive_read_parts(s->archive, 0, INT64_MAX, trilha_archive_soon(), &s->catalogue, err);
@@ -143,8 +151,14 @@ static trilha_status look(survey *s, bool must_list, trilha_error *err) {
   /* Archiving needs no right to list. An outage is no such excuse: the next part would hide the newer files. */
   const bool unlisted =
       (status == TRILHA_DENIED || status == TRILHA_CORRUPT) && trilha_archive_is_bucket(s->place->location);
-  if (unlisted && !must_list) s->count = 0;
-  if (unlisted && !must_list) return TRILHA_OK;
+  if (unlisted && !must_list) {
+    s->count = 0;
+    if (s->catalogue.count > 0)
+      warn_unchecked(s,
+                     "the bucket cannot be listed, so a restore of the database may go unnoticed: allow s3:ListBucket, "
+                     "or overwriting _trilha-archive*");
+    return TRILHA_OK;
+  }
   if (unlisted)
     trilha_error_while(&cause, "looking for files that are newer than the database, which needs s3:ListBucket");
   else if (status != TRILHA_OK)
@@ -190,10 +204,12 @@ static trilha_status skip_rows(void *user, const trilha_event_row *rows, size_t 
  * else's is left out. */
 static trilha_status look_at_original(survey *s, trilha_error *err) {
   trilha_error cause = {0};
+  s->listed = 0;
   const trilha_status listed = trilha_archive_list_files(s->archive, s->place->location, add_file, s, &cause);
   const bool unlisted =
       listed == TRILHA_CORRUPT || (listed == TRILHA_DENIED && trilha_archive_is_bucket(s->place->location));
   if (listed != TRILHA_OK && !unlisted) return trilha_error_copy(err, &cause);
+  const size_t found = s->count;
   for (size_t i = 0; i < s->count;) {
     trilha_error_clear(&cause);
     s->current = &s->files[i];
@@ -205,6 +221,10 @@ static trilha_status look_at_original(survey *s, trilha_error *err) {
     else
       return trilha_error_copy(err, &cause);
   }
+  if (unlisted || s->count < found || s->listed == 0)
+    warn_unchecked(s,
+                   "the original is gone, empty or partly unreadable, so the files that only older backups need were "
+                   "not checked: compare the copy yourself");
   attribute(s);
   return TRILHA_OK;
 }

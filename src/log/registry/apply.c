@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "registry/applied.h"
 #include "registry/plan.h"
+#include "registry/review.h"
 
 /* The revision follows the clock, in Unix milliseconds. A counter would repeat after a restore or a failover, and
  * running processes would go on with the rules of a version that was lost and registered again. */
@@ -87,12 +88,39 @@ static trilha_status make_change(trilha_registry *registry, trilha_registry_plan
 
 /* --- registering ------------------------------------------------------------------------------------------- */
 
+static bool has_items(const trilha_json_value *version, const char *name) {
+  const trilha_json_value *list = trilha_json_member(version, name);
+  return list != NULL && list->size > 0;
+}
+
+/* The review reads the registry after the plan's revision, so the write fails if it saw anything else. */
+static trilha_status refuse_findings(const trilha_registry_plan *plan, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_json_document *review = NULL;
+  trilha_status status = trilha_registry_review(plan->reviewer, plan->versions, plan->count, TRILHA_REVIEW_CHECK_NEW,
+                                                (trilha_text){0}, &json, err);
+  if (status == TRILHA_OK)
+    status = trilha_json_parse(trilha_buffer_text(&json), &TRILHA_JSON_LIMITS, &review, NULL, err);
+  if (status != TRILHA_OK) return status;
+  const trilha_json_value *end = trilha_json_next(review->values);
+  for (const trilha_json_value *v = review->values + 1; status == TRILHA_OK && v < end; v = trilha_json_next(v)) {
+    if (!has_items(v, "warnings") && !has_items(v, "comparisons")) continue;
+    const trilha_text tipo = trilha_json_text(trilha_json_member(v, "tipo"));
+    status = trilha_error_set(
+        err, TRILHA_INVALID, "EVENT_TYPE_INCOMPATIBLE",
+        "a new version of %.*s has warnings against what is registered now; see `trilha registry check --strict`",
+        (int)tipo.size, tipo.data);
+  }
+  trilha_json_document_free(review);
+  return status;
+}
+
 static trilha_status plan_versions(trilha_registry_plan *plan, const void *user, trilha_error *err) {
   trilha_status status = make_room(plan, plan->count, err);
   if (status == TRILHA_OK) status = trilha_registry_plan_make(plan, err);
   for (size_t i = 0; status == TRILHA_OK && i < plan->count; i++)
     if (plan->results[i].change == TRILHA_REGISTRY_REFUSED) return trilha_error_copy(err, &plan->results[i].error);
-  return status;
+  return status == TRILHA_OK && plan->reviewer != NULL ? refuse_findings(plan, err) : status;
 }
 
 static trilha_status apply_unless_applied(trilha_registry *registry, trilha_registry_plan *plan, bool dry_run,
@@ -119,11 +147,10 @@ static void fail_all(trilha_registry_result *results, size_t count, const trilha
     results[i] = (trilha_registry_result){.change = TRILHA_REGISTRY_REFUSED, .error = *failure};
 }
 
-trilha_status trilha_registry_apply_versions(trilha_registry *registry, const trilha_type_version *versions,
-                                             size_t count, bool dry_run, trilha_text user,
-                                             trilha_registry_result *ret_results, trilha_error *err) {
+static trilha_status apply(trilha_registry *registry, trilha_registry_plan plan, bool dry_run,
+                           trilha_registry_result *ret_results, trilha_error *err) {
+  const size_t count = plan.count;
   if (count == 0) return TRILHA_OK;
-  trilha_registry_plan plan = {.versions = versions, .count = count, .user = user};
   trilha_error failure = {0};
   /* Results are large: a caller that wants none still needs them while we judge. */
   trilha_registry_result *own = ret_results == NULL ? calloc(count, sizeof *own) : NULL;
@@ -134,6 +161,20 @@ trilha_status trilha_registry_apply_versions(trilha_registry *registry, const tr
   if (status != TRILHA_OK) fail_all(plan.results, count, &failure);
   free(own);
   return trilha_error_copy(err, &failure);
+}
+
+trilha_status trilha_registry_apply_versions(trilha_registry *registry, const trilha_type_version *versions,
+                                             size_t count, bool dry_run, trilha_text user,
+                                             trilha_registry_result *ret_results, trilha_error *err) {
+  const trilha_registry_plan plan = {.versions = versions, .count = count, .user = user};
+  return apply(registry, plan, dry_run, ret_results, err);
+}
+
+trilha_status trilha_registry_apply_versions_strict(trilha_registry *registry, const trilha_type_version *versions,
+                                                    size_t count, bool dry_run, trilha_text user,
+                                                    trilha_registry_result *ret_results, trilha_error *err) {
+  const trilha_registry_plan plan = {.versions = versions, .count = count, .user = user, .reviewer = registry};
+  return apply(registry, plan, dry_run, ret_results, err);
 }
 
 /* --- deprecating --------------------------------------------------------------------------------------------- */

@@ -37,6 +37,7 @@ typedef struct trilha_registry_plan {
   trilha_audit_row *audits; /* at most 2 * count */
   size_t audit_count;
   trilha_text user;
+  trilha_registry *reviewer;          /* if set, any finding of its review refuses the plan */
   trilha_table index;                 /* trilha_type_history by tipo, and trilha_known_version by history and versao */
   struct trilha_type_history *loaded; /* the one type whose compiled versions are kept */
 } trilha_registry_plan;

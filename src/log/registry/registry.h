@@ -49,6 +49,10 @@ void trilha_registry_note_revision(trilha_registry *registry, int64_t revision);
 trilha_status trilha_registry_apply_versions(trilha_registry *registry, const trilha_type_version *versions,
                                              size_t count, bool dry_run, trilha_text user,
                                              trilha_registry_result *ret_results, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_registry_apply_versions_strict(trilha_registry *registry, const trilha_type_version *versions,
+                                                    size_t count, bool dry_run, trilha_text user,
+                                                    trilha_registry_result *ret_results,
+                                                    trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_registry_deprecate_versions(trilha_registry *registry, trilha_text tipo, trilha_text versao,
                                                  bool dry_run, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_registry_list_types(trilha_registry *registry, trilha_text tipo,

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "postgres_inspect_queries.h"
 #include "store/postgres/outbox/outbox.h"
+#include "store/postgres/url.h"
 
 static trilha_status visit_rows(const PGresult *r, trilha_fact_visit visit, void *user) {
   trilha_status status = TRILHA_OK;
@@ -42,12 +43,24 @@ static trilha_status take_survey(trilha_pg_store *s, survey *v, trilha_error *er
   return status == TRILHA_OK ? trilha_buffer_check(&v->address, err) : status;
 }
 
+/* The string asks for TLS, and does not say whom to trust. */
+static bool encrypts_without_verifying(const trilha_pg_target *target) {
+  PQconninfoOption *options = trilha_pg_effective_options(target->conninfo);
+  if (options == NULL) return false;
+  const bool unverified = trilha_text_is(trilha_text_of(trilha_pg_conninfo_value(options, "sslmode")), "require") &&
+                          !trilha_pg_has_root_file(trilha_pg_conninfo_value(options, "sslrootcert"));
+  PQconninfoFree(options);
+  return unverified;
+}
+
 static trilha_status visit_database(trilha_pg_store *s, trilha_fact_visit visit, void *user, trilha_error *err) {
   survey v = {0};
   trilha_status status = take_survey(s, &v, err);
   if (status == TRILHA_OK) status = visit_rows(v.database, visit, user);
   if (status == TRILHA_OK && v.slots != NULL) status = visit_rows(v.slots, visit, user);
   if (status == TRILHA_OK && v.pooled) status = visit(user, "transaction_pooler", 1, (trilha_text){0});
+  if (status == TRILHA_OK && encrypts_without_verifying(s->target))
+    status = visit(user, "tls_unverified", 1, (trilha_text){0});
   if (status == TRILHA_OK) status = visit(user, "address", 0, trilha_buffer_text(&v.address));
   trilha_pg_clear(&v.database);
   trilha_pg_clear(&v.slots);

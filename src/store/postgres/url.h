@@ -12,5 +12,7 @@ trilha_status trilha_pg_url_map(const trilha_url_pairs *pairs, trilha_buffer *ou
  * string or the environment asks for that. */
 trilha_status trilha_pg_url_add_trust(trilha_url_dialect dialect, trilha_buffer *conninfo,
                                       trilha_error *err) TRILHA_MUST_USE;
+/* Whether libpq finds a CA's file, given sslrootcert, which may be NULL. */
+bool trilha_pg_has_root_file(const char *root);
 
 #endif

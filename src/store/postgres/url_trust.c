@@ -29,6 +29,10 @@ static bool has_default_root_file(void) {
   return snprintf(path, sizeof path, "%s/.postgresql/root.crt", home) < (int)sizeof path && access(path, F_OK) == 0;
 }
 
+bool trilha_pg_has_root_file(const char *root) {
+  return is_empty(root) ? has_default_root_file() : access(root, F_OK) == 0;
+}
+
 /* If the system has no bundle, libpq reports that the first one is missing. */
 static const char *system_bundle(void) {
   static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",

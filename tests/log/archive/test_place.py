@@ -152,9 +152,9 @@ def test_a_move_verifies_the_files_that_only_an_older_backup_needs():
         s.log.run(*adopt, "--allow-missing")
         s.log.run("archive", "run", "--to", "vault")  # as release 0.2.0 does
         copy.write_bytes(good)
-        s.log.run(*adopt)
+        assert "archive.unchecked" not in s.log.run(*adopt).err
         (s.folder.path / "cold").rename(s.folder.path / "away")
-        s.log.run(*adopt)
+        assert "archive.unchecked" in s.log.run(*adopt).err
         (s.folder.path / "away").rename(s.folder.path / "cold")
         for each in (copy, s.folder.path / "cold/2024-02" / copy.name):  # no copy can be better than its original
             each.write_bytes(good[:-100])
@@ -464,6 +464,9 @@ def test_an_older_backup_is_refused_where_the_marker_cannot_be_renewed():
         backup.archive(*ALL, to=None)
         backup.run("archive", "verify")
         assert ids(backup) == archived
+        bucket.before = lambda request, key: (403, "SignatureDoesNotMatch") if "list-type" in request.path else no_overwrites(request, key)
+        backup.publish(3)
+        assert "may go unnoticed" in backup.archive(*ALL, to=None).err
 
 
 def test_a_publisher_that_cannot_read_the_archive_is_told_that_the_id_is_stored():

@@ -59,6 +59,14 @@ static bool cancel_in(const trilha_producer *p, const char *tenant, const char *
   return cancelled;
 }
 
+static trilha_cancel_outcome outcome_in(const trilha_producer *p, const char *tenant, const char *key) {
+  trilha_cancel_outcome outcome = TRILHA_CANCEL_NOT_WAITING;
+  const trilha_text t = trilha_text_of(tenant), k = trilha_text_of(key);
+  CHECKED(p->pg != NULL ? trilha_outbox_cancel_delayed_outcome_postgres(p->pg, "billing", t, k, &outcome, error)
+                        : trilha_outbox_cancel_delayed_outcome_sqlite(p->db, "billing", t, k, &outcome, error));
+  return outcome;
+}
+
 static trilha_status note(void *user, const trilha_envelope *e, trilha_error *err) {
   char *sent = user;
   (void)snprintf(sent + strlen(sent), 40, "%.*s:%d ", (int)e->origin.size, e->origin.data, (int)e->aggregate_sequence);
@@ -90,7 +98,9 @@ static void a_key_cancels_or_replaces_a_message_until_it_is_promoted(void **stat
   trilha_producer_run(&p, "ROLLBACK");
   delay(&p, "1", "cancelled", (trilha_delay){.key = TRILHA_TEXT("due")});
   begin(&p);
-  assert_true(cancel_in(&p, "acme", "due"));
+  assert_int_equal(outcome_in(&p, "beta", "due"), TRILHA_CANCEL_OTHER_TENANT);
+  assert_int_equal(outcome_in(&p, "acme", "due"), TRILHA_CANCEL_CANCELLED);
+  assert_int_equal(outcome_in(&p, "beta", "due"), TRILHA_CANCEL_NOT_WAITING);
   trilha_producer_run(&p, "COMMIT");
   assert_sends(*state, "");
   advance(*state, HOUR_MS + 1);

@@ -1,4 +1,5 @@
 # cli: warnings of `registry apply`, `registry explain` and `registry check`.
+import concurrent.futures
 import json
 
 from program import Folder, tap
@@ -15,6 +16,15 @@ def version(versao="1.0.0", root=None, **fields):
 
 def registry(folder, text, *words):
     return folder.run("registry", *words, "-", stdin=text)
+
+
+def test_of_two_conflicting_strict_applies_at_once_one_is_refused():
+    rivals = version("1.0.0+a", f=KEEP), version("1.0.0+b", f={**KEEP, "type": "integer"})  # each is compared with the other
+    with Folder() as folder, concurrent.futures.ThreadPoolExecutor(2) as pool:
+        folder.run("init")
+        for n in range(12):
+            texts = [text.replace('"t"', f'"t{n}"') for text in rivals]
+            assert sorted(pool.map(lambda text: registry(folder, text, "apply", "--strict").status, texts)) == [0, 3]
 
 
 def test_apply_names_each_surprise_and_strict_registers_nothing():

@@ -324,7 +324,7 @@ struct trilha_type_files;
 trilha_cli_words trilha_cli_migration_words(const char *what);
 /* Prints what became of a migration. `user` is the trilha_cli. */
 void trilha_cli_print_migration(void *user, const char *name, const char *what);
-int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const struct trilha_type_files *files);
+int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const struct trilha_type_files *files, bool strict);
 
 /* --- help (help.c) --------------------------------------------------------------------------------------- */
 

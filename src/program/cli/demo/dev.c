@@ -31,7 +31,7 @@ static int register_types(trilha_cli *cli, trilha *handle) {
     const trilha_embedded_file *file = &trilha_demo_type_files[i];
     status = trilha_type_files_take(&files, file->name, (trilha_text){file->data, file->size}, &error);
   }
-  int code = status == TRILHA_OK ? trilha_cli_apply_types(cli, handle, &files) : trilha_cli_fail(cli, &error);
+  int code = status == TRILHA_OK ? trilha_cli_apply_types(cli, handle, &files, false) : trilha_cli_fail(cli, &error);
   trilha_type_files_done(&files);
   return code;
 }

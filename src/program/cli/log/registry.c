@@ -5,6 +5,7 @@
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/log/registry_review.h"
+#include "trilha/registry.h"
 #include "view/log.h"
 
 static trilha_cli_words words_of(trilha_registry_change change, bool dry_run) {
@@ -57,7 +58,7 @@ static void tell_people(trilha_cli *cli, const trilha_type_version *version, con
 }
 
 /* Applies and tells; `files` may come from anywhere. */
-int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files) {
+int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files, bool strict) {
   char user[64];
   trilha_error error = {0};
   trilha_registry_result *results = calloc(files->count + 1, sizeof *results);
@@ -65,8 +66,8 @@ int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_type_fi
     trilha_error_no_memory(&error);
     return trilha_cli_fail(cli, &error);
   }
-  trilha_status status = trilha_registry_apply(handle, files->versions, files->count, cli->dry_run,
-                                               trilha_cli_user(user, sizeof user), results, &error);
+  trilha_status status = (strict ? trilha_registry_apply_strict : trilha_registry_apply)(
+      handle, files->versions, files->count, cli->dry_run, trilha_cli_user(user, sizeof user), results, &error);
   bool refused = false;
   for (size_t i = 0; i < files->count; i++) refused = refused || results[i].change == TRILHA_REGISTRY_REFUSED;
   /* It is in every result, but no single version is at fault. */
@@ -100,7 +101,7 @@ static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args 
   }
   if (status == TRILHA_EXIT_OK) status = trilha_cli_open(cli, &handle);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_warn_of_types(cli, handle, &files, trilha_cli_has(args, "strict"));
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_types(cli, handle, &files);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_types(cli, handle, &files, trilha_cli_has(args, "strict"));
   trilha_close(handle);
   trilha_type_files_done(&files);
   return status;

@@ -134,18 +134,36 @@ trilha_status trilha_postgres_enqueue_delayed(PGconn *pg, const char *schema, co
   return TRILHA_OK;
 }
 
-trilha_status trilha_postgres_cancel_delayed(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
-                                             bool *ret_cancelled, trilha_error *err) {
+static trilha_status cancel(PGconn *pg, const char *schema, const char *sql, trilha_text tenant_id, trilha_text key,
+                            PGresult **ret_result, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
   trilha_status status = check_caller(pg, err);
   if (status != TRILHA_OK) return status;
   trilha_pg_add_text(&p, tenant_id);
   trilha_pg_add_text(&p, key);
-  status = call(pg, schema, trilha_sql_postgres_outbox_cancel_delayed, &p, &r, err);
+  return call(pg, schema, sql, &p, ret_result, err);
+}
+
+trilha_status trilha_postgres_cancel_delayed(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
+                                             bool *ret_cancelled, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  const trilha_status status = cancel(pg, schema, trilha_sql_postgres_outbox_cancel_delayed, tenant_id, key, &r, err);
   if (status == TRILHA_OK) *ret_cancelled = trilha_pg_get_bool(r, 0, 0);
   return status;
+}
+
+trilha_status trilha_postgres_cancel_outcome(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
+                                             trilha_cancel_outcome *ret_outcome, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  const trilha_status status =
+      cancel(pg, schema, trilha_sql_postgres_outbox_cancel_delayed_outcome, tenant_id, key, &r, err);
+  if (status != TRILHA_OK) return status;
+  const trilha_text outcome = trilha_pg_get_text(r, 0, 0);
+  *ret_outcome = trilha_text_is(outcome, "cancelled")      ? TRILHA_CANCEL_CANCELLED
+                 : trilha_text_is(outcome, "other_tenant") ? TRILHA_CANCEL_OTHER_TENANT
+                                                           : TRILHA_CANCEL_NOT_WAITING;
+  return TRILHA_OK;
 }
 
 /* --- the inbox

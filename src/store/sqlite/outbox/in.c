@@ -171,6 +171,24 @@ trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, tril
   return status;
 }
 
+trilha_status trilha_sqlite_cancel_outcome(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
+                                           trilha_cancel_outcome *ret_outcome, trilha_error *err) {
+  trilha_sqlite_connection c = {.db = db};
+  char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool cancelled = false, found = false;
+  trilha_status status = trilha_sqlite_cancel_delayed(db, schema, tenant_id, key, &cancelled, err);
+  if (cancelled) *ret_outcome = TRILHA_CANCEL_CANCELLED;
+  if (status != TRILHA_OK || cancelled) return status;
+  trilha_sqlite_outbox_prefix(schema, prefix);
+  status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_delay_key_in_any_tenant, &find, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(find, 1, key);
+  status = trilha_sqlite_step(&c, find, &found, err);
+  if (status == TRILHA_OK) *ret_outcome = found ? TRILHA_CANCEL_OTHER_TENANT : TRILHA_CANCEL_NOT_WAITING;
+  return status;
+}
+
 /* --- the inbox ---------------------------------------------------------------------------------------------------- */
 
 typedef struct inbox {
