@@ -112,10 +112,6 @@ export const TEXTS = [
     'o inbox tem esta mensagem com outro conteúdo, ou outra com a mesma sequência do agregado (o produtor foi restaurado?): esta não teve efeito',
   ],
   [
-    'an earlier message of this aggregate has not been handled yet; if the inbox has just become ordered, run `trilha outbox resend --since 36500d --abandon-purged`',
-    'uma mensagem anterior deste agregado ainda não foi tratada; se o inbox acabou de se tornar ordenado, execute `trilha outbox resend --since 36500d --abandon-purged`',
-  ],
-  [
     'an earlier message of this aggregate has not been handled yet',
     'uma mensagem anterior deste agregado ainda não foi tratada',
   ],

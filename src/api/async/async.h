@@ -33,7 +33,7 @@ trilha_exit_hook *trilha_async_exit_hook(trilha_async *async);
 size_t trilha_async_cancel_at_exit(trilha_async *async);
 /* After an exit has given up on the threads: completes their publishes and posts the last item, so that a drain ends.
  * Returns how many publishes have an unknown outcome. */
-size_t trilha_async_abandon(trilha_async *async);
+size_t trilha_async_abandon_at_exit(trilha_async *async);
 /* Cancels all work and joins the threads, also after a failed start. */
 void trilha_async_stop_threads(trilha_async *async);
 void trilha_async_free(trilha_async *take_async);

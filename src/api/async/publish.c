@@ -190,7 +190,7 @@ static void complete_as_unknown(trilha_async *async, const request *r) {
   complete(async, substitute);
 }
 
-size_t trilha_async_abandon(trilha_async *async) {
+size_t trilha_async_abandon_at_exit(trilha_async *async) {
   enum { LOCK_MS = 200 };
   for (const trilha_deadline end = trilha_deadline_in_ms(LOCK_MS); pthread_mutex_trylock(&async->mutex) != 0;
        trilha_clock_sleep_ms(1))
@@ -205,7 +205,7 @@ size_t trilha_async_abandon(trilha_async *async) {
   return uncompleted;
 }
 
-/* Locked. trilha_async_abandon() completes this writer's batch. */
+/* Locked. trilha_async_abandon_at_exit() completes this writer's batch. */
 static void park_if_abandoned(trilha_async *async) {
   if (!trilha_exit_gave_up()) return;
   pthread_mutex_unlock(&async->mutex);

@@ -27,7 +27,7 @@ static void cancel_at_exit(void *async) {
 }
 
 static void abandon_at_exit(void *async) {
-  report_at_exit(trilha_async_abandon(async), "that may not be stored");
+  report_at_exit(trilha_async_abandon_at_exit(async), "that may not be stored");
 }
 
 static void stop_at_exit(void *async) {

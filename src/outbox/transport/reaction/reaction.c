@@ -145,8 +145,7 @@ static trilha_status obey(trilha_reaction *r, trilha_inbox_outcome outcome, tril
                             "a message of this batch is a duplicate or out of order");
   atomic_fetch_add(&r->held, 1);
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "INBOX_HELD",
-                          "an earlier message of this aggregate has not been handled yet; if the inbox has just become "
-                          "ordered, run `trilha outbox resend --since 36500d --abandon-purged`");
+                          "an earlier message of this aggregate has not been handled yet");
 }
 
 /* `messages`: room for `count`. */

@@ -20,12 +20,6 @@
       "credenciais e "                                                                                               \
       "`trilha inbox conflicts` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
 
-#define SAY_NEWLY_ORDERED                                                                                              \
-  "if its inbox has just become ordered, run `trilha outbox resend --destination %.*s --since 36500d "                 \
-  "--abandon-purged`",                                                                                                 \
-      "se o inbox dele acabou de se tornar ordenado, execute `trilha outbox resend --destination %.*s --since 36500d " \
-      "--abandon-purged`"
-
 #define SAY_ANSWER                                                                      \
   "to read the last answer of %.*s: `trilha outbox show %.*s --answers --reason TEXT`", \
       "para ler a última resposta de %.*s: `trilha outbox show %.*s --answers --reason TEXTO`"
@@ -44,7 +38,6 @@ static trilha_status hint_refusal(void *user, const trilha_outbox_breaker *b) {
   bool transient = status == 408 || status == 429;
   if (status != 0 && !transient)
     trilha_cli_hint(user, SAY_REFUSING, (int)b->destination.size, b->destination.data, status);
-  if (status == 409) trilha_cli_hint(user, SAY_NEWLY_ORDERED, (int)b->destination.size, b->destination.data);
   return TRILHA_OK;
 }
 

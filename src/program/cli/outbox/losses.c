@@ -13,6 +13,9 @@
                      "`trilha restore reconcile`, then `trilha outbox resend --lost`", \
                      "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por entregues: em cada produtor, execute " \
                      "`trilha restore reconcile` e depois `trilha outbox resend --lost`"
+#define SAY_NEWLY_ORDERED \
+  "if its inbox has just become ordered: `trilha outbox resend --destination %s --since 36500d --abandon-purged`", \
+  "se o inbox dele acabou de se tornar ordenado: `trilha outbox resend --destination %s --since 36500d --abandon-purged`"
 /* clang-format on */
 
 static trilha_status hint_loss(void *user, const trilha_outbox_loss *loss) {
@@ -21,7 +24,9 @@ static trilha_status hint_loss(void *user, const trilha_outbox_loss *loss) {
 }
 
 static trilha_status hint_gap(void *user, const trilha_outbox_blocked_group *group) {
-  if (trilha_view_waits_for_earlier(group)) trilha_cli_hint(user, SAY_GAP, group->destination.data);
+  if (!trilha_view_waits_for_earlier(group)) return TRILHA_OK;
+  trilha_cli_hint(user, SAY_GAP, group->destination.data);
+  trilha_cli_hint(user, SAY_NEWLY_ORDERED, group->destination.data);
   return TRILHA_OK;
 }
 
