@@ -764,6 +764,21 @@ BEGIN
     RETURN FOUND;
 END
 $$;
+CREATE FUNCTION billing.outbox_cancel_delayed_outcome(tenant_id text, delay_key text) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $_$
+BEGIN
+    IF "billing".outbox_cancel_delayed($1, $2) THEN RETURN 'cancelled'; END IF;
+    RETURN CASE WHEN EXISTS (
+        WITH RECURSIVE tenant(id) AS (SELECT min(d.tenant_id) FROM "billing".outbox_delayed d WHERE d.delay_key IS NOT NULL
+            UNION ALL SELECT (SELECT min(d.tenant_id) FROM "billing".outbox_delayed d WHERE d.delay_key IS NOT NULL AND d.tenant_id > t.id) FROM tenant t WHERE t.id IS NOT NULL)
+        SELECT FROM tenant t WHERE t.id <> $1 COLLATE "C" AND (SELECT true FROM "billing".outbox_delayed d WHERE d.tenant_id = t.id AND d.delay_key = $2 COLLATE "C"))
+        THEN 'other_tenant' ELSE 'not_waiting' END;
+END
+$_$;
 CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[] DEFAULT NULL::text[], p_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_leased_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_failed_before timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3685,6 +3700,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_delayed_advance(bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_enqueue_delayed(text, text, text, text, text, text, text, uuid, timestamptz, text, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_cancel_delayed(text, text)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_cancel_delayed_outcome(text, text)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_delayed_next()', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_delayed_promote(bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_delayed_count(bigint)', 'operator,reader', 'EXECUTE', ''),
@@ -3971,22 +3987,28 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'outbox_migration' WHERE n.nspname = 'billing'),
-listed AS MATERIALIZED (SELECT m.*, CASE WHEN m.kind <> 'function' THEN to_regclass('"billing".' || m.name)::oid
+last_step AS MATERIALIZED (SELECT s.* FROM jsonb_to_record(coalesce(nullif(current_setting('trilha.last_rights_step', true), '')::jsonb,
+    jsonb_build_object('restored', coalesce(to_regclass('"billing".outbox_migration')::oid::bigint - to_regprocedure('"billing".outbox_rights_repair(text, text)')::oid::bigint BETWEEN 1 AND 100000000, false), 'manifest', (SELECT p.prosrc FROM pg_proc p
+    WHERE p.oid = to_regprocedure('"billing".outbox_rights_differences(text)') AND strpos(p.prosrc, 'manifest(') > 0)))) s(restored boolean, manifest text)),
+listed AS MATERIALIZED (SELECT m.*, k.was_listed, s.restored OR k.was_listed IS NOT TRUE AS is_new,
+    CASE WHEN m.kind <> 'function' THEN to_regclass('"billing".' || m.name)::oid
         WHEN EXISTS (SELECT FROM pg_proc p WHERE p.proname = split_part(m.name, '(', 1)::name) THEN to_regprocedure('"billing".' || m.name)::oid END AS oid
-    FROM manifest m),
-relation(oid) AS (SELECT l.oid FROM listed l WHERE l.kind <> 'function'
-    UNION SELECT c.oid FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
+    FROM manifest m, last_step s, LATERAL (SELECT strpos(s.manifest, format('(%L, %L,', m.kind, m.name)) > 0 OFFSET 0) k(was_listed)),
+relation(oid, is_new) AS (SELECT l.oid, l.is_new FROM listed l WHERE l.kind <> 'function'
+    UNION SELECT c.oid, r.is_new FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
         AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
     JOIN pg_class c ON c.oid = d.objid AND (c.relkind = 'S' OR (c.relispartition AND c.relkind IN ('r', 'p')))),
-object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner) AS MATERIALIZED (
+object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner, is_new) AS MATERIALIZED (
     -- Adopted tables keep their owner, and a table's sequence follows the table.
     SELECT false, c.oid, CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl,
         CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
         c.relname IN ('event_log', 'dead_letter_queue') OR (c.relkind = 'S' AND EXISTS (SELECT FROM pg_depend d
-            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i')))
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i'))),
+        c.oid IN (SELECT r.oid FROM relation r WHERE r.is_new AND r.oid IS NOT NULL)
     FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT r.oid FROM relation r))
     UNION ALL
-    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false
+    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false,
+        p.oid IN (SELECT l.oid FROM listed l WHERE l.is_new AND l.kind = 'function' AND l.oid IS NOT NULL)
     FROM pg_proc p WHERE p.oid = ANY (ARRAY(SELECT l.oid FROM listed l WHERE l.kind = 'function'))),
 actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MATERIALIZED (
     SELECT o.label, o.owner, '', a.* FROM object o, aclexplode(coalesce(o.acl, acldefault(o.acl_kind, o.owner))) a
@@ -4003,11 +4025,20 @@ holder(role, duty) AS MATERIALIZED (
     -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
     UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
     HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
+earlier_table AS MATERIALIZED (SELECT c.relowner, c.relacl, c.relrowsecurity FROM pg_class c WHERE c.relkind IN ('r', 'p') AND c.oid = ANY (ARRAY(
+    SELECT l.oid FROM listed l WHERE l.kind = 'table' AND coalesce(l.was_listed, l.oid < to_regclass('"billing".outbox_duty')::oid, true)))),
+backup(role) AS MATERIALIZED (
+    SELECT r.oid FROM earlier_table t, aclexplode(t.relacl) a, pg_roles r
+    WHERE r.oid = a.grantee AND a.privilege_type = 'SELECT' AND a.grantor = t.relowner AND (r.rolbypassrls OR NOT t.relrowsecurity)
+        AND r.rolname IS DISTINCT FROM $1::text GROUP BY r.oid HAVING count(*) = (SELECT count(*) FROM earlier_table)
+    EXCEPT SELECT a.grantee FROM actual a WHERE starts_with(a.label, 'TABLE ') AND a.privilege IN ('INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'TRIGGER')),
 wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     SELECT o.label, coalesce(c.name, ''), h.role, l.privilege
     FROM listed l JOIN object o ON o.oid = l.oid AND o.is_routine = (l.kind = 'function')
     JOIN holder h ON h.duty = ANY (string_to_array(l.duties, ',')) AND h.role <> o.owner
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
+    UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
+    WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
@@ -4027,7 +4058,7 @@ needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     FROM home h, aclexplode(h.nspacl) a
     WHERE a.grantee NOT IN (h.nspowner, h.owner) AND a.grantor = h.nspowner AND pg_has_role(h.nspowner, 'USAGE')
         AND (h.created_by_trilha OR (a.privilege_type = 'USAGE' AND pg_get_userbyid(a.grantee) = $1::text))
-        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d))
+        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d UNION SELECT b.role FROM backup b))
         AND NOT EXISTS (SELECT FROM pg_class c WHERE c.relnamespace = h.oid AND c.relkind NOT IN ('i', 'I', 'c')
             AND c.oid NOT IN (SELECT o.oid FROM object o WHERE NOT o.is_routine))
         AND NOT EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = h.oid AND p.oid NOT IN (SELECT o.oid FROM object o WHERE o.is_routine))
@@ -4039,13 +4070,18 @@ by_default(grantee, kind, privilege) AS MATERIALIZED (
     SELECT a.grantee, CASE d.defaclobjtype WHEN 'r' THEN 'TABLE' WHEN 'S' THEN 'SEQUENCE' WHEN 'f' THEN 'ROUTINE' WHEN 'n' THEN 'SCHEMA' END, a.privilege_type
     FROM home h, pg_default_acl d, aclexplode(d.defaclacl) a WHERE d.defaclnamespace IN (0, h.oid)
         AND (d.defaclrole IN (h.owner, quote_ident(current_user)::regrole::oid) OR d.defaclrole IN (SELECT o.owner FROM object o))),
-staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR n.grantee = 0 OR pg_get_userbyid(n.grantee) = $1::text OR (n.stage = 2 AND n.column_name = ''
-            AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
+new_object(label) AS MATERIALIZED (SELECT o.label FROM object o WHERE o.is_new
+    UNION ALL SELECT 'SCHEMA ' || h.oid::regnamespace FROM home h, last_step s WHERE s.restored OR s.manifest IS NULL),
+staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR pg_get_userbyid(n.grantee) = $1::text
+            OR (n.grantee = 0 AND ($1::text = 'public' OR EXISTS (SELECT FROM listed l WHERE l.is_new)))
+            OR (n.stage = 2 AND n.column_name = '' AND n.label IN (SELECT * FROM new_object)
+                AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
         n.grantee, n.label, n.column_name, n.privilege, n.grantor, n.pattern FROM needed n)
 SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
     format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
         n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
-FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3
+FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern
+UNION ALL SELECT 6, pg_get_userbyid(b.role)::text, 'SCHEMA billing', NULL FROM backup b ORDER BY 1, 2, 3
 $_$;
 CREATE FUNCTION billing.outbox_rights_repair(joining text, leaving text) RETURNS void
     LANGUAGE plpgsql

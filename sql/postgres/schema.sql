@@ -900,17 +900,20 @@ CREATE FUNCTION core.cursors_prepare(p_colonia text, p_schema text) RETURNS bool
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
+DECLARE
+    schema_is_new CONSTANT boolean := to_regnamespace(quote_ident(p_schema)) IS NULL;
 BEGIN
     PERFORM 1 FROM core.colony_schema WHERE colonia = p_colonia;
     IF FOUND THEN RETURN true; END IF;
     INSERT INTO core.colony_schema (colonia, schema_name) VALUES (p_colonia, p_schema) ON CONFLICT DO NOTHING;
     IF NOT FOUND THEN RETURN EXISTS (SELECT FROM core.colony_schema WHERE colonia = p_colonia); END IF;
-    IF to_regnamespace(quote_ident(p_schema)) IS NULL THEN EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', p_schema); END IF;
+    IF schema_is_new THEN EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', p_schema); END IF;
     IF to_regclass(format('%I.consumer_offset', p_schema)) IS NULL THEN
         EXECUTE format('CREATE TABLE IF NOT EXISTS %I.consumer_offset ('
             'tipo_evento VARCHAR(255) NOT NULL, last_sequence BIGINT NOT NULL DEFAULT 0, '
             'updated_at TIMESTAMPTZ(2) NOT NULL DEFAULT CURRENT_TIMESTAMP, '
             'CONSTRAINT consumer_offset_pkey PRIMARY KEY (tipo_evento))', p_schema);
+        PERFORM core.grant_to_backup_roles(format('%I.consumer_offset', p_schema)::regclass, CASE WHEN schema_is_new THEN to_regnamespace(quote_ident(p_schema)) END);
     END IF;
     RETURN true;
 END
@@ -1570,20 +1573,32 @@ CREATE TABLE core.event_log (
     digest text,
     sealed text
 );
-CREATE VIEW core.event_position AS
- SELECT event_log.sequence_number,
-    event_log.event_id,
-    event_log.tipo,
-    event_log.criado_em,
-    event_log.correlacao_id
-   FROM core.event_log
-UNION ALL
- SELECT archived_event.sequence_number,
-    archived_event.event_id,
-    archived_event.tipo,
-    archived_event.criado_em,
-    archived_event.correlacao_id
-   FROM core.archived_event;
+CREATE VIEW core.event_position WITH (security_invoker='true') AS
+ SELECT e.sequence_number,
+    e.event_id,
+    e.tipo,
+    e.criado_em,
+    e.correlacao_id
+   FROM ( SELECT event_log.sequence_number,
+            event_log.event_id,
+            event_log.tipo,
+            event_log.criado_em,
+            event_log.correlacao_id,
+            false AS is_archived
+           FROM core.event_log
+        UNION ALL
+         SELECT archived_event.sequence_number,
+            archived_event.event_id,
+            archived_event.tipo,
+            archived_event.criado_em,
+            archived_event.correlacao_id,
+            true
+           FROM core.archived_event) e
+  WHERE
+        CASE
+            WHEN e.is_archived THEN ((NOT row_security_active(('core.event_log'::regclass)::oid)) OR has_table_privilege(('core.archived_event'::regclass)::oid, 'DELETE'::text))
+            ELSE true
+        END;
 CREATE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position
     LANGUAGE sql STABLE
     AS $$
@@ -1655,6 +1670,21 @@ BEGIN
         PERFORM core.archive_prepare();
     END IF;
     RETURN NULL;
+END
+$$;
+CREATE FUNCTION core.grant_to_backup_roles(p_table regclass, p_new_schema regnamespace) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    backup text;
+BEGIN
+    -- No duty reads this table, so most databases are spared the comparison.
+    IF NOT EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = 'core.trilha_duty'::regclass AND a.grantee <> c.relowner) THEN RETURN; END IF;
+    FOR backup IN SELECT d.role_name FROM core.trilha_rights_differences(NULL) d WHERE d.stage = 6 LOOP
+        EXECUTE format('GRANT SELECT ON %s TO %I', p_table, backup);
+        IF p_new_schema IS NOT NULL THEN EXECUTE format('GRANT USAGE ON SCHEMA %s TO %I', p_new_schema, backup); END IF;
+    END LOOP;
 END
 $$;
 CREATE FUNCTION core.handlers_list() RETURNS TABLE(colonia text, grupo text, tipo text, holder text, live boolean, guarantee text, because text, declared_at timestamp with time zone)
@@ -3343,6 +3373,7 @@ BEGIN
     LOOP
         EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', p_table, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END);
     END LOOP;
+    IF p_table <> 'core.event_log'::text::regclass THEN PERFORM core.grant_to_backup_roles(p_table, NULL); END IF;
 END
 $$;
 CREATE FUNCTION core.partition_span() RETURNS bigint
@@ -4285,6 +4316,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'trilha_revoke(text, text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_differences(text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_repair(text, text)', '', 'EXECUTE', ''),
+    ('function', 'grant_to_backup_roles(regclass, regnamespace)', '', 'EXECUTE', ''),
     ('table', 'erasure_ledger', 'writer,operator', 'SELECT', ''),
     ('table', 'erasure_ledger', 'operator', 'INSERT', 'line_number,line'),
     ('table', 'resealed_value', 'writer,operator', 'SELECT', ''),
@@ -4488,22 +4520,28 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
-listed AS MATERIALIZED (SELECT m.*, CASE WHEN m.kind <> 'function' THEN to_regclass('"core".' || m.name)::oid
+last_step AS MATERIALIZED (SELECT s.* FROM jsonb_to_record(coalesce(nullif(current_setting('trilha.last_rights_step', true), '')::jsonb,
+    jsonb_build_object('restored', coalesce(to_regclass('"core".trilha_migration')::oid::bigint - to_regprocedure('"core".trilha_rights_repair(text, text)')::oid::bigint BETWEEN 1 AND 100000000, false), 'manifest', (SELECT p.prosrc FROM pg_proc p
+    WHERE p.oid = to_regprocedure('"core".trilha_rights_differences(text)') AND strpos(p.prosrc, 'manifest(') > 0)))) s(restored boolean, manifest text)),
+listed AS MATERIALIZED (SELECT m.*, k.was_listed, s.restored OR k.was_listed IS NOT TRUE AS is_new,
+    CASE WHEN m.kind <> 'function' THEN to_regclass('"core".' || m.name)::oid
         WHEN EXISTS (SELECT FROM pg_proc p WHERE p.proname = split_part(m.name, '(', 1)::name) THEN to_regprocedure('"core".' || m.name)::oid END AS oid
-    FROM manifest m),
-relation(oid) AS (SELECT l.oid FROM listed l WHERE l.kind <> 'function'
-    UNION SELECT c.oid FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
+    FROM manifest m, last_step s, LATERAL (SELECT strpos(s.manifest, format('(%L, %L,', m.kind, m.name)) > 0 OFFSET 0) k(was_listed)),
+relation(oid, is_new) AS (SELECT l.oid, l.is_new FROM listed l WHERE l.kind <> 'function'
+    UNION SELECT c.oid, r.is_new FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
         AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
     JOIN pg_class c ON c.oid = d.objid AND (c.relkind = 'S' OR (c.relispartition AND c.relkind IN ('r', 'p')))),
-object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner) AS MATERIALIZED (
+object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner, is_new) AS MATERIALIZED (
     -- Adopted tables keep their owner, and a table's sequence follows the table.
     SELECT false, c.oid, CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl,
         CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
         c.relname IN ('event_log', 'dead_letter_queue') OR (c.relkind = 'S' AND EXISTS (SELECT FROM pg_depend d
-            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i')))
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i'))),
+        c.oid IN (SELECT r.oid FROM relation r WHERE r.is_new AND r.oid IS NOT NULL)
     FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT r.oid FROM relation r))
     UNION ALL
-    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false
+    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false,
+        p.oid IN (SELECT l.oid FROM listed l WHERE l.is_new AND l.kind = 'function' AND l.oid IS NOT NULL)
     FROM pg_proc p WHERE p.oid = ANY (ARRAY(SELECT l.oid FROM listed l WHERE l.kind = 'function'))),
 actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MATERIALIZED (
     SELECT o.label, o.owner, '', a.* FROM object o, aclexplode(coalesce(o.acl, acldefault(o.acl_kind, o.owner))) a
@@ -4520,11 +4558,20 @@ holder(role, duty) AS MATERIALIZED (
     -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
     UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
     HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
+earlier_table AS MATERIALIZED (SELECT c.relowner, c.relacl, c.relrowsecurity FROM pg_class c WHERE c.relkind IN ('r', 'p') AND c.oid = ANY (ARRAY(
+    SELECT l.oid FROM listed l WHERE l.kind = 'table' AND coalesce(l.was_listed, l.oid < to_regclass('"core".trilha_duty')::oid, true)))),
+backup(role) AS MATERIALIZED (
+    SELECT r.oid FROM earlier_table t, aclexplode(t.relacl) a, pg_roles r
+    WHERE r.oid = a.grantee AND a.privilege_type = 'SELECT' AND a.grantor = t.relowner AND (r.rolbypassrls OR NOT t.relrowsecurity)
+        AND r.rolname IS DISTINCT FROM $1::text GROUP BY r.oid HAVING count(*) = (SELECT count(*) FROM earlier_table)
+    EXCEPT SELECT a.grantee FROM actual a WHERE starts_with(a.label, 'TABLE ') AND a.privilege IN ('INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'TRIGGER')),
 wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     SELECT o.label, coalesce(c.name, ''), h.role, l.privilege
     FROM listed l JOIN object o ON o.oid = l.oid AND o.is_routine = (l.kind = 'function')
     JOIN holder h ON h.duty = ANY (string_to_array(l.duties, ',')) AND h.role <> o.owner
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
+    UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
+    WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
@@ -4544,7 +4591,7 @@ needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     FROM home h, aclexplode(h.nspacl) a
     WHERE a.grantee NOT IN (h.nspowner, h.owner) AND a.grantor = h.nspowner AND pg_has_role(h.nspowner, 'USAGE')
         AND (h.created_by_trilha OR (a.privilege_type = 'USAGE' AND pg_get_userbyid(a.grantee) = $1::text))
-        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d))
+        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d UNION SELECT b.role FROM backup b))
         AND NOT EXISTS (SELECT FROM pg_class c WHERE c.relnamespace = h.oid AND c.relkind NOT IN ('i', 'I', 'c')
             AND c.oid NOT IN (SELECT o.oid FROM object o WHERE NOT o.is_routine))
         AND NOT EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = h.oid AND p.oid NOT IN (SELECT o.oid FROM object o WHERE o.is_routine))
@@ -4556,13 +4603,18 @@ by_default(grantee, kind, privilege) AS MATERIALIZED (
     SELECT a.grantee, CASE d.defaclobjtype WHEN 'r' THEN 'TABLE' WHEN 'S' THEN 'SEQUENCE' WHEN 'f' THEN 'ROUTINE' WHEN 'n' THEN 'SCHEMA' END, a.privilege_type
     FROM home h, pg_default_acl d, aclexplode(d.defaclacl) a WHERE d.defaclnamespace IN (0, h.oid)
         AND (d.defaclrole IN (h.owner, quote_ident(current_user)::regrole::oid) OR d.defaclrole IN (SELECT o.owner FROM object o))),
-staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR n.grantee = 0 OR pg_get_userbyid(n.grantee) = $1::text OR (n.stage = 2 AND n.column_name = ''
-            AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
+new_object(label) AS MATERIALIZED (SELECT o.label FROM object o WHERE o.is_new
+    UNION ALL SELECT 'SCHEMA ' || h.oid::regnamespace FROM home h, last_step s WHERE s.restored OR s.manifest IS NULL),
+staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR pg_get_userbyid(n.grantee) = $1::text
+            OR (n.grantee = 0 AND ($1::text = 'public' OR EXISTS (SELECT FROM listed l WHERE l.is_new)))
+            OR (n.stage = 2 AND n.column_name = '' AND n.label IN (SELECT * FROM new_object)
+                AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
         n.grantee, n.label, n.column_name, n.privilege, n.grantor, n.pattern FROM needed n)
 SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
     format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
         n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
-FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3
+FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern
+UNION ALL SELECT 6, pg_get_userbyid(b.role)::text, 'SCHEMA core', NULL FROM backup b ORDER BY 1, 2, 3
 $_$;
 CREATE FUNCTION core.trilha_rights_repair(joining text, leaving text) RETURNS void
     LANGUAGE plpgsql
@@ -5562,6 +5614,7 @@ GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_reader;
 GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.fencing_token_next() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.follow_publisher() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.grant_to_backup_roles(p_table regclass, p_new_schema regnamespace) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;

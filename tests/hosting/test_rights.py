@@ -1,5 +1,5 @@
 # hosting: rights are per database, need no CREATEROLE, and are repaired without touching the application's objects.
-from cluster import APPEND, ENQUEUE, READ, ROOT, SHOP, Cluster, default_privileges, tap
+from cluster import APPEND, ENQUEUE, READ, ROOT, SHOP, VERSION, Cluster, default_privileges, tap
 
 ADVANCE = "core.cursors_advance(text,text,bigint,text[],bigint[],uuid[])"
 
@@ -305,6 +305,18 @@ def test_the_view_of_positions_obeys_the_logs_row_security():
         c.sql("owner", "ALTER VIEW core.event_position RESET (security_invoker); ANALYZE core.archived_event")
         warnings = c.trilha("owner", "init").err
         assert "SET (security_invoker = true)" in warnings and "core.archived_event ENABLE ROW LEVEL SECURITY" in warnings, warnings
+
+
+@tap.only_if(VERSION == "18")
+def test_the_owners_transaction_timeout_does_not_end_an_index_build():
+    with Cluster() as c:
+        c.install()
+        c.sql(None, "DROP INDEX shop.outbox_purged_due; ALTER ROLE owner SET transaction_timeout = '2s'")
+        c.sql(None, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")  # the build waits for this snapshot
+        assert "STORE_BUSY" in c.trilha("owner", "outbox", "install", *SHOP, "--wait", "4", status=4).err
+        c.sql(None, "COMMIT")
+        c.install()
+        assert c.sql(None, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'shop.outbox_purged_due'::regclass") == [("t",)]
 
 
 def test_the_reader_of_an_outbox_sees_its_state_and_changes_nothing():

@@ -19,7 +19,8 @@ typedef struct trilha_job_argument {
   const char *name;
   trilha_text *values;
   size_t count;
-  bool is_object;
+  bool is_object, is_ragged; /* ragged: its items are not all of one width */
+  size_t width;              /* of the arrays in it; 0: it is flat */
   trilha_job *items;
   size_t item_count;
 } argument;
@@ -32,6 +33,14 @@ static bool is_among(trilha_text name, const char *names) {
   return false;
 }
 
+static void measure_items(argument *a, const trilha_json_value *list) {
+  for (const trilha_json_value *item = list + 1; item < trilha_json_next(list); item = trilha_json_next(item)) {
+    const size_t width = (size_t)(trilha_json_next(item) - item) - 1;
+    a->is_ragged |= (item != list + 1 && width != a->width) || (item->type == TRILHA_JSON_ARRAY && width != item->size);
+    a->width = width;
+  }
+}
+
 /* The items of nested arrays follow each other in a document, so one pass flattens them. */
 static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_value *value, trilha_error *err) {
   const trilha_json_value *end = trilha_json_next(value);
@@ -41,6 +50,7 @@ static trilha_status add(trilha_job *job, trilha_text name, const trilha_json_va
   if (a->name == NULL || a->values == NULL) return trilha_error_no_memory(err);
   const bool is_list = is_among(name, LISTS);
   a->is_object = value->type == TRILHA_JSON_OBJECT && is_among(name, OBJECTS);
+  if (value->type == TRILHA_JSON_ARRAY) measure_items(a, value);
   for (; !a->is_object && value < end; value++) {
     if (value->type == TRILHA_JSON_ARRAY && is_list) continue;
     if (value->type >= TRILHA_JSON_ARRAY || value->type == TRILHA_JSON_NULL)
@@ -164,7 +174,12 @@ const trilha_text *trilha_job_list(const trilha_job *job, const char *name, size
 
 const trilha_text *trilha_job_tuples(trilha_job *job, const char *name, size_t width, size_t *ret_count) {
   const trilha_text *values = trilha_job_list(job, name, ret_count);
-  if (*ret_count % width != 0)
+  bool fits = *ret_count % width == 0;
+  for (size_t i = 0; i < job->argument_count; i++) {
+    const argument *a = &job->arguments[i];
+    if (strcmp(a->name, name) == 0 && (a->is_ragged || (a->width != 0 && a->width != width))) fits = false;
+  }
+  if (!fits)
     trilha_error_set(&job->invalid, TRILHA_USAGE, "ARGUMENT_INVALID", "each item of %s must be an array of %zu strings",
                      name, width);
   return values;

@@ -166,7 +166,10 @@ static int exporting_host(const trilha_options *options, trilha_text tipo) {
   exporting.otlp.endpoint = url;
   last_handler = close_when_exported;
   if (trilha_open(&exporting, &blocking, NULL) != TRILHA_OK) return 1;
-  return trilha_publish(blocking, &event, NULL, NULL) == TRILHA_OK ? EXIT_STATUS : 1;
+  trilha_publish_result result = {0};
+  const trilha_status status = trilha_publish(blocking, &event, &result, NULL);
+  trilha_publish_result_done(&result);
+  return status == TRILHA_OK ? EXIT_STATUS : 1;
 }
 
 static int blocked_host(const trilha_options *options) {

@@ -32,6 +32,8 @@ static void mistaken_arguments_are_refused(void **state) {
       {"subject", "{\"subject\":\"1\",\"erases\":true,\"dryRun\":\"yes\"}", "ARGUMENT_INVALID"},
       {"setCursor", "{\"colonia\":\"d1\",\"tipo\":\"teste.a\"}", "ARGUMENT_INVALID"},
       {"installOutbox", "{\"routes\":[\"*\"]}", "ARGUMENT_INVALID"},
+      {"installOutbox", "{\"routes\":[[\"a\",\"x\",\"y\"],[\"b\",\"x\",\"y\"]]}", "ARGUMENT_INVALID"},
+      {"installOutbox", "{\"routes\":[[\"a\"],[\"b\",\"x\",\"y\"]]}", "ARGUMENT_INVALID"},
       {"checkHealth", "{\"url\":\"sqlite:a\\u0000b\"}", "ARGUMENT_INVALID"},
       {"checkHealth", "{\"schema\":\"shop\"}", "ARGUMENT_INVALID"},
       {"consumerStarted", "{\"colonia\":\"d1\",\"tipos\":[]}", "ARGUMENT_INVALID"},
