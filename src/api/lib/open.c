@@ -111,7 +111,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   if (options->user != NULL && (handle->user = strdup(options->user)) == NULL) return trilha_error_no_memory(err);
   if ((handle->store_url = strdup(store_url_of(options))) == NULL) return trilha_error_no_memory(err);
   trilha_status status = open_store(options, false, &handle->store, err);
-  if (status == TRILHA_OK) status = attach_archive(handle->store, &handle->diagnostics, err);
+  if (status == TRILHA_OK) status = attach_archive(handle->store, sink, err);
   if (status == TRILHA_OK && options->keyring != NULL)
     status = trilha_keyring_load(trilha_text_of(options->keyring), &handle->keyring, err);
   if (status == TRILHA_OK) status = trilha_registry_new(handle->store, refresh_ms, sink, &handle->registry, err);

@@ -46,6 +46,7 @@ static trilha_status add_file(void *user, const char *file, int64_t bytes, trilh
       "/???????????????????"
       "-????????????????.parquet";
   survey *s = user;
+  s->listed++;
   const int64_t first = trilha_archive_first_in_name(file);
   if (fnmatch(shape, file, FNM_PATHNAME) != 0 || first <= 0) return TRILHA_OK;
   const bool catalogued = trilha_archive_find_file(&s->catalogue, file) != NULL;

@@ -1,4 +1,5 @@
 /* tests/api/async/exit: a host that exits with its handle open. The program starts itself as that host. */
+#include <glob.h>
 #include <netinet/in.h>
 #include <openssl/crypto.h>
 #include <poll.h>
@@ -12,6 +13,7 @@
 #include "async/loop.h"
 #include "base/exit.h"
 #include "base/hash.h"
+#include "trilha/kafka.h"
 #include "trilha/password.h"
 
 enum { EXIT_STATUS = 7, PUBLISHES = 50, BACKLOG = 3000, ROUNDS = 4, DRAINING_HOSTS = 2 };
@@ -152,17 +154,50 @@ static void close_when_exported(void) {
   trilha_close(blocking);
 }
 
-static int exporting_host(const trilha_options *options, trilha_text tipo) {
+static int bind_loopback(int *ret_socket) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t size = sizeof address;
+  *ret_socket = socket(AF_INET, SOCK_STREAM, 0);
+  if (bind(*ret_socket, (struct sockaddr *)&address, size) != 0 ||
+      getsockname(*ret_socket, (struct sockaddr *)&address, &size) != 0)
+    abort();
+  return ntohs(address.sin_port);
+}
+
+static trilha_kafka_producer *producer;
+static size_t threads_without_producer;
+
+static size_t count_threads(void) {
+  glob_t tasks = {0};
+  const size_t count = glob("/proc/self/task/*", 0, NULL, &tasks) == 0 ? tasks.gl_pathc : 0;
+  globfree(&tasks);
+  return count;
+}
+
+static void free_when_its_threads_are_gone(void) {
+  while (!trilha_exit_gave_up() && count_threads() > threads_without_producer) trilha_clock_sleep_ms(1);
+  trilha_kafka_producer_free(producer);
+}
+
+/* The broker's port refuses connections. */
+static int producing_host(void) {
+  int broker = -1;
+  char settings[128];
+  (void)snprintf(settings, sizeof settings,
+                 "{\"brokers\":\"127.0.0.1:%d\",\"topics\":[{\"name\":\"t\",\"types\":\"*\"}]}",
+                 bind_loopback(&broker));
+  start(read_for_ever); /* a sanitizer adds a thread of its own with the first */
+  threads_without_producer = count_threads();
+  last_handler = free_when_its_threads_are_gone;
+  return trilha_kafka_producer_new(trilha_text_of(settings), NULL, &producer, NULL) == TRILHA_OK ? EXIT_STATUS : 1;
+}
+
+static int exporting_host(const trilha_options *options, trilha_text tipo) {
   char url[64];
   const trilha_publication event = {.tipo = tipo, .origem = TRILHA_TEXT("D-1"), .payload = TRILHA_TEXT("{}")};
   trilha_options exporting = *options;
-  collector = socket(AF_INET, SOCK_STREAM, 0);
-  if (bind(collector, (struct sockaddr *)&address, size) != 0 || listen(collector, 8) != 0 ||
-      getsockname(collector, (struct sockaddr *)&address, &size) != 0)
-    return 1;
-  (void)snprintf(url, sizeof url, "http://127.0.0.1:%d", ntohs(address.sin_port));
+  (void)snprintf(url, sizeof url, "http://127.0.0.1:%d", bind_loopback(&collector));
+  if (listen(collector, 8) != 0) return 1;
   exporting.otlp.endpoint = url;
   last_handler = close_when_exported;
   if (trilha_open(&exporting, &blocking, NULL) != TRILHA_OK) return 1;
@@ -192,6 +227,7 @@ static int host(const char *mode, const char *url, const char *keyring) {
   alarm(PATIENCE_MS / 1000);
   if (strcmp(mode, "blocking API") == 0) return blocking_host(&options, tipo);
   if (strcmp(mode, "telemetry") == 0) return exporting_host(&options, tipo);
+  if (strcmp(mode, "Kafka") == 0) return producing_host();
   closes_late = strcmp(mode, "closes late") == 0;
   last_handler = linger;
   if (trilha_async_open(&options, NULL, &hosted, NULL) != TRILHA_OK) return 1;
@@ -294,6 +330,10 @@ static void a_program_that_links_libpq_exits_while_a_library_connects(void **sta
   assert_int_equal(exit_status_of(words), 0);
 }
 
+static void an_exit_stops_a_kafka_producer(void **state) {
+  expect_clean_exit(*state, "Kafka");
+}
+
 static void an_exit_flushes_the_telemetry_of_a_blocking_handle(void **state) {
   expect_clean_exit(with_hashed_type(state), "telemetry");
 }
@@ -315,6 +355,7 @@ int main(int argc, char **argv) {
       LOOP_TEST(an_exit_beside_a_locked_database_counts_its_losses_and_runs_the_older_handlers),
       LOOP_TEST(a_program_that_links_libpq_exits_while_a_library_connects),
       LOOP_TEST(an_exit_flushes_the_telemetry_of_a_blocking_handle),
+      LOOP_TEST(an_exit_stops_a_kafka_producer),
       LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
   };
   return cmocka_run_group_tests_name("async-exit", tests, NULL, NULL);
