@@ -190,7 +190,8 @@ def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
     for scripted in (False, True):
         with installed() as site:
             backup, report = site.role("reader"), "pg_monitor"  # a role without a duty
-            site.execute(f"""GRANT USAGE ON SCHEMA core, billing TO {backup}, {report}; GRANT SELECT ON core.event_position, billing.producer_outbox TO {report};
+            site.execute(f"""GRANT USAGE ON SCHEMA core, billing TO {backup}, {report};
+                GRANT SELECT ON core.event_position, billing.producer_outbox TO {report};
                 GRANT SELECT ON ALL TABLES IN SCHEMA core, billing TO {backup}; GRANT SELECT ON ALL SEQUENCES IN SCHEMA core, billing TO {backup};
                 ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {report}; ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {report}""")
             before = psql(site.url(), held.format(report))
