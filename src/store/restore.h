@@ -66,6 +66,11 @@ static inline bool trilha_restore_is_open(const trilha_restore_state *state) {
          (state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0);
 }
 
+/* Whether it has changed without `restore begin`, and into another than the one whose identity is `handled`. */
+static inline bool trilha_restore_is_unattended(const trilha_restore_state *state, const char *handled) {
+  return !state->in_progress && trilha_restore_is_open(state) && strcmp(state->current_identity, handled) != 0;
+}
+
 /* Copies as many whole characters as fit, and a terminator. */
 static inline void trilha_restore_copy_text(char *out, size_t room, trilha_text text) {
   size_t size = text.size < room ? text.size : trilha_utf8_boundary(text.data, room - 1);

@@ -122,6 +122,8 @@ void trilha_doctor_workers(trilha_doctor *d);
 bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination);
 /* Whether it has reported that the destination's worker hangs. The last answers are then out of date. */
 bool trilha_doctor_is_hung(const trilha_doctor *d, trilha_text destination);
+/* With the option that suits the destination's declared transport. */
+void trilha_doctor_fix_by_reconciling(trilha_doctor *d, trilha_text destination);
 void trilha_doctor_lanes(trilha_doctor *d);
 /* Only the blocked lanes of one tenant. */
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);

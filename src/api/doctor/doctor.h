@@ -71,6 +71,8 @@ typedef struct trilha_doctor_destination {
   const char *name;
   const char *const *types; /* the service adds their routes */
   size_t type_count;
+  const char *transport; /* its kind, such as "webhook"; NULL: unknown */
+  bool is_unsigned;      /* a webhook without a secret */
 } trilha_doctor_destination;
 
 typedef struct trilha_doctor_outbox {

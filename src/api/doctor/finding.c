@@ -102,8 +102,11 @@ bool trilha_doctor_advise(trilha_doctor *d, trilha_text code) {
       {"STORE_DENIED", ". The login lacks a privilege: as the owner, grant it its duties",
        ". Falta um privilégio ao login: como dono, conceda-lhe suas funções"},
       {"STORE_BUSY", ". Another transaction holds a lock: end it", ". Outra transação mantém um lock: encerre-a"},
-      {"STORE_TIMEOUT", ". The database does not answer in time: check its locks, its load and the network",
-       ". O banco não responde a tempo: verifique seus locks, sua carga e a rede"},
+      {"STORE_TIMEOUT",
+       ". The database does not answer in time: check its locks, its load and the network, and whether a pooler such "
+       "as PgBouncer has a full pool",
+       ". O banco não responde a tempo: verifique seus locks, sua carga e a rede, e se um pooler como o PgBouncer está "
+       "com o pool cheio"},
       {"STORE_FULL", ". The database's disk is full: free some space", ". O disco do banco está cheio: libere espaço"}};
   for (size_t i = 0; i < sizeof advice / sizeof advice[0]; i++) {
     if (!trilha_text_is(code, advice[i].code)) continue;

@@ -80,10 +80,23 @@ static trilha_status note_route(void *user, trilha_text pattern, trilha_text des
   return s->routed.failed != TRILHA_OK ? s->routed.failed : s->routes.failed;
 }
 
-static bool is_declared(const trilha_doctor *d, const char *name) {
-  for (size_t i = 0; i < d->where->destination_count; i++)
-    if (strcmp(d->where->destinations[i].name, name) == 0) return true;
-  return false;
+static const trilha_doctor_destination *find_declared(const trilha_doctor *d, trilha_text name) {
+  for (size_t i = 0; d->where != NULL && i < d->where->destination_count; i++)
+    if (trilha_text_is(name, d->where->destinations[i].name)) return &d->where->destinations[i];
+  return NULL;
+}
+
+void trilha_doctor_fix_by_reconciling(trilha_doctor *d, trilha_text destination) {
+  const trilha_doctor_destination *declared = find_declared(d, destination);
+  const trilha_text kind = trilha_text_of(declared == NULL ? NULL : declared->transport);
+  trilha_doctor_fix(d, "restore reconcile");
+  trilha_doctor_fix_option(d, "destination", destination);
+  if (trilha_text_is(kind, "log"))
+    trilha_buffer_add_string(&d->fix, " --log URL");
+  else if (trilha_text_is(kind, "exec") || trilha_text_is(kind, "kafka"))
+    trilha_buffer_add_string(&d->fix, " --received FILE");
+  else
+    trilha_buffer_add_string(&d->fix, " --inbox URL");
 }
 
 bool trilha_doctor_is_unserved(const trilha_doctor *d, trilha_text destination) {
@@ -120,24 +133,43 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
   return s->known.failed;
 }
 
-static void report_no_worker(trilha_doctor *d, const stuck *to) {
+/* It may be an application's own relay, or the old name of a renamed destination, whose receiver gets the same messages
+ * under the new one. A new worker could repeat them and a removed route could lose them, so the command only lists. */
+static void advise_on_undeclared(const staffing *s, const stuck *to) {
+  trilha_doctor *d = s->d;
+  trilha_doctor_fix(d, lists(&s->routed, d->about.destination) ? "outbox routes" : "outbox lanes");
+  trilha_doctor_evidence(
+      d,
+      "Start the application or the worker that delivers to it. If that runs, it hangs or cannot write: read its log. "
+      "If "
+      "the destination was renamed or retired, remove its routes with `trilha outbox route PATTERN %s --remove`. Then "
+      "discard the waiting messages that the receiver already has",
+      "Inicie a aplicação ou o worker que entrega para ele. Se já está em execução, travou ou não consegue gravar: "
+      "leia o log. "
+      "Se o destino foi renomeado ou desativado, remova suas rotas com `trilha outbox route PATTERN %s --remove`. "
+      "Depois "
+      "descarte as mensagens em espera que o receptor já tem",
+      to->name);
+}
+
+static void report_no_worker(const staffing *s, const stuck *to) {
+  trilha_doctor *d = s->d;
+  const bool is_declared = find_declared(d, d->about.destination) != NULL;
   const trilha_instance_part *part = to->stall.part;
   d->about.kind = "no_worker";
   if (part != NULL) {
     trilha_doctor_fix_by_part(d, part);
-  } else if (is_declared(d, to->name)) {
+  } else if (is_declared) {
     (void)trilha_doctor_fix_by_serving(d);
   } else {
-    trilha_doctor_fix(d, "worker run");
-    trilha_doctor_fix_option(d, "destination", d->about.destination);
-    trilha_buffer_add_string(&d->fix, " --webhook URL");
+    advise_on_undeclared(s, to);
   }
   if (part != NULL && part->failing) {
     d->about.code = trilha_text_of(part->code);
     d->about.cause = trilha_text_of(part->cause);
     trilha_doctor_evidence(d, "Its worker keeps failing. Fix the cause of that error",
                            "Seu worker continua falhando. Corrija a causa desse erro");
-  } else {
+  } else if (part != NULL || is_declared) {
     trilha_doctor_evidence(
         d, "Start a worker. If one runs, it hangs or cannot write: read its log",
         "Inicie um worker. Se há um em execução, ele travou ou não consegue gravar: leia o log dele");
@@ -170,7 +202,7 @@ static void report_stuck(const staffing *s, const stuck *to) {
   if (to->has_worker || runs || is_unwritable) {
     trilha_doctor_explain(d, to->stall);
   } else if (!is_silent || !trilha_doctor_explain_by_blocker(d, to->stall)) {
-    report_no_worker(d, to);
+    report_no_worker(s, to);
     return;
   }
   if (!to->has_worker) trilha_buffer_add_format(&d->hung, "%s, ", to->name);
@@ -233,6 +265,14 @@ static void check_expected(const staffing *s, trilha_text name) {
                        "nenhuma rota leva a %s. Corrija o nome ou adicione uma rota", name.data);
 }
 
+static void note_unsigned(trilha_doctor *d, const trilha_doctor_destination *declared) {
+  if (!declared->is_unsigned || d->options->quick) return;
+  d->about = (trilha_finding_about){.destination = trilha_text_of(declared->name)};
+  trilha_doctor_report(
+      d, TRILHA_FINDING_OK, "the webhook of %s is unsigned. To let its receiver verify the sender, set secret_file",
+      "o webhook de %s não é assinado. Para que o receptor verifique o remetente, defina secret_file", declared->name);
+}
+
 void trilha_doctor_workers(trilha_doctor *d) {
   const trilha_doctor_outbox *where = d->where;
   staffing s = {.d = d};
@@ -248,6 +288,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)
     check_routed(&s, &where->destinations[i]);
   for (size_t i = 0; status == TRILHA_OK && i < where->expected_count; i++) check_expected(&s, where->expected[i]);
+  for (size_t i = 0; i < where->destination_count; i++) note_unsigned(d, &where->destinations[i]);
   trilha_buffer_done(&s.served);
   trilha_buffer_done(&s.silent);
   trilha_buffer_done(&s.routed);

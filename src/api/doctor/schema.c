@@ -145,9 +145,7 @@ static void fix_by_restore_step(trilha_doctor *d, const char *step) {
 static trilha_status report_unreconciled(void *user, const trilha_restore_destination *destination) {
   trilha_doctor *d = user;
   if (destination->reconciled_at.data != NULL) return TRILHA_OK;
-  trilha_doctor_fix(d, "restore reconcile");
-  trilha_doctor_fix_option(d, "destination", destination->name);
-  trilha_buffer_add_string(&d->fix, " --inbox URL");
+  trilha_doctor_fix_by_reconciling(d, destination->name);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "%.*s may have messages whose transactions this database has lost. List them before you finish. "
                        "If it has no Trilha inbox, use --log, --received or --exec",

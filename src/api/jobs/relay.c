@@ -131,6 +131,8 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
   options.transport_count = h->transport_count;
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
+  const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = job->handle};
+  if (h->relay != NULL && ledger.log != NULL) status = trilha_relay_use_ledger(h->relay, &ledger, err);
   return status == TRILHA_OK ? limit_in_flight(h, err) : status;
 }
 

@@ -157,8 +157,14 @@ trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay
   if (options == NULL || ret_relay == NULL || (options->transports == NULL && options->transport_count != 0))
     return trilha_outbox_missing(error, "options, their transports and the output pointer");
   int adapter = find_adapter(options->outbox.url, true);
-  return trilha_relay_make(options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay,
-                           error);
+  const trilha_status status = trilha_relay_make(
+      options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay, error);
+  for (size_t i = 0; status == TRILHA_OK && i < options->transport_count; i++) {
+    const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = options->transports[i].user};
+    /* It fails only without a handle, which each send reports. */
+    if (options->transports[i].send == trilha_send_to_bus) (void)!trilha_relay_use_ledger(*ret_relay, &ledger, NULL);
+  }
+  return status;
 }
 
 trilha_status trilha_relay_run(trilha_relay *relay, trilha_error *error) {

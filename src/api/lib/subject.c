@@ -198,6 +198,7 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
   /* A result struct without its size is refused before anything is destroyed. */
   if (status == TRILHA_OK && ret_erasure != NULL)
     status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+  if (status == TRILHA_OK) status = trilha_sealer_refuse_damaged(handle->sealer, &own, error);
   if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, &erasure, error);
   if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
   if (status != TRILHA_OK || ret_erasure == NULL) return status;
@@ -228,8 +229,9 @@ trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_s
   if (status == TRILHA_OK && (ret_own->whole_tenant || ret_own->subject_count != 0))
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "this call takes one subject, not a list or a tenant");
-  if (status != TRILHA_OK || (!erases && !ret_own->with_values && ret_own->reason.size == 0)) return status;
-  return check_reason(ret_own->reason, err);
+  if (status == TRILHA_OK && (erases || ret_own->with_values || ret_own->reason.size != 0))
+    status = check_reason(ret_own->reason, err);
+  return status == TRILHA_OK ? trilha_sealer_refuse_damaged(handle->sealer, ret_own, err) : status;
 }
 
 trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,

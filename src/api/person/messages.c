@@ -4,6 +4,7 @@
 
 #include "base/fault.h"
 #include "person/person_internal.h"
+#include "redaction/damaged_id.h"
 
 enum { LEASE_POLL_MS = 20 };
 
@@ -98,6 +99,14 @@ static void match_mention(const work *w, content *c) {
   c->covered = w->m->created_us <= target->covers_us;
 }
 
+/* Without a key, only a message can show that an id such as 17.5 is real, and not a damaged one that matches 175. */
+static bool lacks_spelling(const work *w, trilha_text payload) {
+  const trilha_subject_request *request = w->p->request;
+  return !request->force && !w->p->targets->has_keys && trilha_id_looks_damaged(request->subject) &&
+         !trilha_id_is_spelled_in(request->subject, payload) &&
+         !trilha_text_equal(w->m->aggregate_key, request->subject);
+}
+
 static trilha_status add_content(work *w, int64_t revision, trilha_text payload, trilha_error *err) {
   const message *m = w->m;
   content c = {.revision = revision,
@@ -110,7 +119,7 @@ static trilha_status add_content(work *w, int64_t revision, trilha_text payload,
                             .enqueued_at_us = m->created_us,
                             .arena = &w->arena}};
   trilha_attribution a = {0};
-  if (trilha_text_is(payload, TRILHA_REMOVED_PAYLOAD)) return TRILHA_OK;
+  if (trilha_text_is(payload, TRILHA_REMOVED_PAYLOAD) || lacks_spelling(w, payload)) return TRILHA_OK;
   trilha_status status = trilha_person_parse(&w->arena, payload, &c.enqueued.root, err);
   if (status == TRILHA_OK && c.enqueued.root != NULL) status = trilha_person_attribute(w->p, &c.enqueued, &a, err);
   if (status == TRILHA_OK) status = match(w, &a, &c, err);

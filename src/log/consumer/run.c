@@ -324,6 +324,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
   bool ended = status != TRILHA_OK;
   while (!ended && !atomic_load(&c->stopping)) {
     trilha_error_clear(&own);
+    trilha_sealer_follow_database(trilha_bus_sealer(c->bus), c->options.colonia);
     status = c->feed != NULL ? trilha_kafka_take_part(c, &own) : stand_by(c, &own);
     if (status == TRILHA_OK && c->lease.token != 0) status = hold(c, &p, &own);
     trilha_consumer_end_retry(c);

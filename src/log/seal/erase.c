@@ -185,7 +185,8 @@ static trilha_status survey(erasing *e, trilha_erasure *result, trilha_error *er
   if (status != TRILHA_OK || request->force || e->strangers < result->subjects) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
                           "nothing was sealed for %s %s: check the spelling, the tenant and the kind (categoria). If "
-                          "messages are still on their way to the log, erase with --force",
+                          "messages are still on their way to the log, erase with --force. For outbox messages of an "
+                          "unregistered type, erase one subject with --mentions",
                           request->subject.data != NULL ? "this subject"
                           : request->whole_tenant       ? "anybody"
                                                         : "these subjects",

@@ -98,9 +98,12 @@ static bool is_decimal_or_columns(trilha_text text) {
   return columns || (groups == 2 && before_last == '.' && zeros);
 }
 
+bool trilha_forms_drop_punctuation(unsigned forms) {
+  return (forms & ~(1U << TRILHA_FORM_EXACT | 1U << TRILHA_FORM_LOWER_CASE)) != 0;
+}
+
 trilha_status trilha_subject_check_spelling(trilha_text subject, unsigned forms, trilha_error *err) {
-  const unsigned keep_punctuation = 1U << TRILHA_FORM_EXACT | 1U << TRILHA_FORM_LOWER_CASE;
-  if ((forms & ~keep_punctuation) == 0 || !is_decimal_or_columns(subject)) return TRILHA_OK;
+  if (!trilha_forms_drop_punctuation(forms) || !is_decimal_or_columns(subject)) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_INVALID, "SUBJECT_AMBIGUOUS",
                           "the subject is ambiguous, because its form drops punctuation and would read 17.0 as 170: "
                           "give only the id's digits");

@@ -183,6 +183,46 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
   return reapply(sealer, user, ON_REQUEST, ret_count, err);
 }
 
+bool trilha_sealer_has_ledger(const trilha_sealer *sealer) {
+  return sealer->ledger != NULL;
+}
+
+void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count, const trilha_error *cause) {
+  trilha_fields fields = {0};
+  if (cause->status != TRILHA_OK) {
+    trilha_fields_error(&fields, cause);
+    trilha_emit(sink, TRILHA_WARNING, "seal.ledger_not_applied",
+                "the database has changed, and the erasure ledger could not be applied, so erased data may be back and "
+                "be sent: run "
+                "`trilha subject reapply` with the keyring, the ledger and an operator's login",
+                &fields);
+  } else if (count > 0) {
+    trilha_fields_i64(&fields, "erasures", count);
+    trilha_emit(sink, TRILHA_WARNING, "seal.ledger_applied", "the database had lost erasures, which were applied again",
+                &fields);
+  }
+}
+
+void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user) {
+  if (sealer == NULL) return;
+  trilha_store *log = sealer->parts.log;
+  trilha_restore_state state = {0};
+  trilha_error cause = {0};
+  int64_t count = 0;
+  if (sealer->ledger == NULL || log->op->restore->state((trilha_restore_target){.log = log}, &state, NULL) != TRILHA_OK)
+    return;
+  pthread_mutex_lock(&sealer->mutex);
+  const bool is_due = trilha_restore_is_unattended(&state, sealer->followed_identity);
+  if (is_due) memcpy(sealer->followed_identity, state.current_identity, sizeof sealer->followed_identity);
+  pthread_mutex_unlock(&sealer->mutex);
+  if (!is_due) return;
+  const trilha_status status = reapply(sealer, user, OTHER_STEP, &count, &cause);
+  trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, count, &cause);
+  pthread_mutex_lock(&sealer->mutex);
+  if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT) sealer->followed_identity[0] = '\0';
+  pthread_mutex_unlock(&sealer->mutex);
+}
+
 static bool is_ledger_loss(const trilha_error *error) {
   return strcmp(error->code, "ERASURE_LEDGER_MISSING") == 0 || strcmp(error->code, "ERASURE_LEDGER_FOREIGN") == 0 ||
          strcmp(error->code, "ERASURE_LEDGER_INCOMPLETE") == 0;
@@ -221,8 +261,15 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
   trilha_error own = {0};
   int64_t applied = 0;
   bool checked = acknowledges; /* the operator states that nothing was lost */
-  if (acknowledges && sealer->ledger == NULL) return TRILHA_OK;
-  trilha_status status = reapply(sealer, user, begins ? RESTORE_BEGINS : OTHER_STEP, &applied, &own);
+  if (acknowledges && sealer->ledger == NULL) {
+    (void)!warn_without_ledger(sealer, NULL);
+    return TRILHA_OK;
+  }
+  trilha_status status = reapply(sealer, user,
+                                 begins         ? RESTORE_BEGINS
+                                 : acknowledges ? ON_REQUEST
+                                                : OTHER_STEP,
+                                 &applied, &own);
   *count += applied;
   if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {
@@ -230,6 +277,7 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
     /* The loss is accepted even where no ledger can be written; the check of the keys goes on reporting that. */
     if (status == TRILHA_OK) (void)!trilha_sealer_rebuild_ledger(sealer, user, reason, &applied, NULL);
   } else if (status != TRILHA_OK) {
+    if (acknowledges) trilha_ledger_log_applied(&sealer->parts.store_options.diagnostics, 0, &own);
     status = begins || acknowledges ? TRILHA_OK : checked_restore(sealer->parts.log, false, &checked, err);
     return status != TRILHA_OK || checked ? status : trilha_error_copy(err, &own);
   }

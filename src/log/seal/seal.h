@@ -126,6 +126,16 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;
+bool trilha_sealer_has_ledger(const trilha_sealer *sealer);
+/* Applies the ledger once for each unattended change of the log's database, and logs the result. Thread-safe. */
+void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user);
+/* Logs the result of applying the ledger without an operator. */
+void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count, const trilha_error *cause);
+/* INVALID (SUBJECT_AMBIGUOUS) if an id of the request looks like a number that a spreadsheet changed, and names a
+ * subject only because its form drops punctuation. A forced request passes, and so does a spelling that was published.
+ */
+trilha_status trilha_sealer_refuse_damaged(trilha_sealer *sealer, const trilha_subject_request *request,
+                                           trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text user, trilha_text reason,
                                            int64_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
 /* The ledger's part in a step of a restore; adds to *count. The step is "started", "finished" or "acknowledged". */

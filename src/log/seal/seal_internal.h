@@ -189,6 +189,7 @@ struct trilha_sealer {
   int64_t wrapping_checked_ns;
   trilha_buffer kinds; /* trilha_subject_kind of the registry at kinds_revision */
   int64_t kinds_revision, kinds_checked_ns;
+  char followed_identity[128]; /* of the changed database to which the ledger was applied; under the mutex */
 
   int64_t grants_checked_ns;
   trilha_buffer grants, requirements; /* colonia, U+0000, tipo, U+0000 for each */
@@ -249,6 +250,7 @@ trilha_status trilha_subject_spell_as_given(trilha_text tenant_id, const trilha_
 
 /* INVALID (SUBJECT_AMBIGUOUS) if one of these forms would turn a request's value into another person's id. */
 trilha_status trilha_subject_check_spelling(trilha_text subject, unsigned forms, trilha_error *err) TRILHA_MUST_USE;
+bool trilha_forms_drop_punctuation(unsigned forms);
 /* matching.c */
 trilha_subject_state trilha_key_row_state(const trilha_key_row *row);
 

@@ -333,6 +333,7 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   group->open = *ret_count = count;
   trilha_relay_window_note_claim(round, group);
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
+  if (!trilha_relay_trusts_lease(round->worker, group->leases)) trilha_relay_give_back(round);
   return TRILHA_OK;
 }
 

@@ -3,7 +3,7 @@ lib_relay = static_library('trilha_relay',
   files(
     'answers.c',
     'batch.c',
-    'claim.c',
+    'claim.c', 'erasures.c',
     'failure.c',
     'floors.c',
     'grant.c',

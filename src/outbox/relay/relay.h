@@ -4,6 +4,7 @@
 
 #include "store/outbox.h"
 #include "trilha/relay.h"
+#include "trilha/subject_data.h"
 
 /* Opens the outbox for one worker: each has a connection of its own. Called from any of the relay's threads. */
 typedef trilha_status (*trilha_relay_opener)(const trilha_outbox_options *options, trilha_outbox_store **ret_store,
@@ -21,6 +22,12 @@ void trilha_relay_release(trilha_relay *take_relay);
 /* Makes it a hosted relay, before it runs. Such a relay renews a lease for as long as a transport has the message, and
  * waits for a destination's first route while it serves the others. With `restarts`, no error ends it. */
 void trilha_relay_host(trilha_relay *relay, bool restarts);
+
+/* Applies the erasure ledger to the outbox. After an error the relay claims nothing, and calls it again. */
+typedef trilha_status (*trilha_relay_eraser)(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox,
+                                             trilha_error *err);
+/* Before it runs. `apply` is then called before anything is sent from a database whose identity has changed. */
+void trilha_relay_set_ledger(trilha_relay *relay, const trilha_relay_ledger *ledger, trilha_relay_eraser apply);
 
 typedef struct trilha_relay_health {
   char code[TRILHA_ERROR_CODE_MAX];              /* of the error that a worker has not recovered from; "": none */

@@ -225,7 +225,15 @@ typedef struct trilha_relay_promotion { /* of delayed messages */
   bool failing; /* which was logged */
 } trilha_relay_promotion;
 
+typedef struct trilha_relay_erasures { /* erasures.c */
+  bool due;          /* the worker claims nothing until it has compared the database's identity again */
+  bool knows_server; /* it has done so since a lease of `server_us` */
+  int64_t server_us;
+  char identity[128]; /* of the database to which it last applied the ledger */
+} trilha_relay_erasures;
+
 struct trilha_relay_worker {
+  trilha_relay_erasures erasures;
   trilha_relay *relay;
   trilha_outbox_store *store;
   trilha_relay_outage outage;
@@ -261,6 +269,9 @@ struct trilha_relay {
   unsigned worker_count;
   trilha_error first_error;
 
+  trilha_relay_ledger ledger;
+  trilha_relay_eraser apply_ledger; /* NULL: it has none */
+
   bool hosted, restarts;                                /* trilha_relay_host() */
   atomic_bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
 
@@ -289,6 +300,12 @@ static inline bool trilha_relay_stops(const trilha_relay *relay) {
 static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
   return !trilha_relay_stops(relay) && !atomic_load(&relay->draining);
 }
+
+/* erasures.c */
+/* Whether what was read under this lease may be sent. If not, the worker's `erasures` are due. */
+bool trilha_relay_trusts_lease(trilha_relay_worker *worker, const trilha_lane_lease *lease);
+/* When they are due, and the worker holds no lane. */
+trilha_status trilha_relay_apply_erasures(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 
 /* presence.c */
 /* Says in the outbox that the relay is there, when it is time; by then the worker's store is open. */

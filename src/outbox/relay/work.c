@@ -64,7 +64,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_renew_calls(round);
   trilha_relay_dispatch(round);
   if (is_time_to_settle(round)) status = settle(round, err);
-  if (status == TRILHA_OK && trilha_relay_takes_more(relay)) status = claim(round, err);
+  if (status == TRILHA_OK && trilha_relay_takes_more(relay) && !round->worker->erasures.due) status = claim(round, err);
   return status;
 }
 
@@ -104,7 +104,7 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
     next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
-    if (full || !trilha_relay_takes_more(w->relay)) continue;
+    if (full || w->erasures.due || !trilha_relay_takes_more(w->relay)) continue;
     next = trilha_deadline_earlier(next, round->claim_by);
     if (round->gate.any_throttled) next = trilha_deadline_earlier(next, round->throttled_by);
   }
@@ -147,7 +147,7 @@ static bool is_dry(const trilha_relay_worker *w) {
 
 static bool is_done(const trilha_relay_worker *w) {
   bool drained = atomic_load(&w->relay->draining) && sum_of(w, false) == 0;
-  return drained || (w->relay->options.once && is_dry(w) && !w->promotion.more);
+  return drained || (w->relay->options.once && is_dry(w) && !w->erasures.due && !w->promotion.more);
 }
 
 static void close_all(trilha_relay_queue *queue) {
@@ -242,24 +242,33 @@ static trilha_status open_store(trilha_relay_worker *w, trilha_error *err) {
   return status;
 }
 
+static bool may_apply_erasures(const trilha_relay_worker *w) {
+  return w->erasures.due && sum_of(w, false) == 0;
+}
+
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay *relay = w->relay;
+  w->erasures = (trilha_relay_erasures){.due = relay->apply_ledger != NULL};
   while (!trilha_relay_stops(relay) || sum_of(w, false) > 0) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
     if (status == TRILHA_OK) trilha_relay_beat(w);
+    if (status == TRILHA_OK && may_apply_erasures(w)) status = trilha_relay_apply_erasures(w, &own);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
     if (status == TRILHA_OK) trilha_relay_worker_passed(w);
     if (status != TRILHA_OK) {
       const bool transient = passes_by_itself(relay, status, &own);
       trilha_relay_worker_failed(w, &own, transient);
+      w->erasures.knows_server = false;
       const bool goes_on = (transient || postpones_restart(w, &own)) && !relay->options.once;
       abandon(w, goes_on);
       if (!goes_on) return trilha_error_copy(err, &own);
       wait_for_store(w, &own);
     } else if (is_done(w)) {
       return TRILHA_OK;
+    } else if (may_apply_erasures(w)) {
+      look_now(w);
     } else if (!trilha_relay_stops(relay) || sum_of(w, false) > 0) { /* else the last lane was settled just now */
       sleep_until(w, next_turn(w));
     }

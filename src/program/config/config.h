@@ -97,6 +97,9 @@ typedef struct trilha_config_sources {
   /* The sources that the command works on; a variable that only others use may be unset. None: all of them. */
   const trilha_text *source_names;
   size_t source_name_count;
+  /* With the part "destinations" or "consumers": only the entries of this name or colony are read. */
+  const char *entry;
+  bool replaces_command;       /* a flag does, so the variables of an entry's `command` may be unset */
   trilha_config_report report; /* called for every problem; may be NULL */
   void *user;
 } trilha_config_sources;

@@ -1,6 +1,6 @@
 /* config/declared: the destinations and consumers that the file declares.
  *
- * Everything lives as long as the configuration. Both lists are empty when only one section was loaded. */
+ * Everything lives as long as the configuration. A list is empty unless its section was loaded. */
 #ifndef TRILHA_CONFIG_DECLARED_H
 #define TRILHA_CONFIG_DECLARED_H
 
@@ -22,6 +22,7 @@ typedef struct trilha_config_consumer {
   size_t type_count;
   const char *const *command; /* ended by NULL */
   bool each, from_start, require_full;
+  int64_t from_sequence; /* only a flag gives one; 0: not set */
   int64_t timeout_ms, lease_ms, batch;
   int64_t retry_attempts, retry_delay_ms, retry_max_delay_ms; /* 0: not set */
   int64_t concurrency, window;                                /* 0: not set */

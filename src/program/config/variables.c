@@ -103,7 +103,15 @@ static void write_string(expansion *e, const trilha_json_value *value, const tri
 static bool is_selected(const trilha_config_sources *sources, const trilha_json_value *source) {
   for (size_t i = 0; i < sources->source_name_count; i++)
     if (trilha_text_equal(sources->source_names[i], trilha_json_member_string(source, "name"))) return true;
-  return sources->source_name_count == 0;
+  return sources->source_name_count == 0 && sources->entry == NULL;
+}
+
+static bool is_other_entry(const trilha_config_sources *sources, const trilha_json_value *entry) {
+  const char *key = strcmp(sources->part, "consumers") == 0 ? "colony" : "name";
+  TRILHA_BUFFER_SCOPED name = {.max = TRILHA_YAML_JSON_BYTES_MAX};
+  reference variable;
+  return expand(sources, trilha_json_member_string(entry, key), &name, &variable) != NULL ||
+         !trilha_text_is(trilha_buffer_text(&name), sources->entry);
 }
 
 static bool has_fault(const expansion *e, const trilha_json_value *value) {
@@ -146,6 +154,7 @@ static void write_object(expansion *e, const trilha_json_value *object, const tr
     trilha_json_pointer_add(&e->pointer, trilha_json_text(key));
     /* The alert command's variables are set when it runs, and its own shell expands them. */
     bool is_command = key + 1 == trilha_setting_find(e->job->document->values, TRILHA_SETTING_ALERTS_COMMAND);
+    is_command |= e->job->sources->replaces_command && trilha_json_is(key, "command");
     write_node(e, key + 1, own, literal || is_command);
   }
   trilha_buffer_add_char(e->job->out, '}');
@@ -154,10 +163,14 @@ static void write_object(expansion *e, const trilha_json_value *object, const tr
 static void write_array(expansion *e, const trilha_json_value *array, const trilha_json_value *rules, bool literal) {
   bool of_sources = trilha_text_is(trilha_buffer_text(&e->pointer), "/sources");
   const trilha_json_value *item = array + 1;
-  size_t parent = e->pointer.size;
+  const trilha_config_sources *sources = e->job->sources;
+  size_t parent = e->pointer.size, written = 0;
+  const bool of_entries =
+      sources->entry != NULL && array == trilha_json_member(e->job->document->values, sources->part);
   trilha_buffer_add_char(e->job->out, '[');
   for (uint32_t i = 0; i < array->size; i++, item = trilha_json_next(item)) {
-    if (i > 0) trilha_buffer_add_char(e->job->out, ',');
+    if (of_entries && is_other_entry(sources, item)) continue;
+    if (written++ > 0) trilha_buffer_add_char(e->job->out, ',');
     e->pointer.size = parent;
     trilha_buffer_add_format(&e->pointer, "/%u", i);
     bool unused = of_sources && !is_selected(e->job->sources, item) && has_fault(e, item);

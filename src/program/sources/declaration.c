@@ -6,6 +6,11 @@
 #include "config/kafka.h"
 #include "sources/archive_settings.h"
 
+static bool is_unsigned(const trilha_config_node *transport) {
+  return strcmp(transport->name, "webhook") == 0 && trilha_node_text(transport, "secret_file") == NULL &&
+         trilha_node_text(transport, "secrets") == NULL;
+}
+
 static bool declare_outbox(trilha_arena *arena, const trilha_config *config, const trilha_config_source *source,
                            trilha_doctor_outbox *outbox) {
   size_t count = 0;
@@ -21,7 +26,8 @@ static bool declare_outbox(trilha_arena *arena, const trilha_config *config, con
   for (size_t i = 0; served != NULL && i < count; i++)
     if (trilha_config_destination_serves(&all[i], source))
       served[outbox->destination_count++] =
-          (trilha_doctor_destination){all[i].name, (const char *const *)all[i].types, all[i].type_count};
+          (trilha_doctor_destination){all[i].name, (const char *const *)all[i].types, all[i].type_count,
+                                      all[i].transport->name, is_unsigned(all[i].transport)};
   return served != NULL;
 }
 

@@ -4,7 +4,7 @@ import json
 import sqlite3
 import subprocess
 
-from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, send, tap
+from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, holding, send, tap
 
 DIGITS = {"type": "object", "properties": {"who": {"x-redacao": {"selar": {"titular": "/who", "forma": "digitos"}}}}}
 
@@ -55,6 +55,27 @@ def test_fractions_negative_numbers_and_scientific_notation_refuse_a_list():
         forced = erase_list(log, "1234567890", "--yes", "--json", "--force")
         assert not json.loads(forced.out)["complete"] and "line 1 of" in forced.err
         assert line_states(log, ["1234567890"]) == ["damaged"] and readable(log) == people
+
+
+def test_a_request_for_one_person_refuses_a_damaged_id_unless_it_was_published() -> None:
+    with Scene() as scene:
+        log = Log(scene, DIGITS)
+        log.publish(*({"who": who} for who in ("175", "1711", "28.5", "39.5")))
+        for verb, *words in (("report",), ("export", "--reason", "request"), ("erase", "--reason", "request", "--yes")):
+            for damaged in ("17.5", " 17.5", "-175", "1.7E+11"):
+                assert "SUBJECT_AMBIGUOUS" in log.run("subject", verb, *words, "--", damaged, status=3).err
+            log.run("subject", verb, *words, "28.5")
+        log.erase("28.5")
+        erase_list(log, "39.5", "--yes")
+        assert readable(log) == ["175", "1711"]
+        log.erase("17.5", "--force")
+        assert readable(log) == ["1711"]
+        scene.app.install()
+        enqueue(scene.app, {"who": "465"})
+        enqueue(scene.app, {"who": "57.5"})
+        assert "--mentions" in log.erase("46.5", *ACME, status=1).err
+        log.erase("57.5", *ACME)
+        assert holding(scene.app, '"465"') and not holding(scene.app, '"57.5"')
 
 
 def test_people_without_sealed_events_are_named_and_do_not_stop_a_list():

@@ -41,6 +41,8 @@ foreach store : ['sqlite', 'postgresql']
   test('serve unaudited ' + store, python, args : [files('test_unaudited.py'), exe_trilha], protocol : 'tap', suite : serve_suites + ['gcc'],
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
+test('serve-declared', python, args : [files('test_declared.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 300)
 test('serve tls', python, args : [files('test_tls.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,
   timeout : 300)
 test('serve jwks', python, args : [files('test_jwks.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,

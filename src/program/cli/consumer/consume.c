@@ -6,110 +6,43 @@
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/delivery_options.h"
-#include "cli/consumer/exec.h"
+#include "cli/consumer/entry.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
-#include "cli/service/consumer_part.h"
 #include "cli/service/supervisor.h"
 #include "config/declared.h"
 #include "view/kafka.h"
 #include "view/log.h"
 
-enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000, RETRY_ATTEMPTS_MAX = 1000000000, RETRY_MS_MAX = 86400000 };
-
-/* --- the options --------------------------------------------------------------------------------------------- */
-
-static int take_from(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options) {
-  const char *from = trilha_cli_value(args, "from");
-  options->from = TRILHA_FROM_NOW;
-  if (from == NULL || strcmp(from, "end") == 0) return TRILHA_EXIT_OK;
-  options->from = TRILHA_FROM_START;
-  if (strcmp(from, "start") == 0) return TRILHA_EXIT_OK;
-  options->from = TRILHA_FROM_SEQUENCE;
-  if (trilha_cli_whole_number(from, &options->from_sequence) && options->from_sequence >= 1) return TRILHA_EXIT_OK;
-  return trilha_cli_usage(cli, SAY_FROM_INVALID, from);
-}
-
-static int take_options(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options) {
-  int64_t lease_s = trilha_cli_number(args, "lease", 0), batch = trilha_cli_number(args, "batch", 1);
-  *options = (trilha_consumer_options){.colonia = trilha_cli_text(args, "colony"),
-                                       .grupo = trilha_cli_text(args, "group"),
-                                       .once = trilha_cli_has(args, "once"),
-                                       .lease_ms = (unsigned)(lease_s <= LEASE_S_MAX ? lease_s * 1000 : 0),
-                                       .batch_max = (unsigned)(batch <= BATCH_MAX ? batch : 1)};
-  if (options->colonia.data == NULL) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "colony");
-  if (!trilha_cli_has(args, "type")) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "type");
-  if (lease_s > LEASE_S_MAX) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "lease", LEASE_S_MAX);
-  if (batch > BATCH_MAX) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "batch", BATCH_MAX);
-  return take_from(cli, args, options);
-}
-
-static int take_retry(trilha_cli *cli, const trilha_cli_args *args, trilha_handler_options *more) {
-  const struct {
-    const char *name;
-    int most;
-    unsigned *value;
-  } numbers[] = {{"retry-attempts", RETRY_ATTEMPTS_MAX, &more->retry_attempts},
-                 {"retry-delay-ms", RETRY_MS_MAX, &more->retry_delay_ms},
-                 {"retry-max-delay-ms", RETRY_MS_MAX, &more->retry_max_delay_ms}};
-  *more = (trilha_handler_options){.size = sizeof *more};
-  for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-    const int64_t number = trilha_cli_number(args, numbers[i].name, 0);
-    if (number > numbers[i].most) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].most);
-    *numbers[i].value = (unsigned)number;
-  }
-  if (more->retry_attempts == 0 && (more->retry_delay_ms != 0 || more->retry_max_delay_ms != 0))
-    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "retry-attempts");
-  return TRILHA_EXIT_OK;
-}
-
-static int take_concurrency(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_job *job) {
-  const int64_t calls = trilha_cli_number(args, "concurrency", 0), window = trilha_cli_number(args, "window", 0);
-  const trilha_text order_by = trilha_cli_text(args, "order-by");
-  if (calls > TRILHA_CONCURRENCY_MAX)
-    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "concurrency", TRILHA_CONCURRENCY_MAX);
-  if (window > TRILHA_WINDOW_EVENTS_MAX)
-    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "window", TRILHA_WINDOW_EVENTS_MAX);
-  if (calls == 0 && (window != 0 || order_by.data != NULL))
-    return trilha_cli_usage(cli, SAY_OPTION_NEEDS, window != 0 ? "window" : "order-by", "concurrency");
-  if (calls > 1 && job->options.batch_max > 1) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "batch", "concurrency");
-  if (window != 0 && window < calls) return trilha_cli_usage(cli, SAY_WINDOW_TOO_SMALL);
-  if (order_by.data != NULL && !trilha_config_is_order_key(order_by.data))
-    return trilha_cli_usage(cli, SAY_ORDER_BY_INVALID, order_by.data);
-  job->more.concurrency = (unsigned)calls;
-  job->more.window = (unsigned)window;
-  job->more.order_by = order_by;
-  return TRILHA_EXIT_OK;
-}
-
 /* --- running ---------------------------------------------------------------------------------------------------- */
 
 /* Only on a terminal: a service passes --from at every start. */
-static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options) {
+static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilha_config_consumer *consumer) {
   trilha_consumer_states *states = NULL;
-  if (options->from == TRILHA_FROM_NOW || !isatty(STDERR_FILENO)) return;
-  if (trilha_consumers_list(handle, options->colonia, &states, NULL) != TRILHA_OK) return;
+  if ((!consumer->from_start && consumer->from_sequence == 0) || !isatty(STDERR_FILENO)) return;
+  if (trilha_consumers_list(handle, trilha_text_of(consumer->colony), &states, NULL) != TRILHA_OK) return;
   bool exists = false;
   for (size_t i = 0; i < states->count; i++)
-    for (size_t t = 0; t < options->type_count; t++)
-      exists =
-          exists || (states->items[i].last_sequence > 0 && trilha_text_is(options->types[t], states->items[i].tipo));
+    for (size_t t = 0; t < consumer->type_count; t++)
+      exists = exists || (states->items[i].last_sequence > 0 && strcmp(consumer->types[t], states->items[i].tipo) == 0);
   trilha_consumer_states_free(states);
   if (exists)
     trilha_cli_hint(cli, "--from places only a new cursor, and this colony has one; `trilha consumers move` moves it",
                     "--from só posiciona um cursor novo, e esta colônia já tem um; `trilha consumers move` o move");
 }
 
-static int consume(trilha_cli *cli, const trilha_consumer_job *job) {
-  trilha_foreground foreground = {0};
+static int consume(trilha_cli *cli, const trilha_cli_args *args, const trilha_cli_consumer_entry *entry) {
+  trilha_foreground foreground = {
+      .once = trilha_cli_has(args, "once"), .cli = cli, .cli_lock = PTHREAD_MUTEX_INITIALIZER};
   trilha_plan plan = {.cli = cli, .foreground = &foreground, .kind = &trilha_part_kind_consumer};
   trilha_error error = {0};
   const int code = trilha_cli_open_with_kafka(cli, false, &foreground.log);
   if (code != TRILHA_EXIT_OK) return code;
-  hint_at_existing_cursor(cli, foreground.log, &job->options);
-  trilha_status status = trilha_plan_add(&plan, &(trilha_part_spec){.item = job}, &error);
+  if (trilha_cli_has(args, "from")) hint_at_existing_cursor(cli, foreground.log, &entry->consumer);
+  trilha_status status = trilha_cli_consumer_entry_guard(entry, foreground.log, &error);
+  if (status == TRILHA_OK) status = trilha_plan_add(&plan, &(trilha_part_spec){.item = &entry->consumer}, &error);
   if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
   trilha_plan_done(&plan);
   trilha_close(foreground.log);
@@ -117,20 +50,14 @@ static int consume(trilha_cli *cli, const trilha_consumer_job *job) {
 }
 
 static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) {
-  trilha_cli_exec exec;
-  trilha_consumer_job job = {.exec = &exec, .require_full = trilha_cli_has(args, "require-full")};
-  int status = take_options(cli, args, &job.options);
-  if (status == TRILHA_EXIT_OK) status = take_retry(cli, args, &job.more);
-  if (status == TRILHA_EXIT_OK) status = take_concurrency(cli, args, &job);
-  if (status != TRILHA_EXIT_OK) return status;
+  trilha_cli_consumer_entry entry;
+  int status = trilha_cli_consumer_entry_init(&entry, cli, args);
+  if (status == TRILHA_EXIT_OK && entry.consumer.type_count == 0)
+    status = trilha_cli_usage(cli, SAY_OPTION_MISSING, "type");
+  if (status == TRILHA_EXIT_OK && entry.consumer.command == NULL) status = trilha_cli_usage(cli, SAY_COMMAND_MISSING);
   trilha_cli_stop_hold();
-  status = trilha_cli_exec_init(&exec, cli, args);
-  if (status == TRILHA_EXIT_OK && exec.argv == NULL) status = trilha_cli_usage(cli, SAY_COMMAND_MISSING);
-  trilha_text *types = trilha_cli_values(args, "type", &job.options.type_count);
-  job.options.types = types;
-  if (status == TRILHA_EXIT_OK) status = consume(cli, &job);
-  trilha_cli_exec_done(&exec);
-  free(types);
+  if (status == TRILHA_EXIT_OK) status = consume(cli, args, &entry);
+  trilha_cli_consumer_entry_done(&entry);
   return status;
 }
 
@@ -241,8 +168,8 @@ static const trilha_cli_option consume_options[] = {
      true,
      0,
      "TYPE",
-     {"a type to consume (required); may be repeated",
-      "um tipo a consumir (obrigatório); pode ser repetida"}},
+     {"a type to consume (required with a handler); may be repeated",
+      "um tipo a consumir (obrigatório com um handler); pode ser repetida"}},
     {"group",
      'g',
      TRILHA_CLI_TEXT,
@@ -323,6 +250,8 @@ const trilha_cli_verb trilha_cli_verb_consume =
              "program that fails the protocol gets SIGTERM, and SIGKILL two seconds later. Its standard error is "
              "passed on, and the end of it is kept in the dead letter. With --each, its standard output is passed on "
              "too.\n"
+             "Without --exec or --shell, the colony runs as trilha.yaml declares it, and flags override that. With one, it "
+             "keeps the declared require_full, timeout, lease and retries.\n"
              "--type may be given 64 times. --from never moves a cursor that exists. An event that waits for a retry "
              "or fails while the consumer stops is left to the next process. A second signal ends the consumer at "
              "once. A crash of the database or a power loss can repeat the events of the last 100 ms.\n"

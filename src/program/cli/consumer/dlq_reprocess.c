@@ -5,6 +5,7 @@
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/delivery_options.h"
 #include "cli/consumer/dlq_internal.h"
+#include "cli/consumer/entry.h"
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
@@ -18,6 +19,7 @@ typedef struct reprocess {
   const trilha_cli_args *args;
   trilha *handle;
   trilha_text colony;
+  trilha_cli_consumer_entry entry; /* with `exec`, only if the handler is given here */
   trilha_cli_exec exec;
   int64_t *ids; /* what will be tried */
   size_t count, capacity;
@@ -85,9 +87,9 @@ static trilha_status run_here(reprocess *r, trilha_error *error) {
   enum { SLOW_FAILURE_MS = 2000 };
   trilha_error unreadable = {0};
   trilha_status status = gather(r, error);
-  if (status == TRILHA_OK && trilha_cli_has(r->args, "require-full"))
-    status = trilha_require_full_payload(r->handle, r->colony, (trilha_text){0}, error);
-  for (size_t i = 0; status == TRILHA_OK && i < r->count && !must_end(r); i++) {
+  if (status == TRILHA_OK) status = trilha_cli_consumer_entry_guard(&r->entry, r->handle, error);
+  size_t i = 0;
+  for (; status == TRILHA_OK && i < r->count && !must_end(r); i++) {
     trilha_reprocessed one = {0};
     const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);
     status = trilha_reprocess_with(r->handle, r->colony, &r->ids[i], 1, trilha_text_of(r->exec.name),
@@ -106,6 +108,7 @@ static trilha_status run_here(reprocess *r, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_error_copy(error, &unreadable);
   if (r->done.reprocessados + r->done.failed == 0)
     r->done.reason = *trilha_cli_interrupted() ? "stopped" : "nothing pending";
+  if (i < r->count) r->done.reason = "stopped";
   return status;
 }
 
@@ -210,13 +213,24 @@ static int run(reprocess *r) {
   return r->cli->dry_run ? tell_dry(r) : tell(r);
 }
 
+static int take_handler(reprocess *r) {
+  trilha_error error = {0};
+  if (!trilha_cli_has(r->args, "exec") && !trilha_cli_has(r->args, "shell")) return TRILHA_EXIT_OK;
+  const int status = trilha_cli_consumer_entry_init(&r->entry, r->cli, r->args);
+  if (status != TRILHA_EXIT_OK || r->entry.consumer.command == NULL) return status;
+  return trilha_cli_exec_init(&r->exec, r->cli, &r->entry.consumer, &error) == TRILHA_OK
+             ? TRILHA_EXIT_OK
+             : trilha_cli_fail(r->cli, &error);
+}
+
 static int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *args) {
   reprocess r = {.cli = cli, .args = args, .colony = trilha_cli_text(args, "colony")};
-  int status = trilha_cli_exec_init(&r.exec, cli, args);
+  int status = take_handler(&r);
   if (status == TRILHA_EXIT_OK) status = check(&r);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_open(cli, &r.handle);
   if (status == TRILHA_EXIT_OK) status = run(&r);
-  trilha_cli_exec_done(&r.exec);
+  if (r.exec.cli != NULL) trilha_cli_exec_done(&r.exec);
+  trilha_cli_consumer_entry_done(&r.entry);
   trilha_close(r.handle);
   free(r.ids);
   return status;
@@ -257,7 +271,8 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
                 "é o programa indicado, como em 'trilha consume'. O cursor não se move, e execuções "
                 "simultâneas nunca pegam a mesma dead letter. O código de saída é 1 se uma entrega falhou de "
                 "novo, se não havia consumidor ou se a espera expirou."},
-   .manual = "--timeout may be at most 100 seconds. With --json it prints one object with reprocessados, failed and "
+   .manual = "A handler that is given here keeps the require_full and timeout_ms that trilha.yaml declares for the colony. "
+             "--timeout may be at most 100 seconds. With --json it prints one object with reprocessados, failed and "
              "reason, which explains why nothing was tried.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,

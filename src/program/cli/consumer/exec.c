@@ -15,8 +15,6 @@
 #include "trilha/subject.h"
 
 enum {
-  TIMEOUT_S = 30,
-  TIMEOUT_S_MAX = 86400,
   LAST_WORDS_MS = 200, /* for a child that closed its output to end by itself, so that we see how */
   LEAVE_MS = 5000,     /* for a child whose input was closed to finish */
   MESSAGE_MAX = 4000,  /* bytes of standard error in the message: the queue keeps 4096 of it */
@@ -30,32 +28,15 @@ static const char *last_part(const char *path) {
   return slash == NULL || slash[1] == '\0' ? path : slash + 1;
 }
 
-static int take_command(trilha_cli_exec *exec, const trilha_cli_args *args) {
-  static const char shell[] = "/bin/sh", option[] = "-c";
-  const char *line = trilha_cli_value(args, "shell");
-  size_t count = line != NULL ? 3 : args->command_count;
-  if (line != NULL && trilha_cli_has(args, "exec"))
-    return trilha_cli_usage(exec->cli, SAY_NOT_TOGETHER, "exec", "shell");
-  if (count == 0) return TRILHA_EXIT_OK;
-  exec->argv = calloc(count + 1, sizeof *exec->argv);
-  if (exec->argv == NULL) {
-    trilha_cli_say(exec->cli, SAY_NO_MEMORY);
-    return TRILHA_EXIT_FAILED;
-  }
-  /* The words are not changed by exec; its argument type has no const for reasons of the language's age. */
-  const char *words[] = {shell, option, line};
-  for (size_t i = 0; i < count; i++) exec->argv[i] = (char *)(uintptr_t)(line != NULL ? words[i] : args->command[i]);
-  const char *name = trilha_cli_value(args, "name");
-  exec->name = name != NULL ? name : line != NULL ? "sh" : last_part(exec->argv[0]);
-  return TRILHA_EXIT_OK;
-}
-
-int trilha_cli_exec_init(trilha_cli_exec *exec, trilha_cli *cli, const trilha_cli_args *args) {
-  int64_t timeout_s = trilha_cli_number(args, "timeout", TIMEOUT_S);
-  *exec = (trilha_cli_exec){.cli = cli, .each = trilha_cli_has(args, "each"), .timeout_ms = timeout_s * 1000};
+trilha_status trilha_cli_exec_init(trilha_cli_exec *exec, trilha_cli *cli, const trilha_config_consumer *consumer,
+                                   trilha_error *error) {
+  *exec = (trilha_cli_exec){.cli = cli,
+                            .argv = trilha_cli_exec_argv(consumer->command),
+                            .name = consumer->name != NULL ? consumer->name : last_part(consumer->command[0]),
+                            .each = consumer->each,
+                            .timeout_ms = consumer->timeout_ms};
   trilha_cli_child_init(&exec->child, cli->err.fd);
-  if (timeout_s > TIMEOUT_S_MAX) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "timeout", TIMEOUT_S_MAX);
-  return take_command(exec, args);
+  return exec->argv == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
 }
 
 /* --- whether it can be run ---------------------------------------------------------------------------------- */

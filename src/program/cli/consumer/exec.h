@@ -6,6 +6,7 @@
 
 #include "base/child.h"
 #include "cli/core/cli_internal.h"
+#include "config/declared.h"
 #include "trilha/retry.h"
 
 typedef struct trilha_cli_exec {
@@ -23,9 +24,9 @@ typedef struct trilha_cli_exec {
   pthread_mutex_t *printing; /* held to print through `cli`, if other threads share it */
 } trilha_cli_exec;
 
-/* From --exec, --shell, --each, --timeout, --name; a usage error is said and its exit status returned. Without --exec
- * and --shell argv stays NULL. */
-int trilha_cli_exec_init(trilha_cli_exec *exec, trilha_cli *cli, const trilha_cli_args *args);
+/* Borrows the consumer's command and name. Call trilha_cli_exec_done() also after an error. */
+trilha_status trilha_cli_exec_init(trilha_cli_exec *exec, trilha_cli *cli, const trilha_config_consumer *consumer,
+                                   trilha_error *error) TRILHA_MUST_USE;
 /* Starts the long-lived child, or looks whether the command can be found, before any event depends on it. */
 int trilha_cli_exec_begin(trilha_cli_exec *exec);
 /* IO (COMMAND_FAILED) unless the program exists, by its path or on PATH. */

@@ -124,6 +124,22 @@ int trilha_cli_load_optional(trilha_cli *cli, const char *part, trilha_config **
   return TRILHA_EXIT_OK;
 }
 
+int trilha_cli_load_entries(trilha_cli *cli, const char *section, const char *name, bool complete,
+                            trilha_config **ret_config) {
+  trilha_config_sources sources = {
+      .path = cli->config_path, .part = section, .entry = name, .replaces_command = complete, .report = on_problem};
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  if (sources.path == NULL || (complete && cli->config_ignored)) return TRILHA_EXIT_OK;
+  if (trilha_cli_read_file(sources.path, CONFIG_BYTES_MAX, &yaml, NULL) == TRILHA_OK &&
+      strstr(trilha_buffer_text(&yaml).data, section) == NULL)
+    return TRILHA_EXIT_OK;
+  const int status = load(cli, &sources, ret_config);
+  if (status == TRILHA_EXIT_OK || !complete) return status;
+  trilha_cli_say(cli, "warning: continuing without the secrets, limits and guards that %s declares for %s",
+                 "aviso: continuando sem os segredos, limites e proteções que %s declara para %s", sources.path, name);
+  return TRILHA_EXIT_OK;
+}
+
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config) {
   /* Telemetry never stops a command: without the file's section, or else without any setting. */
   trilha_config_sources sources = {.part = "telemetry", .report = on_problem};

@@ -25,6 +25,10 @@ int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config);
 /* Loads a section that a command can do without. A fault in a file that nobody named is a warning, because the command
  * may have nothing to do with the service that the file configures. */
 int trilha_cli_load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config);
+/* Loads the entries of `destinations` or `consumers` that have this name or colony. *ret_config may stay NULL. If the
+ * command line is `complete` without them, a fault in the file is only a warning. */
+int trilha_cli_load_entries(trilha_cli *cli, const char *section, const char *name, bool complete,
+                            trilha_config **ret_config);
 
 /* Reports one problem of the configuration on standard error, and with --json also on standard output. */
 void trilha_cli_config_problem(trilha_cli *cli, const trilha_config_problem *problem);

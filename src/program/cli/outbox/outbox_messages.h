@@ -62,9 +62,11 @@
 #define SAY_RECORDED            "%s: %s by %s is recorded", "%s: %s por %s foi registrado"
 #define SAY_RECORDED_BEFORE     "%s: %s by %s was already recorded", "%s: %s por %s já estava registrado"
 #define SAY_NOT_FOR_DESTINATION "%s does not go to %s", "%s não vai para %s"
-#define SAY_WORKER_TRANSPORT                                                           \
-  "choose a transport: one of --kafka, --bus, --stdout, --webhook URL and --exec CMD", \
-      "escolha um transporte: --kafka, --bus, --stdout, --webhook URL ou --exec CMD"
+#define SAY_WORKER_TRANSPORT                                                                                           \
+  "choose a transport: one of --kafka, --bus, --stdout, --webhook URL and --exec CMD; or declare the destination for " \
+  "this source in trilha.yaml",                                                                                        \
+      "escolha um transporte: --kafka, --bus, --stdout, --webhook URL ou --exec CMD; ou declare o destino para esta "  \
+      "fonte no trilha.yaml"
 #define SAY_WORKER_DONE \
   "sent %lld, failed attempts %lld, dead letters %lld", "enviadas %lld, tentativas com falha %lld, dead letters %lld"
 #define SAY_WORKER_WHY "'trilha outbox lanes' says why", "'trilha outbox lanes' diz por quê"

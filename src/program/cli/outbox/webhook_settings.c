@@ -1,10 +1,12 @@
-/* cli/outbox/webhook_settings: from flags and the environment to a `webhook` object. Secrets come only from a file or
+/* cli/outbox/webhook_settings: lays flags and the environment over a `webhook` object. Secrets come only from a file or
  * the environment, because other users can read a command line. */
 #include "cli/outbox/webhook_settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
+#include "base/assert.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
 #include "trilha/webhook.h"
@@ -17,7 +19,7 @@
       "outros usuários podem ler a linha de comando: ponha a URL do proxy com credenciais em TRILHA_WEBHOOK_PROXY, " \
       "não em --proxy"
 
-enum { STATUS_COUNT = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1, MEMBERS_MAX = 16 };
+enum { STATUS_COUNT = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1, MEMBERS_MAX = 32 };
 
 /* Each list has one item more than the library takes, so that it sees too many, and ends with NULL. */
 struct trilha_cli_webhook_settings {
@@ -42,8 +44,9 @@ static const struct {
                {"client_key", "client-key", NULL},
                {"id_per_revision", "id-per-revision", NULL}};
 
-static const char *variable(const char *name) {
-  const char *value = name == NULL ? NULL : getenv(name);
+/* The variables belong to the URL of --webhook. */
+static const char *variable(const trilha_cli_args *args, const char *name) {
+  const char *value = name == NULL || !trilha_cli_has(args, "webhook") ? NULL : getenv(name);
   return value == NULL || value[strspn(value, " \t\r\n")] == '\0' ? NULL : value;
 }
 
@@ -97,7 +100,7 @@ static trilha_config_node *add_list(trilha_cli_webhook_settings *out, const char
 static bool read_headers(const trilha_cli_args *args, trilha_cli_webhook_settings *out) {
   enum { MAX = TRILHA_WEBHOOK_EXTRA_HEADERS_MAX };
   trilha_config_node *list = add_list(out, "headers", out->headers, MAX, args, "header");
-  const char *lines = variable("TRILHA_WEBHOOK_HEADERS");
+  const char *lines = variable(args, "TRILHA_WEBHOOK_HEADERS");
   if (lines == NULL) return true;
   trilha_buffer_add_string(&out->header_lines, lines);
   if (trilha_buffer_check(&out->header_lines, NULL) != TRILHA_OK) return false;
@@ -108,7 +111,56 @@ static bool read_headers(const trilha_cli_args *args, trilha_cli_webhook_setting
   return true;
 }
 
-int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args,
+/* --- the declared entry ----------------------------------------------------------------------------------------- */
+
+static bool has_header(const char *const *headers, size_t count, const char *header) {
+  for (size_t i = 0; i < count; i++)
+    if (strncasecmp(headers[i], header, strcspn(header, ":") + 1) == 0) return true;
+  return false;
+}
+
+static trilha_config_node *find_member(trilha_cli_webhook_settings *out, const char *name) {
+  for (size_t i = 0; i < out->node.count; i++)
+    if (strcmp(out->members[i].name, name) == 0) return &out->members[i];
+  return add_member(out, name);
+}
+
+static void inherit_headers(trilha_cli_webhook_settings *out, const trilha_config_node *declared) {
+  trilha_config_node *list = find_member(out, "headers");
+  const size_t given = list->count;
+  for (const char *const *header = trilha_node_words(declared, "headers", NULL); *header != NULL; header++)
+    if (list->count <= TRILHA_WEBHOOK_EXTRA_HEADERS_MAX && !has_header(out->headers, given, *header))
+      out->headers[list->count++] = *header;
+}
+
+static bool is_replaced(const trilha_cli_webhook_settings *given, const char *setting) {
+  /* A command line with --webhook keeps its wire format. The others only make sense with the setting they go with. */
+  static const struct {
+    const char *setting, *by;
+  } pairs[] = {{"structured", "url"},
+               {"id_per_revision", "url"},
+               {"secrets", "secret_file"},
+               {"secret_file", "secrets"},
+               {"proxy_resolves", "proxy"},
+               {"proxy_ca_file", "proxy"},
+               {"client_key", "client_certificate"}};
+  for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+    if (strcmp(pairs[i].setting, setting) == 0 && trilha_node_text(&given->node, pairs[i].by) != NULL) return true;
+  const trilha_config_node *own = trilha_node_member(&given->node, setting);
+  if (own == NULL) return false;
+  return own->words == given->networks ? own->count > 0 : own->text != NULL || own->words != NULL;
+}
+
+static void inherit(trilha_cli_webhook_settings *out, const trilha_config_node *declared) {
+  bool replaced[MEMBERS_MAX];
+  TRILHA_ASSERT(out->node.count + declared->count <= MEMBERS_MAX);
+  for (size_t i = 0; i < declared->count; i++) replaced[i] = is_replaced(out, declared->children[i].name);
+  for (size_t i = 0; i < declared->count; i++)
+    if (!replaced[i]) *find_member(out, declared->children[i].name) = declared->children[i];
+  inherit_headers(out, declared);
+}
+
+int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_node *declared,
                                      trilha_cli_webhook_settings **ret_settings) {
   const char *proxy = trilha_cli_value(args, "proxy"), *statuses = trilha_cli_value(args, "permanent-status");
   if (proxy != NULL && strchr(proxy, '@') != NULL) return trilha_cli_usage(cli, SAY_PROXY_PASSWORD);
@@ -119,16 +171,18 @@ int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *arg
   if (out == NULL) return trilha_cli_usage(cli, SAY_NO_MEMORY);
   out->node = (trilha_config_node){.name = "webhook", .children = out->members};
   for (size_t i = 0; i < sizeof scalars / sizeof scalars[0]; i++) {
-    const char *text = variable(scalars[i].variable);
+    const char *text = variable(args, scalars[i].variable);
     for (size_t k = 0; scalars[i].option != NULL && k < args->given_count; k++)
       if (strcmp(args->given[k].option->name, scalars[i].option) == 0)
         text = args->given[k].option->kind == TRILHA_CLI_FLAG ? "true" : args->given[k].value;
     add_member(out, scalars[i].setting)->text = text;
   }
-  if (!trilha_cli_has(args, "secret-file")) add_member(out, "secrets")->text = variable("TRILHA_WEBHOOK_SECRETS");
+  if (!trilha_cli_has(args, "secret-file")) add_member(out, "secrets")->text = variable(args, "TRILHA_WEBHOOK_SECRETS");
   add_list(out, "allow_networks", out->networks, TRILHA_WEBHOOK_NETWORKS_MAX, args, "allow-network");
   if (statuses != NULL && !read_statuses(statuses, out)) return trilha_cli_usage(cli, SAY_STATUS_LIST, statuses);
-  return read_headers(args, out) ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_NO_MEMORY);
+  if (!read_headers(args, out)) return trilha_cli_usage(cli, SAY_NO_MEMORY);
+  if (declared != NULL) inherit(out, declared);
+  return TRILHA_EXIT_OK;
 }
 
 const trilha_config_node *trilha_cli_webhook_settings_node(const trilha_cli_webhook_settings *settings) {

@@ -9,8 +9,9 @@ enum { TRILHA_CLI_STATUS_FIRST = 300, TRILHA_CLI_STATUS_LAST = 599 };
 
 typedef struct trilha_cli_webhook_settings trilha_cli_webhook_settings;
 
-/* Reads the flags and the environment. Returns an exit status. Free `*ret_settings` also on failure. */
-int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args,
+/* Lays the flags and the environment over `declared`, which may be NULL and must outlive the result. Returns an exit
+ * status. Free `*ret_settings` also on failure. */
+int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_node *declared,
                                      trilha_cli_webhook_settings **ret_settings);
 const trilha_config_node *trilha_cli_webhook_settings_node(const trilha_cli_webhook_settings *settings);
 void trilha_cli_webhook_settings_free(trilha_cli_webhook_settings *settings);

@@ -1,6 +1,4 @@
-/* cli/outbox/worker: `trilha worker run`: turns its flags into the service's transport and worker parts.
- *
- * The worker's threads share the transport that prints; the mutex `lines` keeps their lines whole. */
+/* cli/outbox/worker: `trilha worker run`: runs the service's worker parts of one destination in the foreground. */
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -13,155 +11,66 @@
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/outbox/sources.h"
-#include "cli/outbox/webhook_settings.h"
+#include "cli/outbox/worker_entry.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/service/supervisor.h"
-#include "cli/service/transport.h"
-#include "trilha/relay.h"
-
-enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000 };
 
 typedef struct worker {
   trilha_cli *cli;
   trilha_foreground foreground;
   trilha_cli_sources registered;
-  trilha_config_source sources[TRILHA_CONFIG_SOURCES_MAX]; /* with the flags' numbers */
-  size_t source_count;
-  trilha_config *config; /* the section that the transport reads; may be NULL */
-  trilha_cli_webhook_settings *webhook;
-  const char **command;
-  const trilha_transport_kind *kind;
-  trilha_transport transport;
-  void *transport_state;
-  pthread_mutex_t lines; /* guards standard output */
+  trilha_config *declared, *proxy, *kafka; /* sections of the file; each may be NULL */
+  trilha_cli_worker_entry entries[TRILHA_CONFIG_SOURCES_MAX];
+  size_t count;
 } worker;
 
-/* --- the transport ---------------------------------------------------------------------------------------------- */
+/* --- the entries ------------------------------------------------------------------------------------------------ */
 
-static trilha_status send_to_stdout(void *user, const trilha_envelope *envelope, trilha_error *error) {
-  worker *w = user;
-  char *json = NULL;
-  size_t size = 0;
-  trilha_status status = trilha_envelope_to_json(envelope, &json, &size, error);
-  if (status != TRILHA_OK) return status;
-  pthread_mutex_lock(&w->lines);
-  trilha_cli_put(&w->cli->out, (trilha_text){json, size});
-  trilha_cli_puts(&w->cli->out, "\n");
-  const bool written = trilha_cli_flush(&w->cli->out);
-  pthread_mutex_unlock(&w->lines);
-  trilha_free(json);
-  if (written) return TRILHA_OK;
-  trilha_supervisor_stop(w->foreground.supervisor); /* the message stays for the next worker */
-  return trilha_error_set_errno(error, TRILHA_UNAVAILABLE, "OUTPUT_FAILED", w->cli->out.os_errno,
-                                "standard output cannot be written");
-}
-
-static int open_kind(worker *w, const trilha_config_node *settings) {
-  trilha_part part = {.config = w->config,
-                      .diagnostics = trilha_cli_options(w->cli).diagnostics,
-                      .cli = w->cli,
-                      .foreground = &w->foreground};
-  trilha_error error = {0};
-  w->kind = trilha_transport_kind_find(settings->name);
-  trilha_status status = w->kind->open(&part, settings, &w->transport, &w->transport_state, &error);
-  if (status == TRILHA_OK && w->kind->connect != NULL)
-    status = w->kind->connect(&part, &w->transport, &w->transport_state, &error);
-  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(w->cli, &error);
-}
-
-static int open_stdout(worker *w, const trilha_cli_args *args) {
-  w->transport.send = send_to_stdout;
-  w->transport.user = w;
-  w->transport.at_once = 1;
-  w->transport.guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
-  w->transport.because = "the reader of standard output does not acknowledge lines";
-  return TRILHA_EXIT_OK;
-}
-
-static int open_exec(worker *w, const trilha_cli_args *args) {
-  w->command = (const char **)calloc(args->command_count + 1, sizeof *w->command);
-  if (w->command == NULL) return trilha_cli_usage(w->cli, SAY_NO_MEMORY);
-  for (size_t i = 0; i < args->command_count; i++) w->command[i] = args->command[i];
-  const trilha_config_node command = {.name = "command", .words = w->command, .count = args->command_count};
-  return open_kind(w, &(trilha_config_node){.name = "exec", .children = &command, .count = 1});
+static bool sends_by(const trilha_cli_worker_entry *entry, const char *kind) {
+  return strcmp(entry->destination.transport->name, kind) == 0;
 }
 
 /* With registered sources, the log is the configuration's own store. */
-static int open_bus(worker *w, const trilha_cli_args *args) {
+static int open_log(worker *w, const trilha_cli_args *args) {
   const char *producer = w->cli->store_url, *log = trilha_cli_value(args, "log");
   if (log != NULL) w->cli->store_url = log;
+  w->cli->of_outbox = false;
   const int status = trilha_cli_open(w->cli, &w->foreground.log);
-  w->cli->store_url = producer;
-  return status == TRILHA_EXIT_OK ? open_kind(w, &(trilha_config_node){.name = "log"}) : status;
-}
-
-static int open_webhook(worker *w, const trilha_cli_args *args) {
-  int status = trilha_cli_webhook_settings_read(w->cli, args, &w->webhook);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_load_optional(w->cli, "proxy", &w->config);
   w->cli->of_outbox = true;
-  return status == TRILHA_EXIT_OK ? open_kind(w, trilha_cli_webhook_settings_node(w->webhook)) : status;
+  w->cli->store_url = producer;
+  return status;
 }
 
-static int open_kafka(worker *w, const trilha_cli_args *args) {
-  const int status = trilha_cli_kafka_config(w->cli, true, &w->config);
-  return status == TRILHA_EXIT_OK ? open_kind(w, &(trilha_config_node){.name = "kafka"}) : status;
-}
-
-/* Each transport with the option that selects it. */
-static const struct {
-  const char *option;
-  int (*open)(worker *w, const trilha_cli_args *args);
-} transports[] = {
-    {"bus", open_bus}, {"stdout", open_stdout}, {"exec", open_exec}, {"webhook", open_webhook}, {"kafka", open_kafka}};
-
-static int pick_transport(trilha_cli *cli, const trilha_cli_args *args, size_t *ret_index) {
-  int given = 0;
-  for (size_t i = 0; i < sizeof transports / sizeof transports[0]; i++) {
-    if (!trilha_cli_has(args, transports[i].option)) continue;
-    given++;
-    *ret_index = i;
+/* Also loads what the entry's transport needs. A source for which there is no transport is left out. */
+static int add_entry(worker *w, const trilha_cli_args *args, const trilha_config_source *source) {
+  trilha_cli_worker_entry *entry = &w->entries[w->count];
+  const int status = trilha_cli_worker_entry_init(entry, w->cli, args, source, w->declared);
+  if (status != TRILHA_EXIT_OK || entry->destination.transport == NULL) {
+    trilha_cli_worker_entry_done(entry);
+    return status != TRILHA_EXIT_OK || trilha_cli_has(args, "all-sources")
+               ? status
+               : trilha_cli_usage(w->cli, SAY_WORKER_TRANSPORT);
   }
-  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  return given == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
-}
-
-/* --- the sources ------------------------------------------------------------------------------------------------ */
-
-/* Flags take precedence over the source's settings. */
-static int add_source(worker *w, const trilha_cli_args *args, const trilha_config_source *given) {
-  trilha_config_source *s = &w->sources[w->source_count++];
-  *s = *given;
-  const struct {
-    const char *name;
-    int max, scale;
-    int64_t *value;
-  } numbers[] = {{"timeout", SECONDS_MAX, 1000, &s->timeout_ms},
-                 {"lease", SECONDS_MAX, 1000, &s->lease_ms},
-                 {"backoff", SECONDS_MAX, 1000, &s->backoff_ms},
-                 {"attempts", COUNT_MAX, 1, &s->attempts},
-                 {"quota", COUNT_MAX, 1, &s->quota},
-                 {"weight", TRILHA_RELAY_WORKERS_MAX, 1, &s->weight},
-                 {"batch", TRILHA_RELAY_LANES_MAX, 1, &s->batch}};
-  for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-    const int64_t number = trilha_cli_number(args, numbers[i].name, 0);
-    if (number > numbers[i].max) return trilha_cli_usage(w->cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].max);
-    if (trilha_cli_has(args, numbers[i].name)) *numbers[i].value = number * numbers[i].scale;
-  }
-  s->counts_attempts |= trilha_cli_has(args, "attempts") || trilha_cli_has(args, "backoff");
+  w->count++;
+  if (sends_by(entry, "log") && w->foreground.log == NULL) return open_log(w, args);
+  if (sends_by(entry, "webhook") && w->proxy == NULL) return trilha_cli_load_optional(w->cli, "proxy", &w->proxy);
+  if (sends_by(entry, "kafka") && w->kafka == NULL) return trilha_cli_kafka_config(w->cli, true, &w->kafka);
   return TRILHA_EXIT_OK;
 }
 
 /* The command line's outbox, or each registered source that has the destination. */
-static int add_sources(worker *w, const trilha_cli_args *args) {
+static int add_entries(worker *w, const trilha_cli_args *args, bool has_transport) {
+  const trilha_text name = trilha_cli_text(args, "destination");
   const trilha_outbox_options own = trilha_cli_outbox_options(w->cli, args);
   const trilha_config_source unnamed = {.store = trilha_text_of(own.url), .schema = trilha_text_of(own.schema)};
-  int status = w->registered.count == 0 ? add_source(w, args, &unnamed) : TRILHA_EXIT_OK;
+  int status = trilha_cli_load_entries(w->cli, "destinations", name.data, has_transport, &w->declared);
+  if (status == TRILHA_EXIT_OK && w->registered.count == 0) status = add_entry(w, args, &unnamed);
   for (size_t i = 0; status == TRILHA_EXIT_OK && i < w->registered.count; i++)
-    if (trilha_cli_source_serves(w->registered.list[i], w->transport.destination))
-      status = add_source(w, args, w->registered.list[i]);
-  if (status == TRILHA_EXIT_OK && w->source_count == 0)
-    return trilha_cli_usage(w->cli, SAY_NO_SOURCE_SERVES, w->transport.destination.data);
-  return status;
+    if (!has_transport || trilha_cli_source_serves(w->registered.list[i], name))
+      status = add_entry(w, args, w->registered.list[i]);
+  if (status != TRILHA_EXIT_OK || w->count > 0) return status;
+  return has_transport ? trilha_cli_usage(w->cli, SAY_NO_SOURCE_SERVES, name.data)
+                       : trilha_cli_usage(w->cli, SAY_WORKER_TRANSPORT);
 }
 
 /* --- running ---------------------------------------------------------------------------------------------------- */
@@ -180,19 +89,21 @@ static int print_summary(trilha_cli *cli, const trilha_foreground *result) {
   return TRILHA_EXIT_FAILED;
 }
 
-static int run_parts(worker *w, const trilha_cli_args *args) {
-  const trilha_config_destination destination = {.credential = trilha_cli_value(args, "service"),
-                                                 .max_in_flight = trilha_cli_number(args, "max-in-flight", 0)};
-  if (destination.max_in_flight > COUNT_MAX)
-    return trilha_cli_usage(w->cli, SAY_NUMBER_TOO_LARGE, "max-in-flight", COUNT_MAX);
+static int run_parts(worker *w) {
   trilha_plan plan = {.cli = w->cli,
                       .sink = trilha_cli_options(w->cli).diagnostics,
                       .foreground = &w->foreground,
                       .kind = &trilha_part_kind_worker};
   trilha_error error = {0};
   trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < w->source_count; i++)
-    status = trilha_plan_add(&plan, &(trilha_part_spec){.source = &w->sources[i], .item = &destination}, &error);
+  for (size_t i = 0; status == TRILHA_OK && i < w->count; i++) {
+    const trilha_cli_worker_entry *entry = &w->entries[i];
+    plan.config = sends_by(entry, "kafka") ? w->kafka : w->proxy;
+    status = trilha_plan_add(&plan, &(trilha_part_spec){.source = &entry->source, .item = &entry->destination}, &error);
+    /* Now, so that the memory which this needs once is released below. */
+    if (status == TRILHA_OK) status = trilha_planned_open(plan.parts[i], &error);
+  }
+  trilha_cli_come_to_rest();
   if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
   trilha_plan_done(&plan);
   return status == TRILHA_OK ? print_summary(w->cli, &w->foreground) : trilha_cli_fail(w->cli, &error);
@@ -200,23 +111,20 @@ static int run_parts(worker *w, const trilha_cli_args *args) {
 
 static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   worker w = {.cli = cli,
-              .foreground = {.once = trilha_cli_has(args, "once"), .transport = &w.transport},
-              .transport.destination = trilha_cli_text(args, "destination"),
-              .lines = PTHREAD_MUTEX_INITIALIZER};
-  size_t picked = 0;
-  int status = pick_transport(cli, args, &picked);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_sources_take(cli, args, &w.registered);
+              .foreground = {.once = trilha_cli_has(args, "once"), .cli = cli, .cli_lock = PTHREAD_MUTEX_INITIALIZER}};
+  const char *kind = NULL;
+  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
+  if (trilha_cli_transport_flags(args, &kind) > 1) return trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
+  int status = trilha_cli_sources_take(cli, args, &w.registered);
   trilha_cli_stop_hold();
-  if (status == TRILHA_EXIT_OK) status = transports[picked].open(&w, args);
-  if (status == TRILHA_EXIT_OK) status = add_sources(&w, args);
-  trilha_cli_come_to_rest();
-  if (status == TRILHA_EXIT_OK) status = run_parts(&w, args);
-  if (w.transport_state != NULL) w.kind->close(w.transport_state);
+  if (status == TRILHA_EXIT_OK) status = add_entries(&w, args, kind != NULL);
+  if (status == TRILHA_EXIT_OK) status = run_parts(&w);
   trilha_close(w.foreground.log);
-  trilha_cli_webhook_settings_free(w.webhook);
-  trilha_config_free(w.config);
+  for (size_t i = 0; i < w.count; i++) trilha_cli_worker_entry_done(&w.entries[i]);
+  trilha_config_free(w.declared);
+  trilha_config_free(w.proxy);
+  trilha_config_free(w.kafka);
   trilha_cli_sources_done(&w.registered);
-  free((void *)w.command);
   return status;
 }
 
@@ -303,8 +211,10 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
                 "define o cabeçalho Authorization."},
    .manual = "The first SIGTERM or SIGINT also releases the lanes that are not being sent. An idle worker on "
              "PostgreSQL polls once a second. NOTIFY trilha_outbox, 'SCHEMA' after a commit wakes it, unless it is "
-             "behind a transaction-mode pooler. With --source or --all-sources, flags override the configuration's "
-             "settings.\n"
+             "behind a transaction-mode pooler.\n"
+             "Flags override the configuration. Without a transport flag, the destination runs as trilha.yaml declares it. With "
+             "one, it keeps the declared max_in_flight and service. With the declared URL, --webhook also keeps the "
+             "webhook's settings, except structured and id_per_revision.\n"
              "A webhook's 401, 410 or Retry-After holds that tenant until a probe passes. Other statuses are retried, and "
              "redirects are not followed.",
    .operands = "",

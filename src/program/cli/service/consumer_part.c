@@ -1,6 +1,4 @@
 /* cli/service/consumer_part: a durable consumer whose handler is a program. */
-#include "cli/service/consumer_part.h"
-
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -14,11 +12,11 @@
 #include "trilha/subject.h"
 
 typedef struct consumer {
-  trilha_consumer_job job;
+  trilha_consumer_options options;
+  trilha_handler_options more;
   _Atomic(trilha_consumer *) running;
   trilha_cli_programs programs;
-  /* The job of a declared consumer points to these. */
-  trilha_cli cli; /* its own, because the handler may print a warning */
+  trilha_cli cli; /* in the service its own, because the handler may print a warning */
   trilha_cli_exec exec;
   trilha_text *types;
 } consumer;
@@ -54,69 +52,63 @@ static trilha_status refuse_patterns(const trilha_config_consumer *declared, tri
                           declared->types[0]);
 }
 
-static trilha_status read_declared(consumer *c, const trilha_config_consumer *declared, trilha_error *error) {
-  const char *slash = strrchr(declared->command[0], '/');
-  const char *program = slash == NULL ? declared->command[0] : slash + 1;
-  trilha_cli_init(&c->cli);
-  c->exec = (trilha_cli_exec){.cli = &c->cli,
-                              .argv = trilha_cli_exec_argv(declared->command),
-                              .name = declared->name != NULL ? declared->name : program,
-                              .each = declared->each,
-                              .timeout_ms = declared->timeout_ms};
-  trilha_cli_child_init(&c->exec.child, c->cli.err.fd);
-  c->types = calloc(declared->type_count, sizeof *c->types);
-  c->job = (trilha_consumer_job){.options = {.colonia = trilha_text_of(declared->colony),
-                                             .grupo = trilha_text_of(declared->group),
-                                             .types = c->types,
-                                             .type_count = declared->type_count,
-                                             .from = declared->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
-                                             .lease_ms = (unsigned)declared->lease_ms,
-                                             .batch_max = (unsigned)declared->batch},
-                                 .more = {.size = sizeof c->job.more,
-                                          .retry_attempts = (unsigned)declared->retry_attempts,
-                                          .retry_delay_ms = (unsigned)declared->retry_delay_ms,
-                                          .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms,
-                                          .concurrency = (unsigned)declared->concurrency,
-                                          .window = (unsigned)declared->window,
-                                          .order_by = trilha_text_of(declared->order_by)},
-                                 .require_full = declared->require_full,
-                                 .exec = &c->exec};
-  if (c->types == NULL || c->exec.argv == NULL) return trilha_error_no_memory(error);
-  for (size_t i = 0; i < declared->type_count; i++) c->types[i] = trilha_text_of(declared->types[i]);
+static trilha_status read_entry(consumer *c, const trilha_config_consumer *entry, trilha_error *error) {
+  c->types = calloc(entry->type_count, sizeof *c->types);
+  if (c->types == NULL) return trilha_error_no_memory(error);
+  for (size_t i = 0; i < entry->type_count; i++) c->types[i] = trilha_text_of(entry->types[i]);
+  c->options = (trilha_consumer_options){.colonia = trilha_text_of(entry->colony),
+                                         .grupo = trilha_text_of(entry->group),
+                                         .types = c->types,
+                                         .type_count = entry->type_count,
+                                         .handler = trilha_cli_programs_handle,
+                                         .handler_nome = trilha_text_of(c->exec.name),
+                                         .user = &c->programs,
+                                         .from = entry->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
+                                         .from_sequence = entry->from_sequence,
+                                         .lease_ms = (unsigned)entry->lease_ms,
+                                         .batch_max = (unsigned)entry->batch};
+  if (entry->from_sequence != 0) c->options.from = TRILHA_FROM_SEQUENCE;
+  c->more = (trilha_handler_options){.size = sizeof c->more,
+                                     .retry_attempts = (unsigned)entry->retry_attempts,
+                                     .retry_delay_ms = (unsigned)entry->retry_delay_ms,
+                                     .retry_max_delay_ms = (unsigned)entry->retry_max_delay_ms,
+                                     .concurrency = (unsigned)entry->concurrency,
+                                     .window = (unsigned)entry->window,
+                                     .order_by = trilha_text_of(entry->order_by),
+                                     .own_timeout_ms = (uint64_t)entry->timeout_ms};
   return TRILHA_OK;
 }
 
 static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
+  const trilha_config_consumer *entry = part->spec.item;
+  const trilha_foreground *foreground = part->foreground;
   consumer *c = part->state = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(error);
-  if (part->foreground != NULL) c->job = *(const trilha_consumer_job *)part->spec.item;
-  trilha_status status = part->foreground != NULL ? TRILHA_OK : read_declared(c, part->spec.item, error);
-  if (status == TRILHA_OK && part->foreground == NULL) status = refuse_patterns(part->spec.item, error);
-  trilha_cli_exec *exec = c->job.exec;
-  exec->give_up = give_up;
-  exec->give_up_user = c;
-  c->job.options.handler = trilha_cli_programs_handle;
-  c->job.options.handler_nome = trilha_text_of(exec->name);
-  c->job.options.user = &c->programs;
-  c->job.more.own_timeout_ms = (uint64_t)exec->timeout_ms;
+  if (foreground == NULL) trilha_cli_init(&c->cli);
+  trilha_status status = trilha_cli_exec_init(&c->exec, foreground == NULL ? &c->cli : foreground->cli, entry, error);
+  if (status == TRILHA_OK) status = read_entry(c, entry, error);
+  if (status == TRILHA_OK && foreground == NULL) status = refuse_patterns(entry, error);
+  c->options.once = foreground != NULL && foreground->once;
+  c->exec.give_up = give_up;
+  c->exec.give_up_user = c;
   if (status == TRILHA_OK)
     status =
-        trilha_cli_programs_init(&c->programs, exec, c->job.more.concurrency == 0 ? 1 : c->job.more.concurrency, error);
-  return status == TRILHA_OK ? trilha_cli_exec_find(exec->argv[0], error) : status;
+        trilha_cli_programs_init(&c->programs, &c->exec, c->more.concurrency == 0 ? 1 : c->more.concurrency, error);
+  return status == TRILHA_OK ? trilha_cli_exec_find(entry->command[0], error) : status;
 }
 
 /* A type may be registered later, but a misspelt one would never get an event. */
-static void warn_of_unknown_types(const trilha_part *part, const trilha_consumer_job *job) {
-  for (size_t i = 0; i < job->options.type_count; i++) {
-    const trilha_text type = job->options.types[i];
+static void warn_of_unknown_types(const trilha_part *part, const consumer *c) {
+  for (size_t i = 0; i < c->options.type_count; i++) {
+    const trilha_text type = c->options.types[i];
     bool registered = false;
     if (trilha_registry_has_type(part->log, type, &registered, NULL) != TRILHA_OK) return;
     const bool unknown = !registered && !trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) &&
-                         !trilha_kafka_feeds(part->log, job->options.colonia, type);
+                         !trilha_kafka_feeds(part->log, c->options.colonia, type);
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "tipo", type);
     if (unknown && part->foreground != NULL)
-      trilha_cli_say(job->exec->cli, SAY_CONSUMED_UNKNOWN, (int)type.size, type.data);
+      trilha_cli_say(c->exec.cli, SAY_CONSUMED_UNKNOWN, (int)type.size, type.data);
     else if (unknown)
       trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.type_unknown",
                   "a consumed type is not registered: check its spelling, or run `trilha registry apply`", &fields);
@@ -125,11 +117,12 @@ static void warn_of_unknown_types(const trilha_part *part, const trilha_consumer
 
 static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   consumer *c = part->state;
+  const trilha_config_consumer *entry = part->spec.item;
   trilha_consumer *running = NULL;
   trilha_status status = trilha_part_open_log(part, error);
-  if (status == TRILHA_OK && c->job.require_full)
-    status = trilha_require_full_payload(part->log, c->job.options.colonia, (trilha_text){0}, error);
-  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->job.options, &c->job.more, &running, error);
+  if (status == TRILHA_OK && entry->require_full)
+    status = trilha_require_full_payload(part->log, c->options.colonia, (trilha_text){0}, error);
+  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->options, &c->more, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_consumer() may have found nothing to stop */
@@ -137,7 +130,7 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   if (part->foreground == NULL) status = trilha_consumer_prepare(running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&part->is_ready, true);
-  warn_of_unknown_types(part, &c->job);
+  warn_of_unknown_types(part, c);
   status = trilha_cli_programs_start(&c->programs, error);
   if (status != TRILHA_OK) return status;
   trilha_error ended = {0};
@@ -154,10 +147,8 @@ static void close_consumer(trilha_part *part) {
   consumer *c = part->state;
   trilha_consumer_free(atomic_load(&c->running));
   trilha_cli_programs_done(&c->programs);
-  if (part->foreground == NULL) {
-    trilha_cli_exec_done(&c->exec);
-    trilha_cli_done(&c->cli, TRILHA_EXIT_OK);
-  }
+  trilha_cli_exec_done(&c->exec);
+  if (part->foreground == NULL) trilha_cli_done(&c->cli, TRILHA_EXIT_OK);
   free(c->types);
   free(c);
 }

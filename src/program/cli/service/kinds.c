@@ -17,6 +17,7 @@
   X(webhook) \
   X(exec) \
   X(log) \
+  X(stdout) \
   X(kafka) \
   /* end */
 /* clang-format on */

@@ -5,6 +5,7 @@
 #ifndef TRILHA_CLI_SERVICE_PART_H
 #define TRILHA_CLI_SERVICE_PART_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "cli/core/cli_internal.h"
@@ -51,9 +52,10 @@ typedef struct trilha_part_spec {
 
 /* What a subcommand lends to the parts that it runs in the foreground, and what they report to it. */
 typedef struct trilha_foreground {
-  bool once;                            /* a part ends when nothing is due */
-  trilha *log;                          /* for trilha_part_open_log(); may be NULL */
-  const trilha_transport *transport;    /* shared by the workers */
+  bool once;       /* a part ends when nothing is due */
+  trilha *log;     /* for trilha_part_open_log(); may be NULL */
+  trilha_cli *cli; /* parts that run side by side hold `cli_lock` to use it */
+  pthread_mutex_t cli_lock;
   struct trilha_supervisor *supervisor; /* set while the parts run */
   _Atomic int64_t sent, failed, dead;
   atomic_bool held_by_restore, held_by_breaker;
@@ -82,6 +84,8 @@ bool trilha_part_step(trilha_part *part);
 /* Sets part->log to the event log, with the configured keyring and telemetry. Call it in `run`. The handle stays open
  * until `close` has returned. */
 trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) TRILHA_MUST_USE;
+/* Opens another such handle, which the caller closes, also after an error. */
+trilha_status trilha_part_open_own_log(const trilha_part *part, trilha **ret_log, trilha_error *error) TRILHA_MUST_USE;
 /* The options that open the part's source. */
 trilha_outbox_options trilha_part_outbox(const trilha_part *part);
 

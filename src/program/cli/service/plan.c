@@ -13,6 +13,7 @@
 #include "cli/core/sealing.h"
 #include "cli/core/telemetry.h"
 #include "cli/kafka/settings.h"
+#include "cli/subject/records.h"
 
 enum { FIELDS_MAX = 32 };
 
@@ -60,19 +61,27 @@ bool trilha_part_step(trilha_part *part) {
   return trilha_part_stopping(part);
 }
 
-trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) {
+trilha_status trilha_part_open_own_log(const trilha_part *part, trilha **ret_log, trilha_error *error) {
   if (part->foreground != NULL) {
-    part->log = part->foreground->log;
-    return TRILHA_OK;
+    pthread_mutex_lock(&part->foreground->cli_lock);
+    const trilha_status found = trilha_cli_open_log_of_outbox(part->foreground->cli, ret_log, error);
+    pthread_mutex_unlock(&part->foreground->cli_lock);
+    return found;
   }
   const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
                                   .keyring = trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data,
                                   .user = part->user,
                                   .diagnostics = part->diagnostics};
-  trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, &part->log, error);
-  if (status == TRILHA_OK) status = trilha_cli_use_sealing(part->log, part->config, error);
-  if (status == TRILHA_OK) status = trilha_cli_use_kafka(part->log, part->config, error);
-  return status == TRILHA_OK ? trilha_archive_apply_settings(part->log, part->config, NULL, error) : status;
+  trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_log, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_sealing(*ret_log, part->config, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_kafka(*ret_log, part->config, error);
+  return status == TRILHA_OK ? trilha_archive_apply_settings(*ret_log, part->config, NULL, error) : status;
+}
+
+trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) {
+  if (part->foreground == NULL) return trilha_part_open_own_log(part, &part->log, error);
+  part->log = part->foreground->log;
+  return TRILHA_OK;
 }
 
 trilha_outbox_options trilha_part_outbox(const trilha_part *part) {

@@ -1,4 +1,4 @@
-/* cli/service/transports: the transports webhook, exec and log, from a destination's entry. */
+/* cli/service/transports: the transports webhook, exec, log and stdout, from a destination's entry. */
 #include <stdlib.h>
 
 #include "access/signature.h"
@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "cli/consumer/exec.h"
 #include "cli/outbox/webhook_settings.h"
+#include "cli/service/supervisor.h"
 #include "cli/service/transport.h"
 #include "transport/exec/exec.h"
 #include "trilha/webhook.h"
@@ -49,7 +50,7 @@ static trilha_webhook_settings settings_of(const trilha_config_node *node, unsig
   return settings;
 }
 
-/* `trilha worker run` reads these variables. The service does not: it has many receivers, and one's credentials must
+/* `worker run --webhook` reads these variables. The service does not: it has many receivers, and one's credentials must
  * not reach another. */
 static void warn_of_ignored_variables(const trilha_part *part, const trilha_config_node *node) {
   const struct {
@@ -65,8 +66,8 @@ static void warn_of_ignored_variables(const trilha_part *part, const trilha_conf
     if (pairs[i].is_set || value == NULL || *value == '\0') continue;
     TRILHA_BUFFER_SCOPED text = {0};
     trilha_buffer_add_format(
-        &text, "the service ignores %s: set `%s` in this destination's webhook, where ${NAME} stands for a variable",
-        pairs[i].variable, pairs[i].setting);
+        &text, "%s ignores %s: set `%s` in this destination's webhook, where ${NAME} stands for a variable",
+        part->foreground == NULL ? "the service" : "a worker without --webhook", pairs[i].variable, pairs[i].setting);
     trilha_emit(&part->diagnostics, TRILHA_WARNING, "webhook.variable_ignored", trilha_buffer_text(&text).data, NULL);
   }
 }
@@ -148,3 +149,35 @@ static trilha_status connect_log(trilha_part *part, trilha_transport *transport,
 }
 
 const trilha_transport_kind trilha_transport_kind_log = {.name = "log", .open = open_log, .connect = connect_log};
+
+/* --- standard output, which only a subcommand can choose --------------------------------------------------------- */
+
+static trilha_status send_to_stdout(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  trilha_foreground *foreground = user;
+  char *json = NULL;
+  size_t size = 0;
+  trilha_status status = trilha_envelope_to_json(envelope, &json, &size, error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&foreground->cli_lock);
+  trilha_cli_put(&foreground->cli->out, (trilha_text){json, size});
+  trilha_cli_puts(&foreground->cli->out, "\n");
+  const bool written = trilha_cli_flush(&foreground->cli->out);
+  pthread_mutex_unlock(&foreground->cli_lock);
+  trilha_free(json);
+  if (written) return TRILHA_OK;
+  trilha_supervisor_stop(foreground->supervisor); /* the message stays for the next worker */
+  return trilha_error_set_errno(error, TRILHA_UNAVAILABLE, "OUTPUT_FAILED", foreground->cli->out.os_errno,
+                                "standard output cannot be written");
+}
+
+static trilha_status open_stdout(const trilha_part *part, const trilha_config_node *node, trilha_transport *transport,
+                                 void **ret_state, trilha_error *error) {
+  transport->send = send_to_stdout;
+  transport->user = part->foreground;
+  transport->at_once = 1;
+  transport->guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
+  transport->because = "the reader of standard output does not acknowledge lines";
+  return TRILHA_OK;
+}
+
+const trilha_transport_kind trilha_transport_kind_stdout = {.name = "stdout", .open = open_stdout};

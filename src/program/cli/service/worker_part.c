@@ -8,6 +8,7 @@
 #include "cli/service/transport.h"
 #include "sources/source_check.h"
 #include "trilha/breaker.h"
+#include "trilha/subject_data.h"
 
 typedef struct worker {
   const trilha_transport_kind *kind;
@@ -60,11 +61,7 @@ static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   trilha_status status = trilha_source_check_delivery(part->spec.source, error);
   if (status == TRILHA_OK) status = trilha_source_check_retention(part->spec.source, error);
   if (status != TRILHA_OK) return in_source(part, "reading", status, error);
-  if (part->foreground != NULL) {
-    w->transport = *part->foreground->transport;
-    return TRILHA_OK;
-  }
-  status = check_count(part, error);
+  if (part->foreground == NULL) status = check_count(part, error);
   if (status != TRILHA_OK) return status;
   w->transport.destination = trilha_text_of(destination->name);
   w->kind = trilha_transport_kind_find(destination->transport->name);
@@ -74,22 +71,25 @@ static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   return w->kind->open(part, destination->transport, &w->transport, &w->transport_state, error);
 }
 
-/* A subcommand does neither: it has connected the transport, and may be started before the first route is added. */
+/* A subcommand may be started before the first route is added. */
 static trilha_status check_and_connect(trilha_part *part, const trilha_outbox_options *outbox, trilha_error *error) {
   worker *w = part->state;
-  const trilha_status status = trilha_cli_check_destination(outbox, w->transport.destination, error);
+  const trilha_status status =
+      part->foreground != NULL ? TRILHA_OK : trilha_cli_check_destination(outbox, w->transport.destination, error);
   if (status != TRILHA_OK || w->kind->connect == NULL) return status;
   return w->kind->connect(part, &w->transport, &w->transport_state, error);
 }
 
 static trilha_status note_breaker(void *user, const trilha_outbox_breaker *breaker) {
-  trilha_foreground *foreground = user;
-  if (breaker->open && trilha_text_equal(breaker->destination, foreground->transport->destination))
-    foreground->held_by_breaker = true;
+  const trilha_part *part = user;
+  const trilha_config_destination *destination = part->spec.item;
+  if (breaker->open && trilha_text_is(breaker->destination, destination->name))
+    part->foreground->held_by_breaker = true;
   return TRILHA_OK;
 }
 
-static void report(trilha_foreground *foreground, trilha_relay *relay, const trilha_outbox_options *where) {
+static void report(trilha_part *part, trilha_relay *relay, const trilha_outbox_options *where) {
+  trilha_foreground *foreground = part->foreground;
   trilha_outbox *outbox = NULL;
   trilha_relay_counts counts = {0};
   trilha_relay_counted(relay, &counts);
@@ -98,8 +98,22 @@ static void report(trilha_foreground *foreground, trilha_relay *relay, const tri
   foreground->dead += counts.dead;
   const bool all_sent = counts.sent > 0 && counts.failed + counts.dead == 0; /* saves a connection */
   if (foreground->once && !all_sent && trilha_outbox_open(where, &outbox, NULL) == TRILHA_OK)
-    (void)!trilha_outbox_breakers(outbox, note_breaker, foreground, NULL);
+    (void)!trilha_outbox_breakers(outbox, note_breaker, part, NULL);
   trilha_outbox_close(outbox);
+}
+
+static trilha_status open_for_ledger(void *part, trilha **ret_log, trilha_error *error) {
+  return trilha_part_open_own_log(part, ret_log, error);
+}
+
+/* Erasing a message takes the keyring. The log is opened only when it is needed, so delivery does not depend on it. */
+static trilha_status use_ledger(trilha_part *part, trilha_relay *relay, trilha_error *error) {
+  const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = part->log, .open = open_for_ledger, .user = part};
+  const bool has_ledger = part->foreground != NULL
+                              ? part->cli->keyring != NULL || getenv("TRILHA_ERASURE_LEDGER") != NULL
+                              : trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data != NULL ||
+                                    trilha_config_text(part->config, TRILHA_SETTING_ERASURE_LEDGER).data != NULL;
+  return has_ledger ? trilha_relay_use_ledger(relay, &ledger, error) : TRILHA_OK;
 }
 
 static trilha_status run_worker(trilha_part *part, trilha_error *error) {
@@ -113,17 +127,18 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
                                   .once = foreground != NULL && foreground->once,
                                   .credential = destination->credential};
   trilha_source_relay(part->spec.source, &options);
-  trilha_status status = foreground != NULL ? TRILHA_OK : check_and_connect(part, &options.outbox, error);
+  trilha_status status = check_and_connect(part, &options.outbox, error);
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
   status = trilha_relay_set_max_in_flight(relay, w->transport.destination, (unsigned)destination->max_in_flight, error);
+  if (status == TRILHA_OK) status = use_ledger(part, relay, error);
   if (status != TRILHA_OK) return status;
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
   const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
   if (foreground != NULL && in_restore) foreground->held_by_restore = true;
   status = trilha_relay_run(relay, error);
-  if (foreground != NULL && status == TRILHA_OK) report(foreground, relay, &options.outbox);
+  if (foreground != NULL && status == TRILHA_OK) report(part, relay, &options.outbox);
   return in_source(part, "delivering", status, error);
 }
 

@@ -5,6 +5,7 @@
 #include "cli/subject/records.h"
 #include "cli/subject/spellings.h"
 #include "input/id_list.h"
+#include "redaction/damaged_id.h"
 #include "view/object.h"
 
 enum { LIST_BYTES_MAX = 64 << 20, LINES_NAMED_MAX = 20, GUESSES_BATCH = 1000 };
@@ -94,12 +95,11 @@ static void add_guess(void *user, trilha_text spelling) {
   g->count++;
 }
 
-/* If 17.5 and 175 have one id, the subject's form dropped the point. Stops before the search in other tenants. */
+/* Stops before the search in other tenants. */
 static trilha_status note_guess(void *user, const trilha_subject_match *match) {
   guesses *g = user;
   line *l = ((line **)(void *)g->lines.data)[match->index];
-  if (match->state == TRILHA_SUBJECT_SEALED)
-    l->damaged |= never_had_a_key(l) || strcmp(l->subject_id, match->subject_id) == 0;
+  l->damaged |= match->state == TRILHA_SUBJECT_SEALED;
   return ++g->answered == g->count ? TRILHA_CANCELLED : TRILHA_OK;
 }
 
@@ -112,6 +112,16 @@ static trilha_status look_up_guesses(guesses *g, trilha_subject_request request,
   return g->answered == g->count ? TRILHA_OK : trilha_error_copy(error, &own);
 }
 
+static bool is_refused_alone(trilha *handle, trilha_subject_request request, trilha_text subject) {
+  trilha_error error = {0};
+  request.subject = subject;
+  request.subject_count = 0;
+  request.dry_run = true;
+  request.force = false;
+  return trilha_subject_erase(handle, &request, NULL, &error) != TRILHA_OK &&
+         strcmp(error.code, "SUBJECT_AMBIGUOUS") == 0;
+}
+
 /* Ordinary lists name people without sealed events, so matching nobody is not enough to refuse a line. */
 static trilha_status find_damage(trilha_cli_subject_list *list, const trilha_subject_request *request, trilha *handle,
                                  trilha_error *error) {
@@ -121,12 +131,12 @@ static trilha_status find_damage(trilha_cli_subject_list *list, const trilha_sub
     for (; i < list->count && g.count < GUESSES_BATCH; i++) {
       const trilha_text text = request->subjects[i];
       g.current = line_at(list, i);
-      if (trilha_cli_is_scientific(text.data))
+      if (g.current->state == TRILHA_SUBJECT_SEALED)
+        g.current->damaged = trilha_id_looks_damaged(text) && is_refused_alone(handle, *request, text);
+      else if (trilha_id_is_scientific(text.data))
         g.current->damaged = true;
       else if (never_had_a_key(g.current))
         trilha_cli_spell_originals(text.data, add_guess, &g);
-      else if (trilha_cli_is_negative_or_fraction(text.data))
-        trilha_cli_spell_digits(text, add_guess, &g);
     }
     status = look_up_guesses(&g, *request, handle, error);
     trilha_arena_done(&g.arena);

@@ -99,7 +99,8 @@ static trilha_config *load_store(const trilha_cli *cli) {
 }
 
 /* The log is in the restored database, or else it is the configuration's store. */
-static trilha *find_log(trilha_cli *cli) {
+trilha_status trilha_cli_open_log_of_outbox(trilha_cli *cli, trilha **ret_log, trilha_error *error) {
+  trilha_error cause = {0};
   trilha_options options = trilha_cli_options(cli);
   trilha_config *config = load_store(cli);
   trilha *log = NULL;
@@ -110,10 +111,17 @@ static trilha *find_log(trilha_cli *cli) {
   for (size_t i = 0; log == NULL && i < 4; i++) {
     options.store_url = urls[i / 2];
     options.keyring = i % 2 == 0 ? keyring : NULL;
-    if ((i < 2 || options.store_url != NULL) && trilha_open(&options, &log, NULL) != TRILHA_OK) log = NULL;
+    if (options.store_url == NULL && (i >= 2 || urls[1] != NULL)) continue;
+    if (cause.status == TRILHA_NOT_FOUND) trilha_error_clear(&cause);
+    trilha_error own = {0};
+    if (trilha_open(&options, &log, &own) != TRILHA_OK) log = NULL;
+    if (cause.status == TRILHA_OK) cause = own;
   }
   trilha_config_free(config);
-  return log;
+  *ret_log = log;
+  if (log == NULL) return trilha_error_copy(error, &cause);
+  trilha_cli_archive_offer(cli, log);
+  return trilha_cli_load_sealing(cli, log, error);
 }
 
 trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
@@ -122,9 +130,8 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
   const trilha_subject_scope scope = {
       .size = sizeof scope, .sources = outbox, .source_count = outbox != NULL, .visit = on_swept, .user = &s};
   trilha_error own = {0};
-  trilha *log = find_log(cli);
-  if (log != NULL) trilha_cli_archive_offer(cli, log);
-  trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
+  trilha *log = NULL;
+  trilha_status status = trilha_cli_open_log_of_outbox(cli, &log, &own);
   if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, false, &own);
   trilha_close(log);
   if (s.blocked) return trilha_error_copy(error, &own);
@@ -138,10 +145,9 @@ trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_re
   trilha_restore_options options = *finish;
   trilha_restore *restore = NULL;
   trilha_error own = {0};
-  trilha *log = find_log(cli);
+  trilha *log = NULL;
   options.dry_run = true;
-  if (log != NULL) trilha_cli_archive_offer(cli, log);
-  trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
+  trilha_status status = trilha_cli_open_log_of_outbox(cli, &log, &own);
   if (status == TRILHA_OK) status = trilha_restore_of_log(log, &restore, &own);
   if (status == TRILHA_OK) status = trilha_restore_finish(restore, &options, &own);
   const bool left_out = shares_database && strcmp(own.code, "RESTORE_NOT_BEGUN") == 0;

@@ -33,4 +33,7 @@ trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_su
 trilha_status trilha_cli_subject_require_ledger(trilha_cli *cli, const trilha_restore_options *finish,
                                                 bool shares_database, trilha_error *error);
 
+/* Opens the event log that records the erasures of the command's outbox. Close *ret_log also after an error. */
+trilha_status trilha_cli_open_log_of_outbox(trilha_cli *cli, trilha **ret_log, trilha_error *error) TRILHA_MUST_USE;
+
 #endif

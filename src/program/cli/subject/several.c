@@ -20,6 +20,7 @@ static trilha_status check_list(trilha_cli_subject_list *list, trilha_subject_re
   if (status != TRILHA_OK || trilha_cli_subject_list_check(list, request->force, refusal) == TRILHA_OK) return status;
   if (!request->dry_run || refusal->status != TRILHA_NOT_FOUND) return trilha_error_copy(error, refusal);
   trilha_cli_say(list->cli, "--yes would fail: %s", "--yes falharia: %s", refusal->text);
+  request->force = true;
   return TRILHA_OK;
 }
 

@@ -1,0 +1,117 @@
+# person: a process that has the ledger applies it to a database that has lost an erasure, before it delivers.
+import contextlib
+import json
+from collections.abc import Iterator
+
+from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, holding, logins, tap, wait_until
+
+import test_unattended  # isort: skip
+
+SEND = (*WORKER, "erp", "--exec", "sh", "-c", "cat >> erp")
+
+
+def with_messages(scene: Scene) -> Log:
+    log = Log(scene, STRICT)
+    log.db.install()
+    log.run("outbox", "route", *BILLING, "*", "crm")
+    log.publish(ANA, fields={"tenant_id": "acme"})
+    for key, payload in enumerate((ANA, BIA)):
+        enqueue(log.db, payload, key=str(key))
+    return log
+
+
+def after_a_lost_erasure(scene: Scene) -> Log:
+    log = with_messages(scene)
+    copy = scene.backup()
+    log.erase("ana", *ACME)
+    log.db = copy
+    assert holding(copy)
+    return log
+
+
+def text_of(log: Log, name: str) -> str:
+    path = log.folder.path / name
+    return str(path.read_text()) if path.exists() else ""
+
+
+def await_erased_delivery(log: Log, *destinations: str) -> None:
+    wait_until(lambda: all(text_of(log, name).count("\n") >= 2 for name in destinations), "both messages arrive")
+    for name in destinations:
+        assert SECRET not in text_of(log, name) and BIA["text"] in text_of(log, name), text_of(log, "serve.log")
+    assert not holding(log.db) and len(log.tombstones()) == 1
+
+
+@contextlib.contextmanager
+def serving(log: Log, url: str) -> Iterator[None]:
+    log.folder.write("serve.yaml", json.dumps({
+        "store": url, "keyring": "file:keys", "serve": {"status": {"port": 0}}, "sources": [{"name": "billing", "store": url, "schema": "billing"}],
+        "destinations": [{"name": name, "exec": {"command": ["sh", "-c", f"cat >> {name}"]}} for name in ("erp", "crm")]}))
+    process = log.folder.start("serve", "--config", "serve.yaml", stderr="serve.log")
+    try:
+        yield
+    finally:
+        process.terminate()
+        process.communicate()
+
+
+def test_a_worker_sends_the_erased_form_from_a_restored_copy() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        assert "applied again" in log.run(*SEND).err
+        await_erased_delivery(log, "erp")
+        assert "ledger" not in log.run(*SEND).err
+
+
+def test_the_workers_of_a_service_apply_the_ledger_side_by_side() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        with serving(log, log.db.url):
+            await_erased_delivery(log, "erp", "crm")
+        assert "ledger_not_applied" not in text_of(log, "serve.log"), text_of(log, "serve.log")
+
+
+def test_a_consumer_destroys_the_key_again_and_appends_the_tombstone() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        assert [state for state, _ in log.consume("open")] == ["apagado"]
+        assert len(log.tombstones()) == 1 and log.keys()["ledger_pending"] == 0
+
+
+def test_without_the_ledger_a_worker_and_an_acknowledgement_warn_and_go_on() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        assert "subject reapply" in log.run(*SEND, TRILHA_ERASURE_LEDGER="absent").err and BIA["text"] in text_of(log, "erp")
+        assert "subject reapply" in log.db.run("restore", "acknowledge", "--reason", "test").err
+        assert "subject reapply" in scene.backup("other").run("restore", "acknowledge", "--reason", "test", TRILHA_ERASURE_LEDGER="absent").err
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_login_that_may_not_erase_reports_that_and_delivers() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        with logins(log.db) as found:
+            log.run("outbox", "grant", *BILLING, found["writer"].sql("SELECT current_user")[0][0], "--duty", "relay")
+            assert "subject reapply" in found["writer"].run(*SEND, **log.env).err and BIA["text"] in text_of(log, "erp")
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_running_service_notices_a_failover_behind_a_pooler() -> None:
+    with Scene() as scene, test_unattended.Server() as server:
+        scene.app.url = server.direct
+        log = with_messages(scene)
+        log.db.sql("UPDATE {p}outbox_lane SET due_at = now() + interval '1 day'")
+        server.copy()
+        with serving(log, server.pooled):
+            enqueue(log.db, BIA, key="before")
+            wait_until(lambda: text_of(log, "erp") and text_of(log, "crm"), "the workers know the first server")
+            log.erase("ana", *ACME)
+            server.fail_over()
+            for name in ("erp", "crm"):
+                log.folder.write(name, "")
+            log.db.sql("UPDATE {p}outbox_lane SET due_at = now()")
+            await_erased_delivery(log, "erp", "crm")
+        assert log.db.number("SELECT count(*) FROM {p}outbox_attempt") == 0
+
+
+if __name__ == "__main__":
+    tap.run(globals())

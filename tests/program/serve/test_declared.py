@@ -1,0 +1,178 @@
+# serve: what trilha.yaml declares also reaches `worker run`, `consume`, `dlq reprocess` and `doctor`, below their flags.
+import json
+from typing import Any
+
+from outboxes import SECRET
+from server import program, tap
+from service import Handler, Site
+
+WORKER = ("worker", "run", "--destination", "erp", "--once")
+SOURCE, CONSUME = ("--source", "billing"), ("consume", "--colony", "mail", "--once")
+SCHEMA = json.loads((program.ROOT / "docs/trilha.schema.json").read_text())["properties"]
+Settings = dict[str, Any]
+
+
+class Shop(Site):
+    """Its receiver keeps each request's headers, and answers `answer`."""
+
+    def __enter__(self) -> "Shop":
+        super().__enter__()
+        self.requests: list[dict[str, str]] = []
+        self.answer, self.sent, shop = 204, 0, self
+
+        class Recorder(Handler):
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["Content-Length"]))
+                shop.requests.append({name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers})
+                self.send_response(shop.answer)
+                self.send_header("Content-Length", "0")
+                self.end_headers()
+
+        self.receiver.RequestHandlerClass = Recorder
+        self.hook = f"http://127.0.0.1:{self.receiver.server_port}/a"
+        self.run("init", template=True, TRILHA_STORE=self.url)
+        self.run("outbox", "install", "--schema", "billing", template=True, TRILHA_STORE=self.url)
+        self.configure()
+        self.run("outbox", "route", "invoice.*", "erp")
+        self.register_type("invoice.issued")
+        return self
+
+    def webhook(self, **settings: object) -> None:
+        entry = {"name": "erp", "webhook": {"url": self.hook, "allow_networks": ["127.0.0.1/32"], **settings}}
+        self.configure(json.dumps(entry) + ", {name: other, webhook: {url: '${UNSET}'}}", sources=", {name: far, store: '${UNSET}'}")
+
+    def deliver(self, *words: str, **variables: str) -> dict[str, str]:
+        self.sent += 1
+        self.send(self.sent, 1)
+        self.said = self.run(*WORKER, *words, **variables).err
+        return self.requests.pop()
+
+    def consumer(self, **settings: object) -> None:
+        entry = {"colony": "mail", "types": ["invoice.issued"], "command": ["sh", "-c", "cat >> got"], "each": True, "from": "start", **settings}
+        self.configure(consumers=json.dumps(entry) + ", {colony: other, types: [x], command: ['${UNSET}']}")
+
+    def publish(self, count: int = 1) -> None:
+        self.run("publish", "--ndjson", stdin=(json.dumps({"tipo": "invoice.issued", "origem": "test", "payload": {"n": 1, "dropped": "x"}}) + "\n") * count)
+
+    def rows(self, *words: str) -> list[Settings]:
+        return [json.loads(line) for line in self.folder.run(*words, "--json").out.splitlines()]
+
+
+def test_a_new_setting_needs_a_decision_on_what_commands_inherit() -> None:
+    destination = SCHEMA["destinations"]["items"]["properties"]
+    assert set(destination) == {"name", "types", "sources", "max_in_flight", "service", "webhook", "exec", "kafka", "log"}
+    assert set(destination["webhook"]["properties"]) == {
+        "url", "secret_file", "secrets", "authorization", "headers", "allow_networks", "structured", "id_per_revision", "permanent_statuses",
+        "ca_file", "client_certificate", "client_key", "proxy", "proxy_ca_file", "proxy_resolves"}
+    assert set(SCHEMA["consumers"]["items"]["properties"]) == {
+        "colony", "group", "types", "command", "name", "require_full", "each", "from", "timeout_ms", "lease_ms", "batch", "concurrency",
+        "order_by", "window", "retry_attempts", "retry_delay_ms", "retry_max_delay_ms"}
+
+
+def test_credentials_reach_only_the_declared_url_and_a_flag_keeps_its_format() -> None:
+    with Shop() as shop:
+        for secret in ({"secret_file": "erp.secret"}, {"secrets": SECRET}):
+            shop.webhook(**secret, authorization="Bearer file", headers=["X-Key: file", "X-Site: a"], structured=True)
+            for words in (SOURCE, ("--schema", "billing"), (*SOURCE, "--webhook", shop.hook), ("--schema", "billing", "--webhook", shop.hook)):
+                got = shop.deliver(*words)
+                assert (got["authorization"], got["x-key"]) == ("Bearer file", "file") and got["webhook-signature"], words
+                assert ("cloudevents" in got["content-type"]) == ("--webhook" not in words)
+        got = shop.deliver(*SOURCE, "--webhook", shop.hook, "--header", "x-key: flag", "--secret-file", "erp.secret", TRILHA_WEBHOOK_AUTHORIZATION="own")
+        assert (got["authorization"], got["x-key"], got["x-site"]) == ("own", "flag", "a")
+        assert shop.deliver(*SOURCE, TRILHA_WEBHOOK_AUTHORIZATION="of another receiver")["authorization"] == "Bearer file"
+        got = shop.deliver(*SOURCE, "--webhook", shop.hook + "x", "--allow-network", "127.0.0.1/32")
+        assert not {"authorization", "x-key", "webhook-signature"} & set(got) and "another URL" in shop.said
+        assert shop.folder.run(*WORKER, "--store", "sqlite:copy.db", "--schema", "billing").status == 2, "a copy must not reach the receiver"
+
+
+def test_statuses_certificates_and_the_proxy_reach_a_worker() -> None:
+    with Shop() as shop:
+        shop.answer = 409
+        for words in (SOURCE, (*SOURCE, "--webhook", shop.hook)):
+            shop.webhook(permanent_statuses=[409], id_per_revision=True)
+            first = shop.deliver(*words)
+            shop.run("outbox", "correct", first["ce-id"], "--payload", shop.folder.write("new.json", "{}"), "--reason", "test")
+            assert first["ce-id"] in shop.said and "WEBHOOK_REFUSED" in shop.said
+            shop.run(*WORKER, *words)
+            assert (shop.requests.pop()["webhook-id"] == first["webhook-id"]) == ("--webhook" in words)
+            mistakes: list[Settings] = [{"client_certificate": "absent"}, {"client_key": "absent"}, {"proxy": "ftp://127.0.0.1:1"},
+                                        {"proxy_resolves": True}, {"proxy_ca_file": "absent"}]
+            for mistake in mistakes:
+                shop.webhook(**mistake)
+                assert shop.folder.run(*WORKER, *words).status != 0, mistake
+
+
+def test_an_entry_that_cannot_be_read_stops_only_a_command_that_needs_it() -> None:
+    with Shop() as shop:
+        shop.webhook(secrets="${UNSET}")
+        assert shop.folder.run(*WORKER, *SOURCE).status == 3
+        assert shop.deliver(*SOURCE, "--webhook", shop.hook, "--allow-network", "127.0.0.1/32") and "continuing without" in shop.said
+
+
+def test_a_declared_program_or_log_needs_no_flag_and_the_limit_holds_with_one() -> None:
+    alone = ["sh", "-c", "mkdir busy && cat >> got && sleep 0.05 && rmdir busy"]
+    with Shop() as shop:
+        shop.configure(json.dumps({"name": "erp", "max_in_flight": 1, "exec": {"command": alone}}))
+        for words in ((), ("--exec", *alone)):
+            for lane in range(4):
+                shop.send(lane, 1)
+            shop.run(*WORKER, *words)
+        assert len(shop.lines("got")) == 8
+        shop.configure("{name: erp, log: {}}")
+        shop.send(1, 2)
+        shop.run(*WORKER, "--all-sources")
+        assert len(shop.rows("events", "list")) == 1
+
+
+def test_require_full_keeps_a_partial_event_from_every_handler() -> None:
+    with Shop() as shop:
+        shop.consumer(require_full=True, group="g")
+        shop.publish()
+        shop.run(*CONSUME, "--group", "g")
+        shop.consumer(require_full=True, group="g", command=["${UNSET}"])
+        shop.publish()
+        shop.run(*CONSUME, "--group", "g", "--type", "invoice.issued", "--each", "--shell", "cat >> got")
+        assert shop.folder.run("dlq", "reprocess", "--colony", "mail", "--each", "--shell", "cat >> got").status == 1
+        assert [row["status"] for row in shop.rows("dlq", "list")] == ["pendente"] * 2 and not shop.lines("got")
+
+
+def test_time_limit_and_retries_reach_each_handler_below_its_flags() -> None:
+    slow = "echo 1 >> calls; exec sleep 25"
+    with Shop() as shop:
+        shop.consumer(command=["sh", "-c", slow], name="declared", timeout_ms=1000, retry_attempts=2, retry_delay_ms=1, retry_max_delay_ms=1)
+        for words, calls in (((), 2), (("--type", "invoice.issued", "--each", "--shell", slow), 4), (("--retry-attempts", "1"), 5)):
+            shop.publish()
+            shop.run(*CONSUME, *words)
+            assert len(shop.lines("calls")) == calls
+        assert [row["handler_nome"] for row in shop.rows("dlq", "list")] == ["declared", "sh", "declared"]
+        assert shop.rows("dlq", "reprocess", "--colony", "mail", "--id", "1", "--each", "--shell", slow)[0]["failed"] == 1
+
+
+def test_order_and_start_come_from_the_file_only_without_a_handler_flag() -> None:
+    with Shop() as shop:
+        shop.publish(2)
+        shop.consumer(concurrency=2, order_by="none", window=5, command=["sh", "-c", "cat >> got; until [ $(wc -l < got) = 2 ]; do sleep 0.05; done"])
+        assert "--window" in shop.folder.run(*CONSUME, "--concurrency", "6").err
+        shop.run(*CONSUME, "--type", "invoice.issued", "--batch", "5", "--each", "--shell", "cat >> got")
+        assert not shop.lines("got")
+        shop.publish(2)
+        shop.run(*CONSUME)
+        assert len(shop.lines("got")) == 2 and not shop.rows("dlq", "list")
+        shop.consumer(batch=5)
+        assert "--batch" in shop.folder.run(*CONSUME, "--concurrency", "2").err
+
+
+def test_doctor_prescribes_no_worker_for_a_renamed_destination_and_reads_the_transports() -> None:
+    with Shop() as shop:
+        shop.configure(f"{{name: renamed, webhook: {{url: '{shop.hook}', allow_networks: [127.0.0.1/32]}}}}")
+        shop.send(1, 1)
+        said = shop.folder.run("doctor", "--json").out
+        assert "worker run" not in said and "outbox route PATTERN erp --remove" in said
+        assert "renamed is unsigned" in shop.folder.run("doctor").out
+        shop.configure("{name: erp, log: {}}")
+        shop.run("restore", "begin", "--reason", "test")
+        assert "--destination erp --log URL" in shop.folder.run("doctor", "--json").out
+
+
+if __name__ == "__main__":
+    tap.run(globals())
