@@ -45,6 +45,14 @@ BEGIN
 END
 $$;
 
+-- source: core/lease_end_once.sql 06e5b0d17d1d6a099b0a1d5108d8aff5f16bd8207938160c32bec59be7a04b07
+
+-- Records that the holder ends normally at the end of the log. Locks the lease's row.
+CREATE OR REPLACE FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE core.consumer_lease SET once_token = token WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token
+$$;
+
 -- source: core/partition_reset_rights.sql 09e562b7b89a0da681a1e9d9aecad6992393bbbd84425c8a37077e511a0579ac
 
 -- Leaves a table with the given owner and without any other role's privileges, which ALTER DEFAULT PRIVILEGES may have granted.
@@ -60,6 +68,29 @@ BEGIN
         EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', p_table, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END);
     END LOOP;
     IF p_table <> 'core.event_log'::text::regclass THEN PERFORM core.grant_to_backup_roles(p_table, NULL); END IF;
+END
+$$;
+
+-- source: core/request_progress.sql 44a07777027309cc69edb186c578ddc33e9d7ab0119af9c38cd5711882ab0959
+
+-- Stores what a consumer did for its reprocessing requests before it stopped. The next holder tries the failed rows again, so only successes add up.
+CREATE OR REPLACE FUNCTION core.request_progress(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE core.reprocess_request SET reprocessados = coalesce(reprocessados, 0) + p_reprocessados, failed = p_failed
+    WHERE colonia = p_colonia AND grupo = p_grupo AND status IN ('open', 'taken') AND status = 'taken' AND token = p_token
+$$;
+
+-- source: core/request_settle.sql 1ef23dc18742d9da22f09c50e215bed98ba542da7cfe1b3ab65ef117cecb850d
+
+-- Stores the result of the reprocessing requests that a consumer took. False: the token is not the current one.
+CREATE OR REPLACE FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
+    IF NOT FOUND THEN RETURN false; END IF;
+    UPDATE core.reprocess_request SET status = 'done', reprocessados = coalesce(reprocessados, 0) + p_reprocessados, failed = p_failed, done_at = clock_timestamp()
+    WHERE colonia = p_colonia AND grupo = p_grupo AND status IN ('open', 'taken') AND status = 'taken' AND token = p_token;
+    RETURN true;
 END
 $$;
 

@@ -29,6 +29,50 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_never_purged(p_older_ms bigint) RETURNS b
             < now() - p_older_ms * interval '1 ms', false)
 $$;
 
+-- source: outbox/outbox_only_refused.sql 4e06572b37cdf04a5d6a1d7d1e2aa0d02751462cb50ef4b9b9738976a56a7ac1
+
+-- The dead letters that cannot have had an effect: every attempt is recorded and was a refusal, and their aggregate was never resent. No locks.
+-- Index: outbox_lane_dead.
+CREATE OR REPLACE FUNCTION {{p}}outbox_only_refused(p_destination text) RETURNS SETOF uuid
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+    SELECT m.message_id FROM {{p}}outbox_lane l JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
+    WHERE l.destination = (SELECT {{p}}outbox_destination_number(p_destination)) AND l.state = 'X'
+        AND (SELECT bool_and(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
+            'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
+            'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
+            'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
+            AND count(*) = max(a.attempt) AND count(*) >= l.attempts
+            FROM {{p}}outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent')
+$$;
+
+-- source: outbox/outbox_probe.sql 563ce634d755f993fdb068cbe065f046283af0ca4c259fd8e02528f476cb023c
+
+-- Asks for a probe now, also before a time that the destination named. False: nothing is failing or in backoff, and nothing was
+-- written. Locks the breaker's row, the tenants' breakers in order, then the lanes in backoff.
+CREATE OR REPLACE FUNCTION {{p}}outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    d smallint := {{p}}outbox_destination_number(p_destination);
+    failing boolean;
+BEGIN
+    UPDATE {{p}}outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
+        version = b.version + 1
+    WHERE b.destination = d AND b.failing_since IS NOT NULL;
+    failing := FOUND;
+    UPDATE {{p}}outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
+    WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM {{p}}outbox_tenant_breaker o
+        WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));
+    IF NOT (failing OR FOUND) AND NOT EXISTS (SELECT FROM {{p}}outbox_lane l
+            WHERE l.destination = d AND l.state = 'R' AND l.due_at > statement_timestamp() AND l.due_at < '9999-12-31 00:00:00+00') THEN
+        RETURN false;
+    END IF;
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
+    PERFORM {{p}}outbox_lanes_wake(d);
+    RETURN true;
+END
+$$;
+
 -- source: outbox/outbox_reset.sql ee5523d0dee6a3953e126e3001ce25598d40147355d3c01ea93836d859aa1569
 
 -- Empties the outbox and the inbox, for an application's tests. Configuration, workers and the audit trail stay. Only for the outbox's owner.

@@ -14,6 +14,26 @@ SELECT FROM core.lease_set_limit($1::text, $2::text, $3::int8, $4::int8);
 -- No locks. Reads the leases, one for each colony and group.
 SELECT l.colonia, l.holder, l.limit_ms FROM core.consumer_lease l WHERE l.limit_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
 
+-- name: lease_end_once
+-- statement: writes_unsynced
+-- params: lease lease
+-- Locks the lease's row. Index: consumer_lease_pkey.
+/* acknowledges nothing */
+SELECT FROM core.lease_end_once($1::text, $2::text, $3::int8);
+
+-- name: leases_ended_once
+-- statement: reads
+-- params: colonia text
+-- row: colonia text, grupo text
+-- No locks. Reads the leases, one for each colony and group.
+SELECT l.colonia, l.grupo FROM core.consumer_lease l WHERE l.once_token = l.token AND ($1::text IS NULL OR l.colonia = $1::text);
+
+-- name: request_progress
+-- statement: writes
+-- params: lease lease, reprocessados int, failed int
+-- Locks the requests that the lease has taken. Index: reprocess_request_unfinished_idx.
+SELECT FROM core.request_progress($1::text, $2::text, $3::int8, $4::int8, $5::int8);
+
 -- name: try_report
 -- statement: writes
 -- Locks only the row that it rolls back.

@@ -76,6 +76,13 @@ SELECT f.destination, f.message_id::text FROM {{p}}outbox_last_answered() f;
 -- No locks. Index: the one on message_id, and those of the lanes.
 SELECT f.unknown, f.refused FROM {{p}}outbox_unreconciled($1::text, $2::text::jsonb) f;
 
+-- name: only_refused
+-- statement: reads
+-- params: destination text
+-- row: message_id text
+-- No locks. Index: outbox_lane_dead.
+SELECT f.id::text FROM {{p}}outbox_only_refused($1::text) f (id);
+
 -- name: letters_purgeable
 -- statement: reads
 -- params: as letters_purge

@@ -284,7 +284,7 @@ UPDATE core_reprocess_request SET status = 'taken', token = ?3 WHERE colonia = ?
 
 -- name: request_settle
 -- Needs the write transaction. Index: core_reprocess_request_unfinished_idx.
-UPDATE core_reprocess_request SET status = 'done', reprocessados = ?4, failed = ?5, done_at = ?6
+UPDATE core_reprocess_request SET status = 'done', reprocessados = coalesce(reprocessados, 0) + ?4, failed = ?5, done_at = ?6
 WHERE colonia = ?1 AND grupo = ?2 AND status IN ('open', 'taken') AND status = 'taken' AND token = ?3;
 
 -- name: request_read

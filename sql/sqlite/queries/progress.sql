@@ -8,6 +8,19 @@ UPDATE core_consumer_lease SET limit_token = token, limit_ms = ?4 WHERE colonia 
 -- No locks. Reads the leases, one for each colony and group.
 SELECT l.colonia, l.holder, l.limit_ms FROM core_consumer_lease l WHERE l.limit_token = l.token AND (?1 IS NULL OR l.colonia = ?1);
 
+-- name: lease_end_once
+-- Needs the write transaction. Index: the primary key.
+UPDATE core_consumer_lease SET once_token = token WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: leases_ended_once
+-- No locks. Reads the leases, one for each colony and group.
+SELECT l.colonia, l.grupo FROM core_consumer_lease l WHERE l.once_token = l.token AND (?1 IS NULL OR l.colonia = ?1);
+
+-- name: request_progress
+-- Needs the write transaction. Index: core_reprocess_request_unfinished_idx.
+UPDATE core_reprocess_request SET reprocessados = coalesce(reprocessados, 0) + ?4, failed = ?5
+WHERE colonia = ?1 AND grupo = ?2 AND status IN ('open', 'taken') AND status = 'taken' AND token = ?3;
+
 -- name: try_report
 -- Needs the write transaction, and changes no row.
 INSERT INTO core_service_instance (instance, seen_us, report) SELECT 'trial report', seen_us, report FROM core_service_instance LIMIT 1;

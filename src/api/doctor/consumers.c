@@ -435,7 +435,10 @@ static size_t gather(const trilha_doctor *d, const trilha_consumer_states *state
     const int64_t due_s = health == NULL                       ? c->lag_seconds
                           : partition_is_stalled(d, states, i) ? health->due_seconds
                                                                : 0;
-    if (due_s > t->due_seconds) t->due_seconds = due_s;
+    /* A scheduled job is not late between two runs. */
+    const bool between_runs =
+        trilha_consumer_details_at(states, i)->ran_once && part_for(d, c) == NULL && due_s < LATE_S;
+    if (due_s > t->due_seconds && !between_runs) t->due_seconds = due_s;
   }
   return count;
 }

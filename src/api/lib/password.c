@@ -19,6 +19,13 @@ trilha_status trilha_password_set(const char *url, const char *password, trilha_
   return trilha_postgres_set_password(text, password, error);
 }
 
+trilha_status trilha_password_try(const char *url, const char *password, trilha_error *error) {
+  const trilha_text text = trilha_text_of(url);
+  if (trilha_store_url_kind(text) != TRILHA_STORE_KIND_POSTGRES || password == NULL || *password == '\0')
+    return trilha_password_set(url, password, error);
+  return trilha_postgres_try_password(text, password, error);
+}
+
 trilha_status trilha_password_provide(const char *url, trilha_password_provider provider, void *user,
                                       trilha_error *error) {
   const trilha_text text = trilha_text_of(url);

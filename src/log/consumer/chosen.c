@@ -70,3 +70,10 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
               "dead letters stay pending, because their archived events could not be read", &fields);
   return TRILHA_OK;
 }
+
+void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, const trilha_reprocessed *done) {
+  const trilha_sql_request_progress_params params = {
+      .lease = *lease, .reprocessados = done->reprocessados, .failed = done->failed};
+  if (done->reprocessados + done->failed > 0)
+    (void)!trilha_statement_on_log(store, trilha_sql_request_progress(&params), NULL);
+}

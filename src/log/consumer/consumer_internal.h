@@ -180,6 +180,8 @@ trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *e
 trilha_running trilha_consumer_running(const trilha_consumer *c);
 /* limit.c. Call it after each renewal: it writes once for each lease. */
 void trilha_consumer_publish_limit(trilha_consumer *c);
+/* Call it before the lease of a turn without an error is released. A failure only makes the health checks stricter. */
+void trilha_consumer_publish_end(trilha_consumer *c);
 trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err);
 trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error *err);
 

@@ -52,6 +52,8 @@ bool trilha_reprocess_left_unreadable(const trilha_error *error);
 trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,
                                          const trilha_reprocess_how *how, trilha_reprocessed *ret_done,
                                          trilha_error *err) TRILHA_MUST_USE;
+/* Stores the counts of a run that was cut short, if it can. The requests stay open for the next holder. */
+void trilha_reprocess_note_progress(trilha_store *store, const trilha_lease *lease, const trilha_reprocessed *done);
 
 /* reprocess.c: waits for a stored request, or withdraws it if no process listens. */
 trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,

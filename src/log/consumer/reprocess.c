@@ -269,9 +269,9 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   trilha_status status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
-    if (how->stop != NULL && atomic_load(how->stop)) break;
-    if (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) break;
-    if (how->until_drain && trilha_bus_phase_of(r->bus) == TRILHA_BUS_DRAINING) {
+    if ((how->stop != NULL && atomic_load(how->stop)) ||
+        (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) ||
+        (how->until_drain && trilha_bus_phase_of(r->bus) == TRILHA_BUS_DRAINING)) {
       done->reason = "not finished in time";
       break;
     }

@@ -84,7 +84,10 @@ trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *e
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&r, &c->lease, &how, &done, err);
   /* Stopped on the way: whoever holds the lease next does the rest and answers. */
-  if (status != TRILHA_OK || trilha_consumer_must_end(c)) return status;
+  if (status != TRILHA_OK || trilha_consumer_must_end(c)) {
+    trilha_reprocess_note_progress(c->store, &c->lease, &done);
+    return status;
+  }
   return op->request_settle(c->store, &c->lease, request, done.reprocessados, done.failed, soon(), err);
 }
 
@@ -283,6 +286,7 @@ static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);
   trilha_periodic_done(&heartbeat);
   prefer_cursor_problem(c, &own);
+  if (status == TRILHA_OK) trilha_consumer_publish_end(c);
   let_go(c);
   return trilha_error_copy(err, &own);
 }

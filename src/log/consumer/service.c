@@ -98,7 +98,10 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&s->r, &w->lease, &how, &done, err);
   /* An answer would say that every row was tried. */
-  if (status != TRILHA_OK || trilha_text_is(trilha_text_of(done.reason), "not finished in time")) return status;
+  if (status != TRILHA_OK || trilha_text_is(trilha_text_of(done.reason), "not finished in time")) {
+    trilha_reprocess_note_progress(s->r.store, &w->lease, &done);
+    return status;
+  }
   return op->request_settle(s->r.store, &w->lease, request, done.reprocessados, done.failed, soon(), err);
 }
 

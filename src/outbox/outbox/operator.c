@@ -1,6 +1,7 @@
 /* outbox/operator: the street door of what operators see and do. Arguments are checked here. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/clock.h"
 #include "base/error.h"
@@ -201,12 +202,15 @@ typedef struct selected {
   size_t limit;
   int64_t old_before_us, old; /* 0: no message is old; how many were */
   bool leaves_old;
+  trilha_text refused; /* the ids of dead letters that had no effect, so that their age does not matter */
 } selected;
 
 /* Counts an old message, and returns whether it stays dead. */
-static bool is_left(selected *s, trilha_text created_at) {
+static bool is_left(selected *s, trilha_text id, trilha_text created_at) {
   int64_t us = 0;
   if (s->old_before_us == 0 || !trilha_timestamp_parse(created_at, &us) || us >= s->old_before_us) return false;
+  for (size_t at = 0; id.size == TRILHA_UUID_TEXT_SIZE - 1 && at + id.size <= s->refused.size; at += id.size)
+    if (strncasecmp(s->refused.data + at, id.data, id.size) == 0) return false;
   s->old++;
   return s->leaves_old;
 }
@@ -214,7 +218,7 @@ static bool is_left(selected *s, trilha_text created_at) {
 static trilha_status select_lane(void *user, const trilha_outbox_lane *lane) {
   selected *s = user;
   if (lane->message_id.size != TRILHA_UUID_TEXT_SIZE - 1) return TRILHA_OK;
-  if (s->count == s->limit || is_left(s, lane->head_at)) return TRILHA_OK;
+  if (s->count == s->limit || is_left(s, lane->message_id, lane->head_at)) return TRILHA_OK;
   memcpy(s->ids[s->count], lane->message_id.data, lane->message_id.size);
   s->ids[s->count++][lane->message_id.size] = '\0';
   return s->visit == NULL ? TRILHA_OK : s->visit(s->user, lane);
@@ -300,15 +304,20 @@ trilha_status trilha_outbox_retry_all(trilha_outbox *outbox, const trilha_outbox
 
 typedef struct one_message {
   selected *s;
-  trilha_text destination;
+  trilha_text destination, id;
   bool left;
 } one_message;
 
 static trilha_status note_age(void *user, const trilha_outbox_entry *entry) {
   one_message *one = user;
   if (trilha_text_equal(entry->destination, one->destination) && trilha_text_is(entry->status, "DeadLettered"))
-    one->left = is_left(one->s, entry->created_at);
+    one->left = is_left(one->s, one->id, entry->created_at);
   return TRILHA_OK;
+}
+
+static trilha_status keep_refused(void *ids, const trilha_sql_only_refused_row *row, trilha_error *err) {
+  trilha_buffer_add_text(ids, row->message_id);
+  return trilha_buffer_check(ids, err);
 }
 
 trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_outbox_retry_options *options,
@@ -321,7 +330,15 @@ trilha_status trilha_outbox_retry_recent(trilha_outbox *outbox, const trilha_out
                 .user = o.user,
                 .old_before_us = trilha_resend_old_before_us(o.retry_ms),
                 .leaves_old = !o.allow_old};
-  one_message one = {&s, o.operation->destination};
+  TRILHA_BUFFER_SCOPED refused = {0};
+  const trilha_sql_only_refused_params params = {.destination = o.selection != NULL ? o.selection->destination
+                                                                                    : o.operation->destination};
+  /* If this fails, as in an outbox that is not upgraded, the age of every message counts. */
+  if (outbox != NULL && s.old_before_us != 0 &&
+      trilha_statement_on_outbox(outbox->store, trilha_sql_only_refused(&params, keep_refused, &refused), NULL) ==
+          TRILHA_OK)
+    s.refused = trilha_buffer_text(&refused);
+  one_message one = {&s, o.operation->destination, o.operation->message_id};
   status = o.selection != NULL ? operate_all(outbox, o.selection, o.operation, false, o.dry_run, &s, ret_tally, error)
                                : trilha_outbox_message(outbox, o.operation->message_id, note_age, &one, error);
   *ret_old = s.old;

@@ -83,15 +83,17 @@ static void count_lost_outcome(trilha_relay_round *round, const trilha_lane_outc
   trilha_fields fields;
   fields_of(round, o, &fields);
   atomic_fetch_add(&relay->leases_lost, 1);
-  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.lease_lost",
-              "a lane's lease was lost before it was renewed or settled: its messages will be sent again", &fields);
+  trilha_emit(
+      &relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.lease_lost",
+      "a lane's lease expired, or the lane was changed or reset: any of its messages that still wait are sent again",
+      &fields);
 }
 
 void trilha_relay_count_lost(trilha_relay_round *round, const trilha_sending *lane) {
   count_lost_outcome(round, &lane->outcome);
 }
 
-static void count_outcome(trilha_relay_round *round, const trilha_lane_outcome *o) {
+static void count_outcome(trilha_relay_round *round, const trilha_sending *lane, const trilha_lane_outcome *o) {
   trilha_relay *relay = round->worker->relay;
   if (!o->settled) {
     count_lost_outcome(round, o);
@@ -102,6 +104,7 @@ static void count_outcome(trilha_relay_round *round, const trilha_lane_outcome *
   if (!o->dead) return;
   trilha_fields fields;
   fields_of(round, o, &fields);
+  if (lane->at < lane->count) trilha_fields_string(&fields, "message_id", lane->messages[lane->at].message_id);
   atomic_fetch_add(&relay->dead, 1);
   trilha_emit(&relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.dead_letter",
               "a message was dead-lettered; its lane waits for an operator", &fields);
@@ -149,7 +152,9 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   trilha_relay_store_answers(round);
   trilha_status status = write_down(round, err);
   if (status != TRILHA_OK) return status;
-  for (size_t i = 0; i < count; i++) count_outcome(round, &round->outcomes[i]);
+  const trilha_lane_outcome *outcome = round->outcomes;
+  for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
+    count_outcome(round, lane, outcome++);
   close_settled(round);
   if (TRILHA_FAULT("relay.settle.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.after");

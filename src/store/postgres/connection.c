@@ -133,6 +133,7 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
   const char *gss_mode = before_exit ? "" : gss_mode_during_exit(target);
   c->pg = start(target, endpoint, attributes, password, gss_mode, c);
   status = await_login(c, password == NULL ? target->password : password, deadline, ret_silent, &cause);
+  if (status == TRILHA_OK) trilha_pg_password_accepted(target, password == NULL ? target->password : password);
   if (may_have_refused_password(c->pg) && trilha_pg_current_password(target, true, &newer, NULL) == TRILHA_OK &&
       newer != NULL && (password == NULL || strcmp(newer, password) != 0)) {
     PQfinish(c->pg);

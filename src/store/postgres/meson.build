@@ -77,6 +77,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261231235959_needs_0_3_0.sql',
     '../../../sql/postgres/migrations/20270101030000_audit_tenant.sql',
     '../../../sql/postgres/migrations/20270101100000_position_row_security.sql',
+    '../../../sql/postgres/migrations/20270101110000_lease_once.sql',
     '../../../sql/postgres/migrations/20270101230000_routines.sql',
     '../../../sql/postgres/migrations/20270101235959_needs_0_3_0.sql',
   ),

@@ -45,7 +45,8 @@ static trilha_status refuse_uninitialized(const schema_state *state, trilha_erro
     return trilha_error_set(err, TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED",
                             "core.event_log was made by another tool: run `trilha init` to compare and adopt it");
   return trilha_error_set(err, TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED",
-                          "there is no Trilha schema in this database: run `trilha init`");
+                          "there is no Trilha schema for the event log in this database: run `trilha init`; in .NET, "
+                          "add .WithAudit() to AddTrilha and then a new migration");
 }
 
 trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, trilha_deadline deadline,

@@ -6,6 +6,7 @@
 #include "trilha/password.h"
 
 trilha_status trilha_postgres_set_password(trilha_text url, const char *password, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_postgres_try_password(trilha_text url, const char *password, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_postgres_provide_password(trilha_text url, trilha_password_provider provider, void *user,
                                                trilha_error *err) TRILHA_MUST_USE;
 

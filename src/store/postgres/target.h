@@ -109,6 +109,8 @@ void trilha_pg_free_secret(char *take_secret);
 trilha_status trilha_pg_current_password(const trilha_pg_target *target, bool refused, char **ret_password,
                                          trilha_error *err) TRILHA_MUST_USE;
 bool trilha_pg_password_is_replaced(const trilha_pg_target *target);
+/* Remembers the password of a successful login, which may be NULL, for trilha_password_try(). */
+void trilha_pg_password_accepted(const trilha_pg_target *target, const char *password);
 
 /* --- search.c ----------------------------------------------------------------------------------------------------- */
 

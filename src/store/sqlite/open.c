@@ -141,8 +141,10 @@ trilha_status trilha_sqlite_not_initialized(const trilha_sqlite_store *s, trilha
     return trilha_error_set(err, TRILHA_NOT_FOUND, "STORE_FILE_MISSING",
                             "%s does not exist: check the path, or run `trilha outbox install`", s->display_url);
   return trilha_error_set(err, TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED",
-                          trilha_sqlite_file_exists(s) ? "%s has no Trilha tables: run `trilha init`"
-                                                       : "%s does not exist: run `trilha init`",
+                          trilha_sqlite_file_exists(s)
+                              ? "%s has no Trilha tables for the event log: run `trilha init`; in .NET, add "
+                                ".WithAudit() to AddTrilha and then a new migration"
+                              : "%s does not exist: run `trilha init`",
                           s->display_url);
 }
 

@@ -96,8 +96,9 @@ def test_a_login_that_may_not_erase_reports_that_and_delivers() -> None:
 
 @tap.only_if(KIND == "postgresql")
 def test_a_running_service_notices_a_failover_behind_a_pooler() -> None:
-    with Scene() as scene, test_unattended.Server() as server:
-        scene.app.url = server.direct
+    with Scene() as scene, test_unattended.cleanup:
+        server = test_unattended.Server()
+        scene.app = test_unattended.Database(scene.folder, server.direct)
         log = with_messages(scene)
         log.db.sql("UPDATE {p}outbox_lane SET due_at = now() + interval '1 day'")
         server.copy()

@@ -58,6 +58,7 @@ def test_a_retry_leaves_old_dead_letters_and_sends_the_others():
     with Scene() as scene:
         db = scene.app
         old, _ = old_and_recent(db)
+        send(db, "exit 1")  # which may have had an effect
         wait_until(lambda: send(db, REFUSE) or statuses(db) == ["DeadLettered"] * 2, "both are dead")
         assert not json.loads(db.run("retry", old, "--dry-run", "--json").out)["would"]
         assert "MESSAGE_TOO_OLD" in db.run("retry", old, *WHY, status=1).err
@@ -66,6 +67,25 @@ def test_a_retry_leaves_old_dead_letters_and_sends_the_others():
         assert "MESSAGE_TOO_OLD" in db.run("retry", *ERP, *WHY, "--yes", status=1).err
         db.run("retry", old, *WHY, "--allow-old")
         assert statuses(db) == ["Pending"] * 2
+
+
+def test_an_old_message_that_was_only_ever_refused_is_retried_unless_it_was_resent() -> None:
+    with Scene() as scene:
+        db = scene.app
+        old, _ = old_and_recent(db)
+
+        def refuse() -> None:
+            wait_until(lambda: send(db, REFUSE) or statuses(db) == ["DeadLettered"] * 2, "both are dead")
+
+        refuse()
+        db.run("outbox", "retry", *ERP, old, *WHY)
+        refuse()
+        db.run("retry", *ERP, *WHY, "--yes")
+        assert statuses(db) == ["Pending"] * 2
+        wait_until(lambda: send(db, "cat >/dev/null") or statuses(db) == ["Dispatched"] * 2, "both are delivered")
+        db.run(*RESEND, "--yes", "--allow-old")
+        refuse()
+        assert "MESSAGE_TOO_OLD" in db.run("outbox", "retry", *ERP, old, *WHY, status=1).err
 
 
 def test_erased_messages_that_an_inbox_has_block_no_resend():

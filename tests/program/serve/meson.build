@@ -24,6 +24,8 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve-without-log-' + store, python, args : [files('test_without_log.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve-operating-' + store, python, args : [files('test_operating.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve consumers ' + store, python, args : [files('test_consumers.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve reload ' + store, python, args : [files('test_reload.py'), exe_trilha], protocol : 'tap',

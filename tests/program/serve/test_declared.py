@@ -91,7 +91,7 @@ def test_statuses_certificates_and_the_proxy_reach_a_worker() -> None:
         for words in (SOURCE, (*SOURCE, "--webhook", shop.hook)):
             shop.webhook(permanent_statuses=[409], id_per_revision=True)
             first = shop.deliver(*words)
-            shop.run("outbox", "correct", first["ce-id"], "--payload", shop.folder.write("new.json", "{}"), "--reason", "test")
+            shop.run("outbox", "correct", *SOURCE, first["ce-id"], shop.folder.write("new.json", "{}"), "--reason", "test")
             assert first["ce-id"] in shop.said and "WEBHOOK_REFUSED" in shop.said
             shop.run(*WORKER, *words)
             assert (shop.requests.pop()["webhook-id"] == first["webhook-id"]) == ("--webhook" in words)
@@ -137,14 +137,15 @@ def test_require_full_keeps_a_partial_event_from_every_handler() -> None:
 
 
 def test_time_limit_and_retries_reach_each_handler_below_its_flags() -> None:
-    slow = "echo 1 >> calls; exec sleep 25"
+    slow = "cat >> calls; exec sleep 25"
     with Shop() as shop:
         shop.consumer(command=["sh", "-c", slow], name="declared", timeout_ms=1000, retry_attempts=2, retry_delay_ms=1, retry_max_delay_ms=1)
-        for words, calls in (((), 2), (("--type", "invoice.issued", "--each", "--shell", slow), 4), (("--retry-attempts", "1"), 5)):
+        for words, calls in (((), 2), (("--type", "invoice.issued", "--each", "--shell", slow), 2), (("--retry-attempts", "1"), 1)):
             shop.publish()
             shop.run(*CONSUME, *words)
-            assert len(shop.lines("calls")) == calls
-        assert [row["handler_nome"] for row in shop.rows("dlq", "list")] == ["declared", "sh", "declared"]
+            numbers = [event["sequence_number"] for event in shop.lines("calls")]
+            assert numbers.count(numbers[-1]) == calls, words
+            assert shop.rows("dlq", "list")[-1]["handler_nome"] == ("sh" if "--shell" in words else "declared")
         assert shop.rows("dlq", "reprocess", "--colony", "mail", "--id", "1", "--each", "--shell", slow)[0]["failed"] == 1
 
 

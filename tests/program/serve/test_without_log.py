@@ -101,6 +101,20 @@ def test_a_password_that_the_server_does_not_know_yet_leaves_the_worker_connecte
         assert [entry["part"] for entry in service.log("serve.part_started")].count("worker/billing/erp") == 1
 
 
+@tap.only_if(KIND == "postgresql")
+def test_mistyped_passwords_are_reported_and_the_last_good_one_still_connects() -> None:
+    with Site() as site:
+        service, role = start_with_the_relay_duty(site), f"{site.database.name}_relay"
+        postgres.query(site.url, f"ALTER ROLE {role} PASSWORD 'second'")
+        for password in ("second", "typo1", "typo2"):
+            configure_relay(site, password)
+            assert service.reload()
+        assert [entry["database"] for entry in service.log("serve.password_refused")] == ["billing"] * 2
+        postgres.query(site.url, f"SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = '{role}'")
+        site.send(2, 2)
+        service.until(lambda: 2 in site.receiver.lanes())
+
+
 def test_each_part_that_needs_the_log_is_refused_by_name() -> None:
     with Site() as site:
         for part, destinations, consumers, serve in (("worker/billing/log", TO_LOG, "", ""), ("consumer/ledger", "", LEDGER, ""),

@@ -4,7 +4,7 @@ CREATE OR REPLACE FUNCTION core.request_settle(p_colonia text, p_grupo text, p_t
 BEGIN
     PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
     IF NOT FOUND THEN RETURN false; END IF;
-    UPDATE core.reprocess_request SET status = 'done', reprocessados = p_reprocessados, failed = p_failed, done_at = clock_timestamp()
+    UPDATE core.reprocess_request SET status = 'done', reprocessados = coalesce(reprocessados, 0) + p_reprocessados, failed = p_failed, done_at = clock_timestamp()
     WHERE colonia = p_colonia AND grupo = p_grupo AND status IN ('open', 'taken') AND status = 'taken' AND token = p_token;
     RETURN true;
 END

@@ -330,6 +330,7 @@ static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
     done &= ending;
   }
   if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);
+  if (status == TRILHA_OK) trilha_consumer_publish_end(f->consumer);
   leave(f);
   share_calls_with_reprocessing(f, false);
   trilha_kafka_window_close(f);

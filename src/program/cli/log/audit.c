@@ -5,6 +5,7 @@
 
 #include "cli/core/newest.h"
 #include "cli/core/record.h"
+#include "cli/log/audit_outboxes.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "view/log.h"
@@ -38,6 +39,8 @@ static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *arg
                                 .to = trilha_cli_text(args, "to"),
                                 .after_id = trilha_cli_number(args, "after", 0),
                                 .limite = trilha_cli_number(args, "limit", 0)};
+  if (trilha_cli_has(args, "outboxes") || trilha_cli_has_only_outboxes(cli, args))
+    return trilha_cli_list_outbox_audit(cli, args, &filter, false);
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_status listed = trilha_cli_has(args, "newest-first")
@@ -51,6 +54,9 @@ static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *arg
     if (!cli->json) records_table(cli, records);
     trilha_cli_flush(&cli->out);
     if (records->next_after != 0) trilha_cli_hint(cli, SAY_AUDIT_MORE, (long long)records->next_after);
+    /* A script pages through the log's entries by their ids, so it gets the others only where it asks for them. */
+    if (!trilha_cli_has(args, "after") && (!cli->json || (filter.action.data != NULL && records->count == 0)))
+      status = trilha_cli_list_outbox_audit(cli, args, &filter, true);
   }
   trilha_audit_records_free(records);
   trilha_close(handle);
@@ -97,6 +103,7 @@ static const trilha_cli_option audit_options[] = {
      0,
      "TIME",
      {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
+    {"outboxes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only what operators did to outboxes", "só o que operadores fizeram em outboxes"}},
     NEWEST_FIRST,
     {"limit",
      'l',
@@ -119,7 +126,9 @@ const trilha_cli_verb trilha_cli_verb_audit_list =
                 "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros de tipos, "
                 "depreciações, novas tentativas, reprocessamentos, mudanças de cursor e outras ações de "
                 "operadores. Os filtros se combinam com E; --from e --to são inclusivos."},
-   .manual = "With --json, each line has id, created_at, action, user, change_type, entity, entity_id and metadata.",
+   .manual = "With --json, each line has id, created_at, action, user, change_type, entity, entity_id and metadata.\n"
+             "The newest actions on outboxes follow in a second table. With --json they are printed for --outboxes, for an "
+             "--action that the log lacks, and where there is no log. They have source and reason, and no id.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = audit_options,

@@ -198,9 +198,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_probe =
    .name = "probe",
    .summary = {"try a failing destination again now", "tentar agora um destino que está falhando"},
    .explains = {"Asks the running workers to send one message to the destination now, even before a time that it named with Retry-After. If it accepts "
-                "the message, its breaker closes and its lanes drain.",
+                "the message, its breaker closes and its lanes drain. It also ends the backoff of every failed message.",
                 "Pede aos workers em execução que enviem agora uma mensagem ao destino, mesmo antes do prazo "
-                "que ele deu em Retry-After. Se ele a aceitar, o circuit breaker fecha e as faixas escoam."},
+                "que ele deu em Retry-After. Se ele a aceitar, o circuit breaker fecha e as faixas escoam. Também encerra o backoff de toda mensagem que falhou."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = probe_options,

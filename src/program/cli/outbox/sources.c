@@ -62,7 +62,7 @@ bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text de
 }
 
 /* A command that names its outbox with --store must work although the configuration is unreadable. */
-static trilha_config *load_sources_quietly(const trilha_cli *cli) {
+trilha_config *trilha_cli_load_sources_quietly(const trilha_cli *cli) {
   enum { FILE_MAX = 1 << 20 };
   TRILHA_BUFFER_SCOPED yaml = {0};
   trilha_config *config = NULL;
@@ -75,7 +75,7 @@ static trilha_config *load_sources_quietly(const trilha_cli *cli) {
 
 int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args) {
   const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
-  trilha_config *config = load_sources_quietly(cli);
+  trilha_config *config = trilha_cli_load_sources_quietly(cli);
   size_t count = 0;
   const trilha_config_source *all = config == NULL ? NULL : trilha_config_outboxes(config, &count), *found = NULL;
   /* An operator's URL often has another role than the source's, so the schema alone matches too. */

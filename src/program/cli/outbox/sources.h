@@ -18,6 +18,8 @@ void trilha_cli_sources_done(trilha_cli_sources *sources);
 /* SOURCE_NOT_FOUND, said; the exit status. */
 int trilha_cli_source_unknown(trilha_cli *cli, const char *name);
 bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text destination);
+/* The section `sources`; NULL if there is no file, or it has a fault. */
+trilha_config *trilha_cli_load_sources_quietly(const trilha_cli *cli);
 /* The retry_days of the outbox that the command works on, in milliseconds; the default if it is not registered. */
 int64_t trilha_cli_retry_ms(trilha_cli *cli, const trilha_cli_args *args);
 

@@ -1,6 +1,7 @@
 /* cli/outbox/worker: `trilha worker run`: runs the service's worker parts of one destination in the foreground. */
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -22,6 +23,8 @@ typedef struct worker {
   trilha_config *declared, *proxy, *kafka; /* sections of the file; each may be NULL */
   trilha_cli_worker_entry entries[TRILHA_CONFIG_SOURCES_MAX];
   size_t count;
+  trilha_diagnostics sink;
+  _Atomic int64_t revived; /* dead letters that turned out to be part of an outage */
 } worker;
 
 /* --- the entries ------------------------------------------------------------------------------------------------ */
@@ -89,11 +92,21 @@ static int print_summary(trilha_cli *cli, const trilha_foreground *result) {
   return TRILHA_EXIT_FAILED;
 }
 
+static void count_revived(void *user, const trilha_diagnostic *diagnostic) {
+  worker *w = user;
+  for (size_t i = 0; strcmp(diagnostic->name, "relay.revived") == 0 && i < diagnostic->field_count; i++) {
+    const trilha_field *field = &diagnostic->fields[i];
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%.*s", (int)field->text.size, field->text.data);
+    if (strcmp(field->name, "messages") == 0) w->revived += strtoll(digits, NULL, 10);
+  }
+  if (w->sink.emit != NULL) w->sink.emit(w->sink.user, diagnostic);
+}
+
 static int run_parts(worker *w) {
-  trilha_plan plan = {.cli = w->cli,
-                      .sink = trilha_cli_options(w->cli).diagnostics,
-                      .foreground = &w->foreground,
-                      .kind = &trilha_part_kind_worker};
+  w->sink = trilha_cli_options(w->cli).diagnostics;
+  trilha_plan plan = {
+      .cli = w->cli, .sink = {count_revived, w}, .foreground = &w->foreground, .kind = &trilha_part_kind_worker};
   trilha_error error = {0};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < w->count; i++) {
@@ -106,6 +119,7 @@ static int run_parts(worker *w) {
   trilha_cli_come_to_rest();
   if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
   trilha_plan_done(&plan);
+  w->foreground.dead -= w->revived < w->foreground.dead ? w->revived : w->foreground.dead;
   return status == TRILHA_OK ? print_summary(w->cli, &w->foreground) : trilha_cli_fail(w->cli, &error);
 }
 

@@ -177,7 +177,7 @@ static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
   pthread_mutex_init(&log.mutex, NULL);
   trilha_service service = {.cli = cli, .diagnostics = {.emit = emit_json, .user = &log}};
   int status = run_service(cli, args, &service, &signals);
-  trilha_service_done(&service);
+  trilha_service_done(&service, status);
   trilha_os_signals_close(&signals);
   return status;
 }

@@ -1,6 +1,7 @@
 /* cli/service/passwords: see passwords.h. */
 #include "cli/service/passwords.h"
 
+#include "base/diagnostics.h"
 #include "base/url_pairs.h"
 #include "config/node.h"
 #include "trilha/password.h"
@@ -37,30 +38,39 @@ bool trilha_only_password_differs(trilha_text before, trilha_text after) {
 }
 
 /* False: out of memory. */
-static bool apply(const char *url, bool with_password) {
+static bool apply(const char *url, const char *name, bool with_password, const trilha_diagnostics *sink) {
   if (url == NULL) return true;
   trilha_url_pairs pairs = {0};
   trilha_status status = trilha_url_split(trilha_text_of(url), &pairs, NULL);
   if (status == TRILHA_OK && (password_of(&pairs) != NULL) == with_password)
-    status = trilha_password_set(url, password_of(&pairs), NULL);
+    status = trilha_password_try(url, password_of(&pairs), NULL);
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "database", name);
+  if (status == TRILHA_DENIED)
+    trilha_emit(
+        sink, TRILHA_WARNING, "serve.password_refused",
+        "the server refuses the new password: connections fall back to the previous one, but a restart will not",
+        &fields);
   trilha_url_pairs_done(&pairs);
   return status != TRILHA_NO_MEMORY;
 }
 
-static bool apply_all(const trilha_config *config, bool with_password) {
+static bool apply_all(const trilha_config *config, bool with_password, const trilha_diagnostics *sink) {
   static const trilha_setting logs[] = {TRILHA_SETTING_ERASURE_LEDGER, TRILHA_SETTING_KEY_DATABASE,
                                         TRILHA_SETTING_STORE};
   size_t count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
-  bool applied = apply(trilha_node_text(trilha_config_section(config, "archive"), "store"), with_password);
-  for (size_t i = 0; applied && i < count; i++) applied = apply(sources[i].store.data, with_password);
+  bool applied =
+      apply(trilha_node_text(trilha_config_section(config, "archive"), "store"), "archive.store", with_password, sink);
+  for (size_t i = 0; applied && i < count; i++)
+    applied = apply(sources[i].store.data, sources[i].name.data, with_password, sink);
   for (size_t i = 0; applied && i < sizeof logs / sizeof logs[0]; i++)
     if (trilha_config_origin(config, logs[i]) == TRILHA_ORIGIN_FILE) /* a flag or variable cannot have changed */
-      applied = apply(trilha_config_text(config, logs[i]).data, with_password);
+      applied = apply(trilha_config_text(config, logs[i]).data, trilha_setting_name(logs[i]), with_password, sink);
   return applied;
 }
 
 /* Strings without a password go first: they forget that of an earlier reload, but not one that this file gives. */
-trilha_status trilha_apply_passwords(const trilha_config *config, trilha_error *err) {
-  return apply_all(config, false) && apply_all(config, true) ? TRILHA_OK : trilha_error_no_memory(err);
+trilha_status trilha_apply_passwords(const trilha_config *config, const trilha_diagnostics *sink, trilha_error *err) {
+  return apply_all(config, false, sink) && apply_all(config, true, sink) ? TRILHA_OK : trilha_error_no_memory(err);
 }

@@ -4,9 +4,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/periodic.h"
 #include "cli/kafka/settings.h"
 #include "cli/service/check.h"
 #include "cli/service/passwords.h"
@@ -89,6 +91,17 @@ static trilha_status open_log(trilha_service *service, bool is_first_try, trilha
   return TRILHA_OK;
 }
 
+static void note_time_limits(trilha_service *service, const trilha_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++) {
+    const trilha_planned_part *planned = plan->parts[i];
+    int64_t ms = 0;
+    if (planned->kind == &trilha_part_kind_worker) ms = planned->part.spec.source->timeout_ms;
+    if (planned->kind == &trilha_part_kind_consumer)
+      ms = ((const trilha_config_consumer *)planned->part.spec.item)->timeout_ms;
+    if (ms > service->longest_call_ms) service->longest_call_ms = ms;
+  }
+}
+
 trilha_status trilha_service_start(trilha_service *service, trilha_config *take_config, trilha_error *error) {
   trilha_plan plan = {.cli = service->cli, .config = take_config, .sink = {watch_parts, service}};
   service->config = take_config;
@@ -106,6 +119,7 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   if (status == TRILHA_OK && !service->without_log) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
+    note_time_limits(service, &plan);
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
     /* Whoever sees the service ready may enqueue and publish at once. */
     trilha_supervisor_await_setup(service->supervisor);
@@ -198,7 +212,7 @@ static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_
   if (plan->count > 0 && has_changed(service->config, plan->config, TRILHA_SETTING_STORE))
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "store has changed, which needs a restart");
   /* The remaining steps need the database, which may refuse the old password already. */
-  status = trilha_apply_passwords(plan->config, error);
+  status = trilha_apply_passwords(plan->config, &service->diagnostics, error);
   if (status != TRILHA_OK) return status;
   if (service->server == NULL)
     return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
@@ -226,18 +240,41 @@ void trilha_service_reload(trilha_service *service, trilha_config *config, trilh
     warn_of_fixed_settings(service, &plan);
     trilha_reporter_set_partial(service->reporter, plan.is_partial);
     trilha_reporter_watch_files(service->reporter, config);
+    note_time_limits(service, &plan);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }
   trilha_reporter_end_reload(service->reporter, file, status == TRILHA_OK ? NULL : &error);
   trilha_plan_done(&plan);
 }
 
-void trilha_service_done(trilha_service *service) {
+/* --- stopping --------------------------------------------------------------------------------------------------- */
+
+/* Calls into a frozen database cannot be interrupted, and every part is safe against a crash. */
+static trilha_interval abandon_work(void *user) {
+  const trilha_service *service = user;
+  trilha_emit(&service->diagnostics, TRILHA_WARNING, "serve.stop_forced",
+              "the grace period is over, so the service exits now; work whose result is not stored will be repeated",
+              NULL);
+  _exit(service->exit_status);
+}
+
+static int64_t grace_ms(const trilha_service *service) {
+  enum { STORE_RESULTS_MS = 5000 };
+  const int64_t requests_ms = trilha_config_number(service->config, TRILHA_SETTING_LIMITS_STOP_MS);
+  return (requests_ms > service->longest_call_ms ? requests_ms : service->longest_call_ms) + STORE_RESULTS_MS;
+}
+
+void trilha_service_done(trilha_service *service, int exit_status) {
+  trilha_periodic limit;
+  trilha_periodic_init(&limit, abandon_work, service);
+  service->exit_status = exit_status;
+  if (service->config != NULL) (void)!trilha_periodic_start(&limit, grace_ms(service), "cannot limit the stop", NULL);
   if (service->supervisor != NULL) trilha_supervisor_stop(service->supervisor);
   trilha_reporter_stop(service->reporter);
   trilha_serve_stop(service->server);
   trilha_supervisor_free(service->supervisor);
   trilha_reporter_free(service->reporter);
   trilha_close(service->handle);
+  trilha_periodic_done(&limit);
   trilha_config_free(service->config);
 }

@@ -13,7 +13,9 @@ typedef struct trilha_service {
   trilha_supervisor *supervisor;
   trilha_reporter *reporter;
   trilha *handle;
-  trilha_serve *server; /* NULL until trilha_service_listen() has succeeded */
+  trilha_serve *server;    /* NULL until trilha_service_listen() has succeeded */
+  int64_t longest_call_ms; /* the longest time limit of a send or a handler that it has run */
+  int exit_status;         /* while it stops */
   bool runs_api, declares_parts;
   bool needs_log, without_log;           /* a part uses the event log; the service has none, and `handle` stays NULL */
   _Atomic int64_t lost_first, lost_last; /* events that parts had published and a failover lost; 0: none */
@@ -29,7 +31,8 @@ trilha_status trilha_service_listen(trilha_service *service, trilha_error *error
  * NULL if the file could not be loaded, and `unloaded` is then the cause. */
 void trilha_service_reload(trilha_service *service, trilha_config *config, trilha_file_digest file,
                            const trilha_error *unloaded);
-/* Waits for the requests, sends and handlers that are under way. */
-void trilha_service_done(trilha_service *service);
+/* Waits for the requests, sends and handlers that are under way. Ends the process if that outlasts their time limits.
+ */
+void trilha_service_done(trilha_service *service, int exit_status);
 
 #endif
