@@ -2547,6 +2547,21 @@ BEGIN
         FROM "billing".outbox_state s);
 END
 $$;
+CREATE FUNCTION billing.outbox_only_refused(p_destination text) RETURNS SETOF uuid
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT m.message_id FROM "billing".outbox_lane l JOIN "billing".outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = l.head_sequence
+    WHERE l.destination = (SELECT "billing".outbox_destination_number(p_destination)) AND l.state = 'X'
+        AND (SELECT bool_and(coalesce(a.error_code IN ('WEBHOOK_REFUSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_FORBIDDEN', 'WEBHOOK_GONE', 'WEBHOOK_NOT_FOUND',
+            'WEBHOOK_ADDRESS', 'COMMAND_REFUSED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_RECORD_REFUSED', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT',
+            'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_WITHOUT_SCHEMA', 'SERVICE_FORBIDDEN', 'SERVICE_UNPROVEN',
+            'MAPPING_INVALID', 'MESSAGE_MALFORMED') OR (a.error_code = 'WEBHOOK_STATUS' AND a.error_text LIKE 'the receiver answered 4%'), false))
+            AND count(*) = max(a.attempt) AND count(*) >= l.attempts
+            FROM "billing".outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
+        AND NOT EXISTS (SELECT 1 FROM "billing".outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent')
+$$;
 CREATE FUNCTION billing.outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text, p_override boolean) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2750,7 +2765,10 @@ BEGIN
     UPDATE "billing".outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
     WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM "billing".outbox_tenant_breaker o
         WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));
-    IF NOT (failing OR FOUND) THEN RETURN false; END IF;
+    IF NOT (failing OR FOUND) AND NOT EXISTS (SELECT FROM "billing".outbox_lane l
+            WHERE l.destination = d AND l.state = 'R' AND l.due_at > statement_timestamp() AND l.due_at < '9999-12-31 00:00:00+00') THEN
+        RETURN false;
+    END IF;
     INSERT INTO "billing".outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
     PERFORM "billing".outbox_lanes_wake(d);
     RETURN true;
@@ -3692,6 +3710,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_attempts_reveal(uuid, text, text)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_last_answered()', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_unreconciled(text, jsonb)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_only_refused(text)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),

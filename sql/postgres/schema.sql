@@ -2515,6 +2515,12 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE core.consumer_lease SET once_token = token WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token
+$$;
 CREATE FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3948,6 +3954,13 @@ BEGIN
     listening := FOUND;
 END
 $$;
+CREATE FUNCTION core.request_progress(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE core.reprocess_request SET reprocessados = coalesce(reprocessados, 0) + p_reprocessados, failed = p_failed
+    WHERE colonia = p_colonia AND grupo = p_grupo AND status IN ('open', 'taken') AND status = 'taken' AND token = p_token
+$$;
 CREATE FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3955,7 +3968,7 @@ CREATE FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint
 BEGIN
     PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
     IF NOT FOUND THEN RETURN false; END IF;
-    UPDATE core.reprocess_request SET status = 'done', reprocessados = p_reprocessados, failed = p_failed, done_at = clock_timestamp()
+    UPDATE core.reprocess_request SET status = 'done', reprocessados = coalesce(reprocessados, 0) + p_reprocessados, failed = p_failed, done_at = clock_timestamp()
     WHERE colonia = p_colonia AND grupo = p_grupo AND status IN ('open', 'taken') AND status = 'taken' AND token = p_token;
     RETURN true;
 END
@@ -4259,6 +4272,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'console_login_store(text, text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'lease_set_limit(text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_end_once(text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'request_progress(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'consumer_progress', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'window_begin(text, text, bigint, jsonb, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'window_store(text, text, bigint, bigint, jsonb, jsonb, jsonb)', 'writer', 'EXECUTE', ''),
@@ -4829,7 +4844,8 @@ CREATE TABLE core.consumer_lease (
     oldest_sequence bigint,
     oldest_since timestamp with time zone,
     limit_token bigint,
-    limit_ms bigint
+    limit_ms bigint,
+    once_token bigint
 );
 CREATE TABLE core.consumer_pause (
     colonia character varying(100) NOT NULL,
@@ -5717,6 +5733,8 @@ REVOKE ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bi
 GRANT ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) FROM PUBLIC;
@@ -5826,6 +5844,8 @@ REVOKE ALL ON FUNCTION core.registry_forget_applied() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.request_progress(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.request_progress(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.request_take(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
