@@ -8,8 +8,8 @@ internal sealed class RelayPlan
 {
     private const int DefaultConcurrency = 16, DefaultPoolSize = 100, LanesMin = 16, LanesMax = 256;
 
-    // Lanes wait while they are claimed and settled, so as many lanes as handlers would leave half of the handlers idle.
-    private const int LanesPerHandler = 4;
+    // One tenant gets half of the lanes, and a lane spends longer in its claim and settlement than in a short handler.
+    private const int LanesPerHandler = 8;
 
     private static readonly string[] FileKeywords = ["Data Source", "DataSource", "Filename"];
 

@@ -24,6 +24,33 @@ public class RoundTripTests
     }
 
     [Fact]
+    public async Task A_pooled_session_keeps_its_plans_but_not_its_settings_and_may_be_discarded()
+    {
+        await using App app = new(Store.Postgres) { Settings = ";Maximum Pool Size=1" };
+        var database = app.Db().Database;
+        await app.SendAsync(new Approved("a"));
+        database.ExecuteSqlRaw("SET app.tenant = 'acme'");
+        Assert.Equal([""], database.SqlQueryRaw<string>("SELECT current_setting('app.tenant')").ToList());
+        // DISCARD ALL would have dropped the statement together with the plans.
+        Assert.Single(database.SqlQueryRaw<string>("SELECT name FROM pg_prepared_statements").ToList());
+        database.ExecuteSqlRaw("DISCARD ALL");
+        await app.SendAsync(new Approved("b"));
+        Assert.Equal(["a", "b"], app.Messages);
+    }
+
+    [Theory]
+    [InlineData(";Multiplexing=true")]
+    [InlineData(";Pooling=false")]
+    [InlineData(";Max Auto Prepare=2;Auto Prepare Min Usages=1")]
+    public async Task Saves_work_with_other_settings_of_the_pool(string settings)
+    {
+        await using App app = new(Store.Postgres) { Settings = settings };
+        await app.SendAsync(new Approved("a"));
+        await app.SendAsync(new Approved("b"));
+        Assert.Equal(["a", "b"], app.Messages);
+    }
+
+    [Fact]
     public async Task A_handler_that_reads_and_updates_takes_four_round_trips()
     {
         using PostgresProxy proxy = new(TestDatabase.Server);
@@ -34,6 +61,8 @@ public class RoundTripTests
             foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" }) options.Sources.Add(new(schema, app.Database.ConnectionString));
         });
         await app.Get<BudgetDb>().Save(new Reservation());
+        await producer.SendAsync(new Approved("prepares the connection"));
+        await app.DeliveredAsync();
         Assert.Equal(4, await proxy.CountAsync(async () =>
         {
             await producer.SendAsync(new Approved("a"));

@@ -8,7 +8,7 @@ internal sealed class PostgresDialect : Dialect
     public const string ServerStart = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
 
     // The mark is a setting local to the transaction, so ROLLBACK TO restores it and RELEASE keeps it.
-    private const string State = $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}";
+    private const string State = $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
 
     public override string Name => "postgresql";
 
@@ -30,25 +30,32 @@ internal sealed class PostgresDialect : Dialect
         List<object> parameters = [];
         AddEnqueue("outbox_enqueue", MessageColumns, immediate);
         AddEnqueue("outbox_enqueue_delayed", DelayedColumns, delayed);
-        var stateRow = statements.Count;
-        statements.Add(State);
+        if (statements.Count == 0) statements.Add(State);
         if (mark is { } next) statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
         if (releaseSavepoint) statements.Add($"RELEASE SAVEPOINT {Savepoint}");
-        return StateOf((await session.QueryAsync(string.Join(";\n", statements), parameters).ConfigureAwait(false))[stateRow]);
+        return StateOf(await CallAsync(session, string.Join(";\n", statements), parameters).ConfigureAwait(false));
 
-        string Parameter(object value)
+        string Parameter(object? value)
         {
-            parameters.Add(value);
+            parameters.Add(value ?? DBNull.Value);
             return $"@p{parameters.Count - 1}";
         }
 
         void AddEnqueue(string function, Column[] columns, List<OutgoingMessage> messages)
         {
             if (messages.Count == 0) return;
-            var arguments = string.Join(", ", columns.Select(column => $"{column.Name} => m.{column.Name}::{column.Type}"));
+            // The server plans the statement for each save, which takes far longer with arrays.
+            if (messages is [var only])
+            {
+                statements.Add($"{State} FROM {Call(column => Parameter(column.Value(only)))}");
+                return;
+            }
             var arrays = string.Join(", ", columns.Select(column => Parameter(messages.Select(column.Value).ToArray())));
             var names = string.Join(", ", columns.Select(column => column.Name));
-            statements.Add($"SELECT count({Prefix(module.Schema)}{function}(origin => '{module.Name}', {arguments})) FROM unnest({arrays}) m({names})");
+            statements.Add($"{State}, count({Call(column => $"m.{column.Name}")}) FROM unnest({arrays}) m({names})");
+
+            string Call(Func<Column, string> value) =>
+                $"{Prefix(module.Schema)}{function}(origin => '{module.Name}', {string.Join(", ", columns.Select(column => $"{column.Name} => {value(column)}::{column.Type}"))})";
         }
     }
 
@@ -58,8 +65,8 @@ internal sealed class PostgresDialect : Dialect
     public override async Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered)
     {
         var call = ordered ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)" : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
-        var rows = await session.QueryAsync($"SELECT outcome FROM {Prefix(module.Schema)}{call};\n{State}", InboxArguments(module, message, ordered)).ConfigureAwait(false);
-        return ((string)rows[0][0], StateOf(rows[1]));
+        var row = await CallAsync(session, $"{State}, outcome FROM {Prefix(module.Schema)}{call}", InboxArguments(module, message, ordered)).ConfigureAwait(false);
+        return ((string)row[^1], StateOf(row));
     }
 
     public override async Task<TransactionState> ReadStateAsync(Session session) => StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
@@ -74,6 +81,14 @@ internal sealed class PostgresDialect : Dialect
         await other.OpenAsync().ConfigureAwait(false);
         var sql = $"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE backend_xid = @p0::xid8::xid AND {ServerStart} = @p1";
         await (session with { Connection = other, Transaction = null }).QueryAsync(sql, state.Id!, state.ServerStart!).ConfigureAwait(false);
+    }
+
+    // Returns the first row, which begins with the state. The server computes a select list after the functions in FROM and in aggregates.
+    private static async Task<object[]> CallAsync(Session session, string sql, IReadOnlyList<object> parameters)
+    {
+        var row = (await session.QueryAsync(sql, parameters).ConfigureAwait(false))[0];
+        await PlanCache.KeepAsync(session, backendId: (int)row[3]).ConfigureAwait(false);
+        return row;
     }
 
     private static TransactionState StateOf(object[] row) =>
