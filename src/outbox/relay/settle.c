@@ -118,11 +118,13 @@ static bool may_pass(trilha_status status) {
 
 /* Repeating is safe: what an unanswered commit did settle is told as lost the second time, and changes nothing. */
 static trilha_status write_down(trilha_relay_round *round, trilha_error *err) {
+  /* In an outage, a hosted relay keeps its lanes and tries again by itself. A pause here would delay its shutdown. */
+  const bool repeats = !round->worker->relay->hosted || !round->worker->outage.with_lanes;
   for (int tries = 1;; tries++) {
     trilha_error own = {0};
     trilha_status status = trilha_relay_store_outcomes(round, &own);
     if (status == TRILHA_OK) return TRILHA_OK;
-    if (!may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
+    if (!repeats || !may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
     trilha_clock_sleep_ms(backoff_ms(round->worker->relay, 1));
   }
 }

@@ -155,6 +155,24 @@ static void close_all(trilha_relay_queue *queue) {
     trilha_relay_close_lane(lane);
 }
 
+/* Lanes that could not be settled wait for the database, and are then given back, so that nobody waits for their
+ * leases. Their results are dropped: a failure was probably the outage's, and a failover may have undone an effect. */
+static void keep_to_give_back(trilha_relay_queue *finished) {
+  for (size_t left = finished->count; left > 0; left--) {
+    trilha_sending *lane = trilha_relay_take(finished);
+    if (trilha_deadline_passed(lane->lease_end)) {
+      trilha_relay_close_lane(lane);
+      continue;
+    }
+    lane->at = 0;
+    lane->result.status = TRILHA_OK;
+    lane->failure = TRILHA_RESULT_ACCEPTED;
+    lane->hold = TRILHA_HOLD_LANE;
+    lane->outcome = (trilha_lane_outcome){.lease = lane->lease, .next_sequence = lane->lease->head_sequence};
+    trilha_relay_put(finished, lane);
+  }
+}
+
 /* Whether a claim could soon return a lane whose call is still open in this worker. */
 static bool has_expiring_call(const trilha_relay_worker *w) {
   for (size_t i = 0; i < rounds_of(w); i++)
@@ -167,7 +185,8 @@ static bool has_expiring_call(const trilha_relay_worker *w) {
 /* After an error of the store what is under way is waited for. Where only a claim failed, lanes are settled as they
  * come, until that fails too; the leases of the others run out by themselves.
  *
- * A hosted relay's calls can take minutes. They stay open if the worker `goes_on`, and each may try to settle. */
+ * A hosted relay's calls can take minutes. They stay open if the worker `goes_on`, and each may try to settle.
+ * It also keeps the lanes that it could not settle. */
 static void abandon(trilha_relay_worker *w, bool goes_on) {
   bool settles = w->claim_failed;
   w->claim_failed = false;
@@ -177,7 +196,10 @@ static void abandon(trilha_relay_worker *w, bool goes_on) {
     for (size_t i = 0; i < rounds_of(w); i++) {
       trilha_relay_give_back(&w->rounds[i]);
       settles = settles && trilha_relay_settle(&w->rounds[i], NULL) == TRILHA_OK;
-      close_all(&w->rounds[i].finished);
+      if (w->relay->hosted && goes_on && trilha_relay_takes_more(w->relay))
+        keep_to_give_back(&w->rounds[i].finished);
+      else
+        close_all(&w->rounds[i].finished);
       trilha_relay_renew_calls(&w->rounds[i]);
       renewal = trilha_deadline_earlier(renewal, trilha_relay_next_renewal(&w->rounds[i]));
     }

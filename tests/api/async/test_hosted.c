@@ -162,6 +162,31 @@ static void a_refused_login_and_a_revoked_privilege_are_outlived(void **state) {
   assert_int_equal(loop_unseen(a->l, TRILHA_ASYNC_ENDED), 0);
 }
 
+/* The lease is longer than the test's patience. */
+static void calls_that_end_in_an_outage_come_again_at_its_end_and_use_no_attempt(void **state) {
+  application *a = *state;
+  app_install(a, "erp");
+  app_use_login(a, "relay");
+  app_use_login(a, "reader");
+  app_enqueue(a, "1");
+  app_enqueue(a, "2");
+  app_start(a, 1, ",'leaseMs':600000,'initialBackoffMs':1");
+  const trilha_async_item *succeeds = loop_next(a->l, TRILHA_ASYNC_DELIVERY);
+  const trilha_async_item *fails = loop_next(a->l, TRILHA_ASYNC_DELIVERY);
+  app_sql(a, "ALTER ROLE %s NOLOGIN", a->role);
+  app_sql(a, "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '%s'", a->role);
+  loop_ack(a->l, succeeds);
+  app_fail(a, fails, (trilha_async_failure){0});
+  for (int i = 0; i < 3; i++) app_await_log(a, "relay.store_away", "STORE_");
+  app_sql(a, "ALTER ROLE %s LOGIN", a->role);
+  for (int i = 0; i < 2; i++) {
+    const trilha_async_item *again = loop_next(a->l, TRILHA_ASYNC_DELIVERY);
+    assert_int_equal(again->envelope->attempt, 1);
+    loop_ack(a->l, again);
+  }
+  app_await_idle(a);
+}
+
 /* --- late calls --- */
 
 static const trilha_async_item *begin_next(const application *a, int timeout_ms) {
@@ -269,6 +294,7 @@ int main(void) {
       APP_TEST(a_database_that_is_created_again_is_opened_again),
       ON_SQLITE(APP_TEST(a_missing_file_is_waited_for_and_not_created)),
       ON_POSTGRES(APP_TEST(a_refused_login_and_a_revoked_privilege_are_outlived)),
+      ON_POSTGRES(APP_TEST(calls_that_end_in_an_outage_come_again_at_its_end_and_use_no_attempt)),
       APP_TEST(a_late_call_keeps_its_lease_and_its_success_counts),
       APP_TEST(a_call_that_hangs_is_abandoned_at_five_times_its_limit),
       APP_TEST(a_delivery_that_never_begins_is_withdrawn_without_an_attempt),
