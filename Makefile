@@ -223,7 +223,7 @@ test-dist: dist ## run them in root file systems that hold nothing else, arm64 u
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
 
-test-dotnet: ## test examples/dotnet and the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
+test-dotnet: ## test examples/dotnet-interop and the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
 	@tools/install-deps core
 	@tools/install-dotnet >/dev/null
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example

@@ -1,4 +1,4 @@
-"""Builds examples/dotnet against the self-contained libtrilha, and runs it on a database that has only an outbox."""
+"""Builds examples/dotnet-interop against the self-contained libtrilha, and runs it on a database that has only an outbox."""
 import contextlib
 import functools
 import http.client
@@ -25,7 +25,7 @@ WORK = DIST.parent / "dotnet"
 SERVER = os.environ["TRILHA_TEST_POSTGRES_URL"]
 SECRET = "whsec_" + "A" * 43 + "="
 TIMEOUT_S = 180
-PROJECTS = {"example": "examples/dotnet", "hook": "tests/dotnet/hook"}
+PROJECTS = {"example": "examples/dotnet-interop", "hook": "tests/dotnet/hook"}
 os.environ.update(DOTNET_CLI_HOME=str(WORK), DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE="1", DOTNET_NOLOGO="1",
                   DOTNET_GENERATE_ASPNET_CERTIFICATE="false", DOTNET_SYSTEM_GLOBALIZATION_INVARIANT="1", DOTNET_EnableDiagnostics="0")
 

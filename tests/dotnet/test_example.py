@@ -1,4 +1,4 @@
-# dotnet: examples/dotnet on the self-contained libtrilha. `make test-dotnet` runs it, on a PostgreSQL server of its own.
+# dotnet: examples/dotnet-interop on the self-contained libtrilha. `make test-dotnet` runs it, on a PostgreSQL server of its own.
 import base64
 import functools
 import hmac

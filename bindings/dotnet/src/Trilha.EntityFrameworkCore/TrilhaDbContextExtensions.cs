@@ -38,6 +38,9 @@ public static class TrilhaDbContextExtensions
     public static void Enqueue(this DbContext context, object message, object aggregate, EnqueueOptions? options = null) =>
         ContextLink.OutboxOf(context).Enqueue(message, aggregate, options);
 
+    /// <summary>Adds an audit entry to the next save, with the tenant that a message would get. One module of the database must call <c>WithAudit</c>.</summary>
+    public static void Audit(this DbContext context, AuditEntry entry) => ContextLink.OutboxOf(context).Audit(entry);
+
     /// <summary>Writes a message at once, in the context's open transaction, as needed beside <c>ExecuteUpdate</c> or raw SQL. If this throws, the transaction can only roll back.</summary>
     /// <param name="context">The context.</param>
     /// <param name="message">A declared message, or an event that has a <c>Map</c>.</param>

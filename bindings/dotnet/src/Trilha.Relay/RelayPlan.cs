@@ -22,10 +22,16 @@ internal sealed class RelayPlan
         (this.host, this.addresses, this.options) = (host, addresses, options);
         if (host.Modules.Count == 0) throw new InvalidOperationException("AddTrilhaRelay() has no module to deliver to. Call AddTrilha.");
         RelayOptions.Positive(options.MaxConcurrency, nameof(options.MaxConcurrency));
+        if (host.Destinations.Keys.FirstOrDefault(options.Webhooks.ContainsKey) is { } both)
+        {
+            throw new InvalidOperationException($"\"{both}\" is a webhook, and also has handlers or a transport in this process. Keep one of them.");
+        }
         AssignSlots();
-        var own = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema) && (options.Retention is not null || RoutedHere(module).Any()));
-        Relays = [.. own.Select(SourceOf).Concat(options.Sources).Select(Describe).DistinctBy(relay => (relay.Url, relay.Schema)).Where(relay => relay.Destinations.Count > 0 || relay.Retention is not null)];
-        if (host.Destinations.Keys.Except(Relays.SelectMany(relay => relay.Destinations)).FirstOrDefault() is { } unserved)
+        var own = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema) && (RetentionOf(module.Schema) is not null || RoutedHere(module).Any()));
+        Relays = [.. own.Select(SourceOf).Concat(options.Sources).Select(Describe).DistinctBy(relay => (relay.Url, relay.Schema))
+            .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null)];
+        var served = Relays.SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination))).Concat(host.WebhookInboxes);
+        if (host.Destinations.Keys.Concat(options.Webhooks.Keys).Except(served, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } unserved)
         {
             throw new InvalidOperationException($"No outbox sends to \"{unserved}\". Route a message there with Message<T>(name, to: \"{unserved}\"), "
                 + "or add its producer's outbox to RelayOptions.Sources in AddTrilhaRelay, with that name in Destinations.");
@@ -59,7 +65,7 @@ internal sealed class RelayPlan
             : file);
     }
 
-    private static string UrlOf(RelaySource source)
+    public static string UrlOf(RelaySource source)
     {
         if (FileOf(source.ConnectionString) is not { } file) return source.ConnectionString;
         if (file.Contains(":memory:", StringComparison.Ordinal) || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase))
@@ -71,7 +77,11 @@ internal sealed class RelayPlan
         return settings.ConnectionString;
     }
 
-    private IEnumerable<string> RoutedHere(ModuleDefinition module) => module.Routes.Select(route => route.Destination).Where(host.Destinations.ContainsKey);
+    private IEnumerable<string> RoutedHere(ModuleDefinition module) => module.Routes.Select(route => route.Destination).Where(IsHere);
+
+    private bool IsHere(string destination) => host.Destinations.ContainsKey(destination) || options.Webhooks.ContainsKey(destination);
+
+    private RetentionOptions? RetentionOf(string schema) => options.Of(host, schema).Retention ?? options.Retention;
 
     private RelaySource SourceOf(ModuleDefinition module) => addresses[module].ConnectionString is { Length: > 0 } connectionString
         ? new(module.Schema, connectionString)
@@ -83,21 +93,27 @@ internal sealed class RelayPlan
         var owners = host.Modules.Where(module => module.Schema == source.Schema && (module.Routes.Count > 0 || !options.Sources.Contains(source))).ToList();
         var named = host.Modules.Where(module => module.Handlers.Exists(handler => handler.Named is not null)).Select(module => module.Name);
         List<string> destinations = [.. (source.Destinations ?? (owners.Count > 0 ? owners.SelectMany(RoutedHere) : named)).Distinct()];
-        if (destinations.Find(name => !Slots.ContainsKey(name)) is { } unknown)
+        if (destinations.Find(name => !IsHere(name)) is { } unknown)
         {
-            throw new InvalidOperationException($"The source {source.Schema} names the destination \"{unknown}\", which has no Handle or Transport in this process.");
+            throw new InvalidOperationException($"The source {source.Schema} names the destination \"{unknown}\", which has no Handle, Transport or webhook in this process.");
         }
+        var own = options.Of(host, source.Schema);
+        var lanes = destinations.Select(name => Slots.TryGetValue(name, out var slots) ? (long)slots.Count * LanesPerHandler : 0).DefaultIfEmpty().Max();
         return new(
             UrlOf(source),
             source.Schema,
-            destinations,
-            (int)Math.Clamp(destinations.Select(name => (long)Slots[name].Count).DefaultIfEmpty().Max() * LanesPerHandler, LanesMin, LanesMax),
-            RelayOptions.Milliseconds(options.HandlerTimeout, nameof(options.HandlerTimeout)),
-            RelayOptions.Positive(options.MaxAttempts, nameof(options.MaxAttempts)),
-            RelayOptions.Milliseconds(options.InitialBackoff, nameof(options.InitialBackoff)),
-            RelayOptions.Milliseconds(options.MaxBackoff, nameof(options.MaxBackoff)),
-            RelayOptions.Milliseconds(options.PollInterval, nameof(options.PollInterval)),
-            options.Retention);
+            destinations.FindAll(Slots.ContainsKey),
+            [.. destinations.Where(options.Webhooks.ContainsKey).Select(name => options.Webhooks[name].ToArguments(name))],
+            RelayOptions.Positive(own.MaxLanes ?? options.MaxLanes, nameof(own.MaxLanes)) ?? Math.Clamp(lanes, LanesMin, LanesMax),
+            RelayOptions.Positive(own.MaxLanesPerTenant ?? options.MaxLanesPerTenant, nameof(own.MaxLanesPerTenant)),
+            RelayOptions.Milliseconds(own.HandlerTimeout ?? options.HandlerTimeout, nameof(own.HandlerTimeout)),
+            RelayOptions.Milliseconds(own.LeaseDuration ?? options.LeaseDuration, nameof(own.LeaseDuration)),
+            RelayOptions.Positive(own.MaxAttempts ?? options.MaxAttempts, nameof(own.MaxAttempts)),
+            RelayOptions.Milliseconds(own.InitialBackoff ?? options.InitialBackoff, nameof(own.InitialBackoff)),
+            RelayOptions.Milliseconds(own.MaxBackoff ?? options.MaxBackoff, nameof(own.MaxBackoff)),
+            RelayOptions.Milliseconds(own.PollInterval ?? options.PollInterval, nameof(own.PollInterval)),
+            RelayOptions.NullIfEmpty(own.Credential ?? options.Credential),
+            RetentionOf(source.Schema)?.ToArguments());
     }
 
     // Destinations with one connection string share its pool, or its file's write lock.

@@ -9,6 +9,7 @@ namespace Trilha;
 /// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
 internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedLifecycleService, IRelay, IDisposable
 {
+    private const string NetworkAdvice = ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.";
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource stopping = new();
@@ -39,9 +40,10 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
             if (passwords is not null) await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
             started = new(handle, plan.Relays.ToDictionary(handle.StartRelay), new(host, handle, plan.Slots, stopping.Token), passwords);
         }
-        catch
+        catch (Exception error)
         {
             handle.Dispose();
+            if (error is TrilhaException { Code: "WEBHOOK_ADDRESS" }) throw new InvalidOperationException(error.Message + NetworkAdvice, error);
             throw;
         }
         _ = passwords?.RunAsync(stopping.Token);
@@ -74,6 +76,10 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
     {
         foreach (var id in relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ => FindRelays(module, connection))) started!.Handle.Wake(id);
     }
+
+    public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
+
+    public bool Reads(RelaySource source) => started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source)) == true;
 
     public IReadOnlyList<RelayFinding> CheckHealth()
     {
@@ -159,6 +165,7 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         "STORE_UNAVAILABLE" when relay.Passwords is null && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
             ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
         "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" => $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
+        "WEBHOOK_ADDRESS" => NetworkAdvice,
         _ => "",
     };
 

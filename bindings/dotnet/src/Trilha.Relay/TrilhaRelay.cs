@@ -3,10 +3,10 @@ namespace Trilha;
 /// <summary>Something that an operator should know about an outbox. Its text names no host, path or payload.</summary>
 /// <param name="Schema">The outbox.</param>
 /// <param name="Level">As <c>trilha status</c> prints it, such as <c>problem</c> or <c>warning</c>.</param>
-/// <param name="Kind">A stable name, such as <c>relay_failing</c> or <c>no_handler</c>.</param>
+/// <param name="Kind">A stable name, such as <c>relay_failing</c> or <c>no_handler</c>, if it has one.</param>
 /// <param name="Code">The code of the error behind it, if any.</param>
 /// <param name="Text">What is wrong, and what to do.</param>
-public sealed record RelayFinding(string Schema, string Level, string Kind, string? Code, string Text);
+public sealed record RelayFinding(string Schema, string Level, string? Kind, string? Code, string Text);
 
 /// <summary>This process's relay. It is a singleton service.</summary>
 public sealed class TrilhaRelay

@@ -13,7 +13,7 @@ internal static partial class Log
     [LoggerMessage(2, LogLevel.Warning, "Module {Module} collected and cleared an event of type {EventType}, which nothing takes. Declare it with Message, Map or AfterCommit.")]
     public static partial void EventNotTaken(this ILogger logger, string module, Type eventType);
 
-    [LoggerMessage(3, LogLevel.Warning, "Messages of type {MessageTypes} were enqueued but not saved, and are forgotten. Call SaveChanges after Enqueue.")]
+    [LoggerMessage(3, LogLevel.Warning, "Messages of type {MessageTypes} were enqueued but not saved, and are forgotten. Call SaveChanges after Enqueue or Audit.")]
     public static partial void MessagesNotSaved(this ILogger logger, IEnumerable<string> messageTypes);
 
     [LoggerMessage(4, LogLevel.Warning, "Events of type {EventTypes} are not delivered to AfterCommit, because Trilha did not see their transaction commit. "
@@ -52,4 +52,16 @@ internal static partial class Log
 
     [LoggerMessage(15, LogLevel.Error, "{Destination} still handles {MessageName} {MessageId} after its cancellation, so its transaction is rolled back. Pass the handler's token to everything that it awaits.")]
     public static partial void HandlerHangs(this ILogger logger, string destination, string messageName, Guid messageId);
+
+    [LoggerMessage(16, LogLevel.Warning, "The metrics of {Schema} cannot be read: {Cause}")]
+    public static partial void MetricsFailed(this ILogger logger, string schema, string cause);
+
+    [LoggerMessage(17, LogLevel.Warning, "The health check cannot reach the database of module {Module}: {Cause}")]
+    public static partial void ModuleUnavailable(this ILogger logger, string module, string cause);
+
+    [LoggerMessage(18, LogLevel.Information, "Error codes have these HTTP statuses:\n{Report}")]
+    public static partial void ErrorCodes(this ILogger logger, string report);
+
+    [LoggerMessage(19, LogLevel.Error, "A request failed with {Code}.")]
+    public static partial void RequestFailed(this ILogger logger, Exception exception, string code);
 }

@@ -31,7 +31,7 @@ public class MigrationTests
     {
         var releases = Directory.GetDirectories(TestDatabase.Folder("Root") + "tests/release", "*.*.*").Select(Path.GetFileName).Where(name => Version.Parse(name!) >= new Version(0, 4)).ToList();
         Assert.NotEmpty(releases);
-        Assert.All(releases, release => Assert.Equal(2, Directory.GetFiles(TestDatabase.Folder("Root") + "bindings/dotnet/src/Trilha/Sql/Releases", $"{release}-*.gz").Length));
+        Assert.All(releases, release => Assert.Equal(release == "0.4.0" ? 2 : 4, Directory.GetFiles(TestDatabase.Folder("Root") + "bindings/dotnet/src/Trilha/Sql/Releases", $"{release}-*.gz").Length));
     }
 
     [Theory, EveryCase]

@@ -10,7 +10,7 @@ namespace Trilha;
 internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor inner) : IMigrationCommandExecutor
 {
     /// <summary>The first line of an installation. A command keeps only the text of its operation.</summary>
-    public static string Heading(string schema, string release) => $"-- Trilha {release}: the outbox and inbox {schema}\n";
+    public static string Heading(string schema, string release) => $"-- Trilha {release}: the {(schema == OutboxSchema.Log ? "audit trail and log" : "outbox and inbox")} {schema}\n";
 
     public void ExecuteNonQuery(IEnumerable<MigrationCommand> migrationCommands, IRelationalConnection connection) =>
         inner.ExecuteNonQuery(Replace(migrationCommands, connection), connection);
@@ -32,7 +32,7 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
             ? new InstallCommand(command, connection.Context.GetService<IRawSqlCommandBuilder>().Build(heading.Value), heading.Groups["schema"].Value, heading.Groups["release"].Value)
             : command)];
 
-    [GeneratedRegex(@"\A-- Trilha (?<release>[0-9.]+): the outbox and inbox (?<schema>\w+)")]
+    [GeneratedRegex(@"\A-- Trilha (?<release>[0-9.]+): the (outbox and inbox|audit trail and log) (?<schema>\w+)")]
     private static partial Regex HeadingForm();
 
     private sealed class InstallCommand(MigrationCommand original, IRelationalCommand heading, string schema, string release)

@@ -4,7 +4,7 @@ using Microsoft.EntityFrameworkCore.Migrations.Operations;
 
 namespace Trilha;
 
-/// <summary>Adds the outbox's installation, upgrades and routes to the differences of two models. It never removes an outbox or a message.</summary>
+/// <summary>Adds the outbox's installation, upgrades and routes to the differences of two models. It never removes an outbox, a message or the audit trail.</summary>
 internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink link) : IMigrationsModelDiffer
 {
     private readonly ContextLink link = link.Decorating<IMigrationsModelDiffer>();
@@ -22,6 +22,8 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
         if (after is not null)
         {
             if (kept is null || after.IsNewerThan(kept)) builder.InstallTrilha(after.Schema, after.Release, kept?.Release);
+            var audited = before is { HasAudit: true } ? before : null;
+            if (after.HasAudit && (audited is null || after.IsNewerThan(audited))) builder.InstallTrilhaAudit(after.Release, audited?.Release);
             foreach (var route in after.Routes.Except(kept?.Routes ?? [])) builder.AddTrilhaRoute(after.Schema, route.Message, route.Destination);
         }
         foreach (var route in before?.Routes.Except(kept is null ? [] : after!.Routes) ?? []) builder.RemoveTrilhaRoute(before!.Schema, route.Message, route.Destination);

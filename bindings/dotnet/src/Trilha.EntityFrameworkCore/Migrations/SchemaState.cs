@@ -8,22 +8,23 @@ using Microsoft.EntityFrameworkCore.Migrations;
 namespace Trilha;
 
 /// <summary>What a module needs in its database. A model holds it as annotations, so it is also in the migrations' snapshot.</summary>
-internal sealed record SchemaState(string Schema, string Release, IReadOnlyList<Route> Routes)
+internal sealed record SchemaState(string Schema, string Release, bool HasAudit, IReadOnlyList<Route> Routes)
 {
     // One annotation for each message, so that snapshots merge line by line.
-    private const string SchemaName = "Trilha:Schema", ReleaseName = "Trilha:Release", RoutePrefix = "Trilha:Route:";
+    private const string SchemaName = "Trilha:Schema", ReleaseName = "Trilha:Release", AuditName = "Trilha:Audit", RoutePrefix = "Trilha:Route:";
 
     public IEnumerable<(string Name, string Value)> Annotations =>
     [
         (SchemaName, Schema),
         (ReleaseName, Release),
+        .. HasAudit ? new[] { (AuditName, OutboxSchema.Log) } : [],
         .. Routes.GroupBy(route => route.Message, route => route.Destination).Select(group => (RoutePrefix + group.Key, string.Join(',', group.Order(StringComparer.Ordinal)))),
     ];
 
-    public static SchemaState Of(ModuleDefinition module) => new(module.Schema, OutboxSchema.CurrentRelease, [.. module.Routes]);
+    public static SchemaState Of(ModuleDefinition module) => new(module.Schema, OutboxSchema.CurrentRelease, module.InstallsAudit, [.. module.Routes]);
 
     public static SchemaState? Of(IReadOnlyAnnotatable? model) => model?[SchemaName] is string schema
-        ? new(schema, (string)model[ReleaseName]!, [.. model.GetAnnotations().Where(annotation => annotation.Name.StartsWith(RoutePrefix, StringComparison.Ordinal))
+        ? new(schema, (string)model[ReleaseName]!, model[AuditName] is not null, [.. model.GetAnnotations().Where(annotation => annotation.Name.StartsWith(RoutePrefix, StringComparison.Ordinal))
             .SelectMany(annotation => ((string)annotation.Value!).Split(','), (annotation, destination) => new Route(annotation.Name[RoutePrefix.Length..], destination))])
         : null;
 
@@ -34,6 +35,7 @@ internal sealed record SchemaState(string Schema, string Release, IReadOnlyList<
     {
         if (other?.Schema != Schema) return $"Trilha's schema {Schema}";
         if (IsNewerThan(other)) return $"the upgrade of Trilha's schema from {other.Release} to {Release}";
+        if (HasAudit && !other.HasAudit) return "the audit trail";
         return Routes.Except(other.Routes).Select(route => $"the route of {route.Message} to \"{route.Destination}\"").FirstOrDefault();
     }
 }

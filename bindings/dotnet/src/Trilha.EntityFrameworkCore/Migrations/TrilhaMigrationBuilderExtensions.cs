@@ -11,13 +11,15 @@ public static class TrilhaMigrationBuilderExtensions
     /// <param name="schema">The schema, or on SQLite the table prefix.</param>
     /// <param name="release">Trilha's version.</param>
     /// <param name="fromRelease">The version that an earlier migration installed. PostgreSQL upgrades in a transaction of its own, which gives way to the application.</param>
-    public static void InstallTrilha(this MigrationBuilder migrationBuilder, string schema, string release, string? fromRelease = null)
-    {
-        var dialect = DialectOf(migrationBuilder);
-        var sql = InstallCommandExecutor.Heading(schema, release) + OutboxSchema.Script(dialect, schema, release, fromRelease);
-        var from = fromRelease is null ? "" : $", fromRelease: \"{fromRelease}\"";
-        Add(migrationBuilder, sql, $"{nameof(InstallTrilha)}(schema: \"{schema}\", release: \"{release}\"{from})").SuppressTransaction = fromRelease is not null && dialect == Dialect.Postgres;
-    }
+    public static void InstallTrilha(this MigrationBuilder migrationBuilder, string schema, string release, string? fromRelease = null) =>
+        AddInstallation(migrationBuilder, $"{nameof(InstallTrilha)}(schema: \"{schema}\", ", Names.Schema(schema), release, fromRelease);
+
+    /// <summary>Installs or upgrades the audit trail, with the empty event log that holds it, in the schema <c>core</c>.</summary>
+    /// <param name="migrationBuilder">The migration's builder.</param>
+    /// <param name="release">Trilha's version, from 0.5.0.</param>
+    /// <param name="fromRelease">The version that an earlier migration installed.</param>
+    public static void InstallTrilhaAudit(this MigrationBuilder migrationBuilder, string release, string? fromRelease = null) =>
+        AddInstallation(migrationBuilder, $"{nameof(InstallTrilhaAudit)}(", OutboxSchema.Log, release, fromRelease);
 
     /// <summary>Sends new messages of this name to a destination.</summary>
     public static void AddTrilhaRoute(this MigrationBuilder migrationBuilder, string schema, string message, string destination) =>
@@ -31,6 +33,14 @@ public static class TrilhaMigrationBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(migrationBuilder);
         return ContextLink.DialectOf(migrationBuilder.ActiveProvider);
+    }
+
+    private static void AddInstallation(MigrationBuilder builder, string callStart, string schema, string release, string? fromRelease)
+    {
+        var dialect = DialectOf(builder);
+        var sql = InstallCommandExecutor.Heading(schema, release) + OutboxSchema.Script(dialect, schema, release, fromRelease);
+        var from = fromRelease is null ? "" : $", fromRelease: \"{fromRelease}\"";
+        Add(builder, sql, $"{callStart}release: \"{release}\"{from})").SuppressTransaction = fromRelease is not null && dialect == Dialect.Postgres;
     }
 
     private static SqlOperation AddRouteChange(MigrationBuilder builder, string method, string routine, string schema, string message, string destination)

@@ -30,6 +30,8 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
 
     public void Enqueue(object message, object aggregate, EnqueueOptions? options) => Pending.Add(message, aggregate, options, WatchRollback());
 
+    public void Audit(AuditEntry entry) => Pending.Add(entry, WatchRollback());
+
     public void BeginSave(bool hasInterceptors)
     {
         written = null;
@@ -254,17 +256,20 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     private Session NewSession(bool async, CancellationToken cancellationToken) =>
         new(dialect!, Connection!.DbConnection, Record?.Transaction, async, cancellationToken) { TimeoutSeconds = Connection.CommandTimeout };
 
-    private List<OutgoingMessage> Map(List<Raised> durable, IList<IUpdateEntry> saved)
+    private Outgoing Map(List<Raised> durable, IList<IUpdateEntry> saved)
     {
-        var aggregates = durable.ConvertAll(each => EntityKeys.Of(each.Aggregate));
+        var messages = durable.FindAll(each => each.Value is not AuditEntry);
+        var aggregates = messages.ConvertAll(each => EntityKeys.Of(each.Aggregate));
         using GeneratedValues generated = new();
         if (durable.Count > 0) generated.Show(saved);
-        return [.. durable.SelectMany((each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers))];
+        return new(
+            [.. messages.SelectMany((each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers))],
+            [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers.TenantId)).OfType<AuditRow>()]);
     }
 
-    private void RecordInMemory(List<OutgoingMessage> messages)
+    private void RecordInMemory(Outgoing outgoing)
     {
-        foreach (var message in messages)
+        foreach (var message in outgoing.Messages)
         {
             if (message.Headers.DelayKey is { } key) producer.Host.Recorder!.CancelDelayed(Module, message.Headers.TenantId, key);
             producer.Host.Recorder!.Add(Module, [message]);

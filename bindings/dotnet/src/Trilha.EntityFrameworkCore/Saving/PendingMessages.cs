@@ -4,9 +4,9 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>An enqueued message or a collected event, before it is mapped.</summary>
+/// <summary>An enqueued message, a collected event or an audit entry, before it is mapped.</summary>
 /// <param name="Value">The application's object.</param>
-/// <param name="Aggregate">An <see cref="EntityEntry"/> or an <see cref="AggregateKey"/>.</param>
+/// <param name="Aggregate">An <see cref="EntityEntry"/>, an <see cref="AggregateKey"/>, or an audit entry's subject.</param>
 /// <param name="Headers">Its tenant, correlation and due time.</param>
 /// <param name="Position">How many events its entity had raised before it.</param>
 internal sealed record Raised(object Value, object Aggregate, MessageHeaders Headers, int Position)
@@ -22,7 +22,7 @@ internal sealed record Raised(object Value, object Aggregate, MessageHeaders Hea
 
     public bool HasRow => Aggregate is EntityEntry { State: not (EntityState.Detached or EntityState.Unchanged) };
 
-    public bool IsOf(object owner) => ReferenceEquals(Owner, owner) || (Owner as AggregateKey)?.Equals(owner) == true;
+    public bool IsOf(object owner) => Aggregate is EntityEntry ? ReferenceEquals(Owner, owner) : Owner.Equals(owner);
 
     public bool Repeats(Type message, object owner) => Value.GetType() == message && IsOf(owner);
 }
@@ -41,7 +41,8 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     private (SaveBatch Batch, TransactionRecord? Record)? lastSave, unaccepted;
     private int attempted; // how many of the enqueued messages a save has tried to store
 
-    private UndoneWork Undone => field ??= new(context, RaisedBy);
+    // An audit entry names its entity only by text, so it may describe any entity that is reloaded.
+    private UndoneWork Undone => field ??= new(context, entity => [.. RaisedBy(entity), .. enqueued.Take(attempted).Select(each => each.Value).OfType<AuditEntry>()]);
     private ModuleDefinition Module => producer.Module;
 
     /// <summary>Lists the tracked entities without detecting changes again.</summary>
@@ -71,6 +72,12 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         var raised = Describe(message, aggregate, options);
         enqueued.Add(raised with { RolledBack = rolledBack, HadRow = raised.HasRow });
+    }
+
+    public void Add(AuditEntry entry, Func<bool>? rolledBack)
+    {
+        ArgumentNullException.ThrowIfNull(entry);
+        enqueued.Add(new(entry, entry.Subject, MessageHeaders.Capture(Module, context, new() { TenantId = entry.TenantId }), int.MaxValue) { RolledBack = rolledBack });
     }
 
     /// <summary>The unsaved events and messages of an entity or a key.</summary>

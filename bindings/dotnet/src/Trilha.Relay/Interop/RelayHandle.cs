@@ -41,8 +41,21 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         }
         catch (DllNotFoundException missing)
         {
-            throw new PlatformNotSupportedException($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. It runs on Linux, also in WSL 2 or a container; "
-                + "on another machine than the one that built them, use the packages of `make dist`. In tests, AddTrilhaTesting() needs no library.", missing);
+            throw Unsupported(missing);
+        }
+    }
+
+    /// <summary>Runs a job on an outbox, which needs no handle, and blocks.</summary>
+    public static JsonElement CallWithoutRelay(string job, object arguments)
+    {
+        using RelayHandle none = new();
+        try
+        {
+            return none.Call<JsonElement>(job, arguments);
+        }
+        catch (DllNotFoundException missing)
+        {
+            throw Unsupported(missing);
         }
     }
 
@@ -123,6 +136,10 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         Native.trilha_async_close(handle);
         return true;
     }
+
+    private static PlatformNotSupportedException Unsupported(DllNotFoundException missing) =>
+        new($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. It runs on Linux, also in WSL 2 or a container; "
+            + "on another machine than the one that built them, use the packages of `make dist`. In tests, AddTrilhaTesting() needs no library.", missing);
 
     private static void IfOpen(Action call)
     {

@@ -49,13 +49,16 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
         context.Json = producer.Json;
         context.DeclaredType = producer.Messages.Values.FirstOrDefault(message => message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version))?.Type;
+        var startedAt = Stopwatch.GetTimestamp();
         try
         {
             await RunMiddlewareAsync(0).ConfigureAwait(false);
+            host.Metrics?.Record(context, startedAt, null);
         }
         catch (Exception error) when (!isWithdrawn())
         {
             activity?.SetStatus(ActivityStatusCode.Error).SetTag("error.type", error.GetType().FullName);
+            host.Metrics?.Record(context, startedAt, error);
             Report(error);
             throw;
         }
@@ -65,6 +68,12 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         }
     }
 
+    /// <summary>Runs it as under the relay, where a handler sees nothing of its caller's tenant or request.</summary>
+    public Task RunDetachedAsync()
+    {
+        using (ExecutionContext.SuppressFlow()) return Task.Run(() => RunAsync(() => false), cancellationToken);
+    }
+
     private Activity? StartActivity()
     {
         Activity.Current = null;
@@ -72,7 +81,7 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         // Without a listener the trace must still reach the logs and the next message.
         var activity = Activities.StartActivity(name, ActivityKind.Consumer, context.TraceParent)
             ?? (context.TraceParent is null ? null : new Activity(name).SetParentId(context.TraceParent).Start());
-        return activity?.SetTag("messaging.system", "trilha").SetTag("messaging.operation.type", "process")
+        return activity?.SetTag("messaging.system", "trilha").SetTag("messaging.operation.type", "process").SetTag("messaging.operation.name", "process")
             .SetTag("messaging.destination.name", destination.Name).SetTag("messaging.message.id", context.MessageId.ToString());
     }
 

@@ -26,10 +26,11 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public string Name { get; } = Names.Destination(module, nameof(module));
     public Type ContextType => contextType;
     public IModuleDatabase Database => database;
-    public string Schema { get => field ??= Names.Schema("outbox_" + Name.Replace('-', '_')); set; }
+    public string Schema { get => field ??= Names.Schema(DefaultSchema(Name)); set; }
     public JsonSerializerOptions Json { get; } = MessageJson.Defaults();
     public IsolationLevel IsolationLevel { get; set; } = IsolationLevel.Unspecified;
     public bool OrderedInbox { get; set; }
+    public bool InstallsAudit { get; set; }
     public Func<object, string?>? Tenant { get; set; }
 
     public Dictionary<Type, MessageDefinition> Messages { get; } = [];
@@ -44,6 +45,8 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
 
     /// <summary>The classes that a delivery resolves from its scope.</summary>
     public IEnumerable<Type> Components => [.. Middleware, .. Handlers.Select(each => each.Handler), .. Transports.Values];
+
+    public static string DefaultSchema(string module) => "outbox_" + module.Replace('-', '_');
 
     /// <summary>Whether the object is a message, or is mapped to messages.</summary>
     public bool IsDurable(object raised) => Mappers.Exists(mapper => mapper.Event.IsInstanceOfType(raised)) || FindMessage(raised.GetType()) is not null;

@@ -11,16 +11,17 @@ internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) :
         if (TrilhaHost.IsBuildTool) return;
         await host.AddressesAsync().ConfigureAwait(false);
         var destinations = host.Destinations;
-        var delivers = host.Recorder is not null || services.GetService<IRelay>() is not null;
-        if (!delivers && destinations.Count > 0) host.Logger.NoRelay();
+        var relay = services.GetService<IRelay>();
+        var delivers = host.Recorder is not null || relay is not null;
+        if (!delivers && destinations.Keys.Except(host.WebhookInboxes).Any()) host.Logger.NoRelay();
         foreach (var module in host.Modules)
         {
             var messages = module.Routes.Select(route => $"{route.Message} to {route.Destination}");
             var events = module.Listeners.Select(listener => listener.Event.Name);
             var handlers = module.Handlers.Select(each => $"{each.Message.Name} by {each.Handler.Name}");
             host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
-            if (!delivers) continue;
-            foreach (var route in module.Routes.Where(route => destinations.GetValueOrDefault(route.Destination)?.Takes(route.Message) != true))
+            if (!delivers && !host.WebhookInboxes.Contains(module.Name)) continue;
+            foreach (var route in module.Routes.Where(route => delivers && relay?.HasWebhook(route.Destination) != true && destinations.GetValueOrDefault(route.Destination)?.Takes(route.Message) != true))
             {
                 host.Logger.NoHandler(route.Message, route.Destination);
             }

@@ -28,7 +28,7 @@ public sealed class TrilhaBuilder<TContext>
 
     /// <summary>Makes a type a durable message, and routes it. Repeat the call for each further destination. A new route needs a migration.</summary>
     /// <param name="name">The stored name, such as <c>purchasing.order.approved</c>.</param>
-    /// <param name="to">The module or transport that gets it; by default this module.</param>
+    /// <param name="to">The module, transport or webhook that gets it; by default this module.</param>
     /// <param name="version">A semantic version. A handler takes only messages of its own major version.</param>
     public TrilhaBuilder<TContext> Message<TMessage>(string name, string? to = null, string version = "1.0.0")
         where TMessage : notnull
@@ -110,6 +110,13 @@ public sealed class TrilhaBuilder<TContext>
     {
         ArgumentNullException.ThrowIfNull(tenant);
         module.Tenant = context => context is TContext own ? tenant(own) : null;
+        return this;
+    }
+
+    /// <summary>Makes this module's migrations install the audit trail, which all modules of its database share. The console and erasures need it too.</summary>
+    public TrilhaBuilder<TContext> WithAudit()
+    {
+        module.InstallsAudit = true;
         return this;
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Diagnostics.Metrics;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -12,6 +13,8 @@ internal interface IRelay
 {
     /// <summary>Reports that the module's messages were committed on this connection.</summary>
     void Wake(ModuleDefinition module, DbConnection connection);
+
+    bool HasWebhook(string destination);
 }
 
 /// <summary>The modules of one service provider. Hosts in one process share nothing.</summary>
@@ -21,12 +24,13 @@ internal sealed class TrilhaHost
     private readonly Lazy<Dictionary<string, Destination>> destinations;
     private readonly Lazy<Task<Dictionary<ModuleDefinition, DatabaseAddress>>> addresses;
 
-    public TrilhaHost(IEnumerable<ModuleDefinition> modules, IServiceScopeFactory scopes, ILoggerFactory? loggers = null, MessageRecorder? recorder = null)
+    public TrilhaHost(IEnumerable<ModuleDefinition> modules, IServiceScopeFactory scopes, ILoggerFactory? loggers = null, MessageRecorder? recorder = null, IMeterFactory? meters = null)
     {
         Modules = [.. modules];
         Scopes = scopes;
         Logger = loggers?.CreateLogger(Log.Category) ?? NullLogger.Instance;
         Recorder = recorder;
+        Metrics = meters is null ? null : new(meters.Create("Trilha", OutboxSchema.CurrentRelease));
         destinations = new(() => Destination.AllOf(Modules));
         addresses = new(CheckModulesAsync);
     }
@@ -38,13 +42,20 @@ internal sealed class TrilhaHost
     public IServiceScopeFactory Scopes { get; }
     public ILogger Logger { get; }
     public MessageRecorder? Recorder { get; }
+    public DeliveryMetrics? Metrics { get; }
     public IRelay? Relay { get; set; }
+
+    /// <summary>The modules that get messages through an endpoint.</summary>
+    public HashSet<string> WebhookInboxes { get; } = [];
 
     /// <summary>The destinations that this process can deliver to.</summary>
     public IReadOnlyDictionary<string, Destination> Destinations => destinations.Value;
 
     /// <summary>Each module's database. The first call checks the modules' set-up.</summary>
     public Task<Dictionary<ModuleDefinition, DatabaseAddress>> AddressesAsync() => addresses.Value;
+
+    public ModuleDefinition Module(string name) => Modules.FirstOrDefault(module => module.Name == name)
+        ?? throw new InvalidOperationException($"There is no module \"{name}\". AddTrilha has added: {string.Join(", ", Modules.Select(module => module.Name))}.");
 
     /// <summary>True once for each subject, for warnings that would otherwise repeat.</summary>
     public bool IsFirstReport(object subject) => reported.TryAdd(subject, true);

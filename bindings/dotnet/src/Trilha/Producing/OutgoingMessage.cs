@@ -31,7 +31,7 @@ internal sealed record MessageHeaders(string TenantId, string? CompanyId, Guid C
 
     public static string RequireTenant(ModuleDefinition module, object context, string? given) =>
         given ?? FindTenant(module, context) ?? throw new TrilhaException("TENANT_MISSING",
-            $"TenantFrom of the module \"{module.Name}\" gave no tenant. Set the context's tenant first, or pass EnqueueOptions.TenantId.");
+            $"TenantFrom of the module \"{module.Name}\" gave no tenant. Set the context's tenant first, or pass EnqueueOptions.TenantId; for an audit entry, call WithTenant.");
 }
 
 /// <summary>A message as it is written to the outbox.</summary>

@@ -17,7 +17,7 @@ public sealed class TrilhaOutbox
         var module = ModuleOf(message.GetType(), module => module.IsDurable(message));
         var session = await SessionAsync(module, transaction, cancellationToken).ConfigureAwait(false);
         List<OutgoingMessage> messages = [.. OutgoingMessage.From(module, message, aggregate, MessageHeaders.Capture(module, session.Connection, options))];
-        await new Producer(host, module).WriteAsync(session, TransactionRecord.Find(session.Connection, transaction), messages, [], WriteEnd.Open).ConfigureAwait(false);
+        await new Producer(host, module).WriteAsync(session, TransactionRecord.Find(session.Connection, transaction), new(messages, []), [], WriteEnd.Open).ConfigureAwait(false);
     }
 
     /// <summary>Cancels the delayed message with this key, in the outbox of the module that declares <typeparamref name="TMessage"/>.</summary>
@@ -30,7 +30,7 @@ public sealed class TrilhaOutbox
         return await session.Dialect.CancelDelayedAsync(session, module.Schema, MessageHeaders.RequireTenant(module, session.Connection, tenantId), delayKey).ConfigureAwait(false);
     }
 
-    /// <summary>Installs or upgrades every module's outbox and inbox, and adds its routes, for an application without EF Core's migrations.</summary>
+    /// <summary>Installs or upgrades every module's outbox, inbox and audit trail, and adds its routes, for an application without EF Core's migrations.</summary>
     /// <remarks>It can be repeated, also by several processes at once. It needs the rights of the schema's owner, and removes no route.</remarks>
     public async Task InstallAsync(CancellationToken cancellationToken = default)
     {
@@ -39,15 +39,22 @@ public sealed class TrilhaOutbox
             if (address.Dialect is null) continue;
             await host.ConnectAsync(module, async outside =>
             {
-                var transaction = await outside.Connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
-                await using var ending = transaction.ConfigureAwait(false);
-                var session = outside with { Transaction = transaction };
-                await OutboxSchema.InstallAsync(session, module.Schema, OutboxSchema.CurrentRelease).ConfigureAwait(false);
-                foreach (var route in module.Routes) await session.QueryAsync(session.Dialect.RouteSql(module.Schema, "outbox_route_add", route)).ConfigureAwait(false);
-                await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+                if (module.InstallsAudit) await InstallAsync(outside, OutboxSchema.Log, []).ConfigureAwait(false);
+                await InstallAsync(outside, module.Schema, module.Routes).ConfigureAwait(false);
                 return true;
             }, cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    // A transaction for each schema, because an upgrade must hold no lock while it waits for others.
+    private static async Task InstallAsync(Session outside, string schema, IEnumerable<Route> routes)
+    {
+        var transaction = await outside.Connection.BeginTransactionAsync(outside.CancellationToken).ConfigureAwait(false);
+        await using var ending = transaction.ConfigureAwait(false);
+        var session = outside with { Transaction = transaction };
+        await OutboxSchema.InstallAsync(session, schema, OutboxSchema.CurrentRelease).ConfigureAwait(false);
+        foreach (var route in routes) await session.QueryAsync(session.Dialect.RouteSql(schema, "outbox_route_add", route)).ConfigureAwait(false);
+        await transaction.CommitAsync(outside.CancellationToken).ConfigureAwait(false);
     }
 
     private ModuleDefinition ModuleOf(Type message, Func<ModuleDefinition, bool> declares) => host.Modules.Where(declares).ToList() switch
@@ -57,7 +64,7 @@ public sealed class TrilhaOutbox
         _ => throw new InvalidOperationException($"Several modules declare {message.Name}. Give each its own type, or enqueue through the module's DbContext."),
     };
 
-    private async Task<Session> SessionAsync(ModuleDefinition module, DbTransaction transaction, CancellationToken cancellationToken)
+    internal async Task<Session> SessionAsync(ModuleDefinition module, DbTransaction transaction, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         // Npgsql would run the statement by itself, and commit it.

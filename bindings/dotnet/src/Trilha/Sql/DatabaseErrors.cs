@@ -15,6 +15,10 @@ internal static partial class DatabaseErrors
     public static TrilhaException? Translate(DbException error)
     {
         var text = error.SqlState is null ? SqliteText().Match(error.Message).Groups[1].Value : error.Message.Split('\n')[0];
+        if (error.SqlState == "TL072" || (error.SqlState is null or "42P01" && MissingTrail().IsMatch(text)))
+        {
+            return new TrilhaException("STORE_NOT_INITIALIZED", $"The database has no audit trail of this release. Call WithAudit() in one of its modules. {Migrate}", error);
+        }
         if (Regex.IsMatch(error.SqlState ?? text, Catalogue.GetProperty(error.SqlState is null ? "sqlite" : "postgres").GetProperty("not_installed").GetString()!))
         {
             return new TrilhaException("OUTBOX_NOT_INSTALLED", $"The database has no outbox of this release ({text}). {Migrate}", error);
@@ -57,4 +61,7 @@ internal static partial class DatabaseErrors
 
     [GeneratedRegex(@"^SQLite Error \d+: '(.*)'", RegexOptions.Singleline)]
     private static partial Regex SqliteText();
+
+    [GeneratedRegex(@"no such table: core_\w*audit|core\.audit_")]
+    private static partial Regex MissingTrail();
 }

@@ -54,12 +54,15 @@ internal abstract class Dialect
 
     public abstract string ResetSql(string schema);
 
-    /// <summary>Selects the schema and the name of each table of the outbox and inbox.</summary>
+    /// <summary>Selects the schema and the name of each table of the outbox, the inbox and the log.</summary>
     public abstract string TablesSql(string schema);
 
-    /// <summary>Enqueues in list order, and sets the mark if one is given. The result has the mark from before.</summary>
+    /// <summary>Selects a row if the outbox exists. On PostgreSQL it says whether the server is writable, and whether the login has a duty.</summary>
+    public abstract string AvailabilitySql(string schema);
+
+    /// <summary>Enqueues and audits in list order, and sets the mark if one is given. The result has the mark from before.</summary>
     public abstract Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, long? mark, bool releaseSavepoint);
+        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint);
 
     public abstract Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key);
 

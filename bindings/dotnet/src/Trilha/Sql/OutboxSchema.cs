@@ -3,9 +3,12 @@ using System.Text.RegularExpressions;
 
 namespace Trilha;
 
-/// <summary>The SQL with which each release installs an outbox, exactly as that release's program exports it.</summary>
+/// <summary>The SQL with which each release installs an outbox or the log, exactly as that release's program exports it.</summary>
 internal static partial class OutboxSchema
 {
+    /// <summary>The schema of the event log, which has the audit trail. No outbox can have this name.</summary>
+    public const string Log = "core";
+
     private const string Placeholder = "schema_placeholder";
 
     public static readonly string CurrentRelease = typeof(OutboxSchema).Assembly.GetName().Version!.ToString(3);
@@ -26,11 +29,14 @@ internal static partial class OutboxSchema
         if (session.Dialect == Dialect.Sqlite)
         {
             var createTable = Parts().Split(sql)[0];
-            var applied = await session.QueryAsync($"{createTable}SELECT name FROM {schema}_outbox_migration").ConfigureAwait(false);
+            var applied = await session.QueryAsync($"{createTable}SELECT name FROM {schema}_{(schema == Log ? "trilha" : "outbox")}_migration").ConfigureAwait(false);
             sql = Without(sql, [.. applied.Select(row => (string)row[0])]);
         }
         await (session with { TimeoutSeconds = 0 }).QueryAsync(sql).ConfigureAwait(false);
     }
+
+    /// <summary>The log's tables as SQL literals. An application may have tables of its own in a schema of that name.</summary>
+    public static string LogTables(Dialect dialect) => string.Join(", ", CreatedTable().Matches(Read(dialect, Log, CurrentRelease)).Select(table => $"'{table.Groups[1].Value}'"));
 
     private static string Without(string sql, HashSet<string> applied) => string.Concat(Parts().Split(sql).Where((part, index) => index == 0 || !applied.Contains(NameOf(part))));
 
@@ -38,12 +44,15 @@ internal static partial class OutboxSchema
 
     private static string Read(Dialect dialect, string schema, string release)
     {
-        using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream($"{release}-{dialect.Name}.sql.gz")
+        using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream($"{release}-{dialect.Name}{(schema == Log ? "-log" : "")}.sql.gz")
             ?? throw new InvalidOperationException($"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages.");
         using StreamReader reader = new(new GZipStream(stream, CompressionMode.Decompress));
-        return reader.ReadToEnd().Replace(Placeholder, Names.Schema(schema), StringComparison.Ordinal);
+        return schema == Log ? reader.ReadToEnd() : reader.ReadToEnd().Replace(Placeholder, Names.Schema(schema), StringComparison.Ordinal);
     }
 
-    [GeneratedRegex(@"^(?=-- migration \d{14}_\w+$)", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^(?=-- (?:migration )?\d{14}_\w+$)", RegexOptions.Multiline)]
     private static partial Regex Parts();
+
+    [GeneratedRegex(@"CREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?(?:""?core""?\.|(?=core_))""?(\w+)")]
+    private static partial Regex CreatedTable();
 }

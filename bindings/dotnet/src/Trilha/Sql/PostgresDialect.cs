@@ -21,15 +21,24 @@ internal sealed class PostgresDialect : Dialect
     public override string ResetSql(string schema) => $"SELECT {Prefix(schema)}outbox_reset({ResetConfirmation})::text";
 
     public override string TablesSql(string schema) =>
-        $"SELECT schemaname::text, tablename::text FROM pg_catalog.pg_tables WHERE schemaname = '{schema}' AND tablename ~ '^(out|in)box_'";
+        $"SELECT schemaname::text, tablename::text FROM pg_catalog.pg_tables WHERE schemaname = '{schema}' AND tablename ~ '^(out|in)box_' OR schemaname = 'core' AND tablename IN ({OutboxSchema.LogTables(this)})";
+
+    public override string AvailabilitySql(string schema) =>
+        "SELECT pg_catalog.current_setting('transaction_read_only') = 'off', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE') "
+        + $"FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = '{schema}' AND p.proname = 'outbox_require_standby'";
 
     public override async Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, long? mark, bool releaseSavepoint)
+        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)
     {
         List<string> statements = [];
         List<object> parameters = [];
         AddEnqueue("outbox_enqueue", MessageColumns, immediate);
         AddEnqueue("outbox_enqueue_delayed", DelayedColumns, delayed);
+        if (audit.Count > 0)
+        {
+            statements.Add($"{State}, count({Prefix(module.Schema)}outbox_tenant_audit_write(a ->> 0, a ->> 1, a ->> 2, a ->> 3, a ->> 4, a ->> 5, (a ->> 6)::jsonb)) "
+                + $"FROM pg_catalog.json_array_elements({Parameter(AuditRow.ToJson(audit))}::json) a");
+        }
         if (statements.Count == 0) statements.Add(State);
         if (mark is { } next) statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
         if (releaseSavepoint) statements.Add($"RELEASE SAVEPOINT {Savepoint}");

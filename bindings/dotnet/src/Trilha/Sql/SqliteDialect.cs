@@ -17,13 +17,20 @@ internal sealed class SqliteDialect : Dialect
     public override string ResetSql(string schema) => $"INSERT INTO {Prefix(schema)}outbox_reset (confirmation) VALUES ({ResetConfirmation})";
 
     public override string TablesSql(string schema) =>
-        $"SELECT NULL, name FROM sqlite_schema WHERE type = 'table' AND (name GLOB '{Prefix(schema)}outbox_*' OR name GLOB '{Prefix(schema)}inbox_*')";
+        $"SELECT NULL, name FROM sqlite_schema WHERE type = 'table' AND (name GLOB '{Prefix(schema)}outbox_*' OR name GLOB '{Prefix(schema)}inbox_*' OR name IN ({OutboxSchema.LogTables(this)}))";
+
+    public override string AvailabilitySql(string schema) => $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(schema)}outbox_enqueue'";
 
     public override async Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, long? mark, bool releaseSavepoint)
+        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)
     {
         await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
         await EnqueueAsync(session, module, "outbox_enqueue_delayed", DelayedColumns, delayed).ConfigureAwait(false);
+        if (audit.Count > 0)
+        {
+            await session.QueryAsync("INSERT INTO core_tenant_audit_write (tenant_id, entity, entity_id, change_type, action, user_name, metadata) "
+                + "SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 FROM json_each(@p0) ORDER BY key", AuditRow.ToJson(audit)).ConfigureAwait(false);
+        }
         var state = StateOf(mark is { } next ? await session.QueryAsync($"{ReadMark};\nREPLACE INTO temp.trilha_mark (one, mark) VALUES (1, @p0)", next).ConfigureAwait(false) : []);
         if (releaseSavepoint) await session.QueryAsync($"RELEASE SAVEPOINT {Savepoint}").ConfigureAwait(false);
         return state;

@@ -50,7 +50,7 @@ public sealed class TrilhaTester
         throw new TrilhaException("NESTED_TOO_DEEP", $"Handlers produced messages for each other {RoundsMax} times in a row. Break the cycle.");
     }
 
-    /// <summary>Deletes all messages and inbox rows of every module, and keeps the routes. A relay may keep running. On PostgreSQL it needs the schema's owner.</summary>
+    /// <summary>Deletes all messages and inbox rows of every module, and keeps the routes and the audit trail. A relay may keep running. On PostgreSQL it needs the schema's owner.</summary>
     public async Task ResetAsync(CancellationToken cancellationToken = default)
     {
         await QueryAllAsync((dialect, schema) => dialect.ResetSql(schema), cancellationToken).ConfigureAwait(false);
@@ -59,7 +59,7 @@ public sealed class TrilhaTester
 
     /// <summary>Lists Trilha's tables, which a tool such as Respawn must leave alone. The schema is null on SQLite.</summary>
     public async Task<IReadOnlyList<(string? Schema, string Name)>> GetTablesAsync(CancellationToken cancellationToken = default) =>
-        (await QueryAllAsync((dialect, schema) => dialect.TablesSql(schema), cancellationToken).ConfigureAwait(false)).ConvertAll(row => (row[0] as string, (string)row[1]));
+        [.. (await QueryAllAsync((dialect, schema) => dialect.TablesSql(schema), cancellationToken).ConfigureAwait(false)).Select(row => (row[0] as string, (string)row[1])).Distinct()];
 
     private async Task DeliverOneAsync(RecordedMessage recorded, Destination destination, CancellationToken cancellationToken)
     {
@@ -82,10 +82,7 @@ public sealed class TrilhaTester
             Payload = Encoding.UTF8.GetBytes(payload),
         };
         if (!destination.Takes(context)) throw new InvalidOperationException($"\"{destination.Name}\" has no handler for {definition.Name} {definition.Version}. Add one with Handle.");
-        Task delivery;
-        // As under the relay, a handler sees nothing of its caller's tenant or request.
-        using (ExecutionContext.SuppressFlow()) delivery = Task.Run(() => new Delivery(host, destination, context, cancellationToken).RunAsync(() => false), cancellationToken);
-        await delivery.ConfigureAwait(false);
+        await new Delivery(host, destination, context, cancellationToken).RunDetachedAsync().ConfigureAwait(false);
         recorded.Delivered.Add(destination.Name);
     }
 

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -20,7 +22,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     private readonly bool ownsDatabase;
     private IHost? host;
 
-    public App(Store store) : this(TestDatabase.Installed(store)) => ownsDatabase = true;
+    public App(Store store, bool audited = false) : this(TestDatabase.Installed(store, audited)) => ownsDatabase = true;
 
     public TestDatabase Database => database;
     public string Settings { get; set; } = "";
@@ -32,6 +34,11 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     public Action<TrilhaBuilder<BudgetDb>> Budget { get; set; } = _ => { };
     public Action<IServiceCollection>? Register { get; set; }
     public Func<Call, Task> Handle { get; set; } = call => call.Context.Destination == "budget" ? Task.FromResult(call.Reserve()) : Task.CompletedTask;
+
+    /// <summary>Makes it a web application on a free port.</summary>
+    public Action<WebApplication>? Map { get; set; }
+    public string Environment { get; init; } = "Production";
+    public HttpClient Client => field ??= new() { BaseAddress = new(((WebApplication)Host).Urls.Single()) };
 
     public ConcurrentQueue<string> Events { get; } = [];
     public ConcurrentQueue<Call> Calls { get; } = [];
@@ -49,7 +56,9 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     public IHost Build()
     {
-        var builder = Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
+        var web = Map is null ? null : WebApplication.CreateEmptyBuilder(new() { EnvironmentName = Environment, ApplicationName = "Trilha.Tests" });
+        web?.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0").ConfigureServices(services => services.AddRouting());
+        var builder = (IHostApplicationBuilder?)web ?? Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
         builder.ConfigureContainer(new DefaultServiceProviderFactory(new() { ValidateScopes = true }));
         builder.Logging.AddProvider(this).AddFilter("Trilha", LogLevel.Trace);
         var services = builder.Services.AddSingleton(this).AddScoped<CurrentTenant>();
@@ -76,7 +85,10 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
             .AfterCommit<INote>(Record)
             .OnFailure((_, error) => Failures.Enqueue(error))));
         Register?.Invoke(services);
-        return builder.Build();
+        if (web is null) return ((HostApplicationBuilder)builder).Build();
+        var built = web.Build();
+        Map!(built);
+        return built;
 
         Task Record(INote raised, AfterCommitContext context)
         {

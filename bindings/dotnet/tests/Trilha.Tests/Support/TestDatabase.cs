@@ -15,7 +15,7 @@ public enum Store { Sqlite, Postgres }
 /// <summary>A database of one test, on the private server or in a temporary folder.</summary>
 public sealed record TestDatabase(Store Store, string ConnectionString) : IDisposable
 {
-    private static readonly ConcurrentDictionary<Store, Lazy<TestDatabase>> Templates = new();
+    private static readonly ConcurrentDictionary<(Store, bool Audited), Lazy<TestDatabase>> Templates = new();
 
     public static string Server => FromUrl(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")
         ?? throw new InvalidOperationException("Run the tests with `make test T=dotnet-core`, which starts PostgreSQL."));
@@ -42,9 +42,9 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     }
 
     /// <summary>Copies a database that has both modules of <see cref="App"/>.</summary>
-    public static TestDatabase Installed(Store store)
+    public static TestDatabase Installed(Store store, bool audited = false)
     {
-        var (template, copy) = (Templates.GetOrAdd(store, _ => new(() => Template(store))).Value, Missing(store));
+        var (template, copy) = (Templates.GetOrAdd((store, audited), _ => new(() => Template(store, audited))).Value, Missing(store));
         if (store == Store.Sqlite) File.Copy(template.Name, copy.Name);
         else OnServer($"CREATE DATABASE {copy.Name} TEMPLATE {template.Name}");
         return copy;
@@ -87,10 +87,10 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
 
     private static void OnServer(string sql) => new TestDatabase(Store.Postgres, Server + ";Command Timeout=300").Query(sql);
 
-    private static TestDatabase Template(Store store)
+    private static TestDatabase Template(Store store, bool audited)
     {
         var template = Missing(store);
-        using var host = new App(template) { Settings = ";Pooling=False" }.Build();
+        using var host = new App(template) { Settings = ";Pooling=False", Purchasing = t => _ = audited ? t.WithAudit() : t }.Build();
         Create(host.Services);
         AppDomain.CurrentDomain.ProcessExit += (_, _) => template.Dispose();
         return template;

@@ -1,0 +1,66 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace Trilha;
+
+/// <summary>Reads a message from a structured CloudEvent, as Trilha's webhooks send it.</summary>
+internal static class CloudEvent
+{
+    /// <exception cref="FormatException">Its message quotes nothing of the body.</exception>
+    public static MessageContext Read(byte[] body, string destination, Func<string, string> schemaOfOrigin)
+    {
+        var (attributes, payload) = Split(body);
+        var origin = Uri.UnescapeDataString(Required("source"));
+        return new()
+        {
+            MessageId = Optional<Guid>("id") ?? throw Fault("id"),
+            Name = Required("type"),
+            Version = Uri.UnescapeDataString(Required("dataschema").Split(':')[^1]),
+            Origin = origin,
+            Source = schemaOfOrigin(origin),
+            Destination = destination,
+            TenantId = Required("tenantid"),
+            CompanyId = attributes.GetValueOrDefault("companyid"),
+            Aggregate = new(Required("aggregatetype"), Required("subject")),
+            Sequence = Optional<long>("sequence") ?? throw Fault("sequence"),
+            PreviousSequence = Optional<long>("previoussequence") ?? throw Fault("previoussequence"),
+            Revision = Optional<int>("revision") ?? 1,
+            CorrelationId = Optional<Guid>("correlationid") ?? throw Fault("correlationid"),
+            CausationId = Optional<Guid>("causationid"),
+            TraceParent = attributes.GetValueOrDefault("traceparent"),
+            OccurredAt = Optional<DateTimeOffset>("time") ?? throw Fault("time"),
+            Payload = payload,
+        };
+
+        string Required(string name) => attributes.GetValueOrDefault(name) is { Length: > 0 } value ? value : throw Fault(name);
+
+        T? Optional<T>(string name)
+            where T : struct, IParsable<T> => !attributes.TryGetValue(name, out var text) ? null : T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value : throw Fault(name);
+    }
+
+    private static FormatException Fault(string name) => new($"The CloudEvent's \"{name}\" is missing or malformed. This endpoint takes the webhooks of a Trilha outbox.");
+
+    // The payload keeps the white space around it. Otherwise the same message from a relay would be a conflict.
+    private static (Dictionary<string, string> Attributes, ReadOnlyMemory<byte> Payload) Split(byte[] body)
+    {
+        Dictionary<string, string> attributes = [];
+        ReadOnlyMemory<byte> payload = default;
+        try
+        {
+            Utf8JsonReader reader = new(body, new() { MaxDepth = int.MaxValue });
+            for (reader.Read(); reader.Read() && reader.TokenType == JsonTokenType.PropertyName;)
+            {
+                var (name, start) = (reader.GetString()!, (int)reader.BytesConsumed);
+                reader.Skip();
+                var end = (int)reader.BytesConsumed;
+                if (name == "data") payload = body.AsMemory(start..(end + Math.Max(0, body.AsSpan(end).IndexOfAnyExcept(" \t\r\n"u8))));
+                else if (reader.TokenType == JsonTokenType.String) attributes[name] = reader.GetString()!;
+            }
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException)
+        {
+            throw new FormatException("The body is not JSON in UTF-8.");
+        }
+        return payload.IsEmpty ? throw Fault("data") : (attributes, payload);
+    }
+}

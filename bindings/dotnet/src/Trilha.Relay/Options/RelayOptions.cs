@@ -1,0 +1,74 @@
+namespace Trilha;
+
+/// <summary>An outbox for the relay to read.</summary>
+/// <param name="Schema">Its schema, such as <c>outbox_purchasing</c>.</param>
+/// <param name="ConnectionString">A string of Npgsql or Microsoft.Data.Sqlite.</param>
+public sealed record RelaySource(string Schema, string ConnectionString)
+{
+    /// <summary>The destinations to deliver to. The default follows the module's routes; for another process's outbox it is every module whose <c>Handle</c> names a message.</summary>
+    public IReadOnlyList<string>? Destinations { get; init; }
+
+    /// <summary>Returns the schema, because the connection string may hold a password.</summary>
+    public override string ToString() => Schema;
+}
+
+/// <summary>The relay's settings. The configuration's section <c>Trilha:Relay</c> has the same names, and overrides them.</summary>
+public sealed class RelayOptions : DeliveryOptions
+{
+    /// <summary>How long running handlers may take to finish at a shutdown. The default is 5 seconds. The rest roll back, and use no attempt.</summary>
+    public TimeSpan ShutdownTimeout { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>The most handlers of one destination that run at once. The default is 16, within half of the connection pool. A SQLite file always runs one.</summary>
+    public int? MaxConcurrency { get; set; }
+
+    /// <summary>Outboxes of other processes, or one for each tenant's database. Sources with a module's schema replace the connection string of its context.</summary>
+    public IList<RelaySource> Sources { get; } = [];
+
+    /// <summary>Supplies a password or token for the relay's own PostgreSQL connections. It is called at the start, every minute, and after a refused login.</summary>
+    public Func<RelaySource, CancellationToken, ValueTask<string>>? PasswordProvider { get; set; }
+
+    /// <summary>Settings for single outboxes, by the name of the producing module or the schema of a source.</summary>
+    public IDictionary<string, DeliveryOptions> Outboxes { get; } = new Dictionary<string, DeliveryOptions>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Destinations that are signed webhooks, by name.</summary>
+    public IDictionary<string, WebhookOptions> Webhooks { get; } = new Dictionary<string, WebhookOptions>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>How often the outboxes' metrics are sampled while something listens. The default is 15 seconds.</summary>
+    public TimeSpan MetricsInterval { get; set; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>Adds the metrics that name tenants, such as the backlog of those that have the largest.</summary>
+    public bool TenantMetrics { get; set; }
+
+    /// <summary>Deletes delivered messages and old inbox rows, once an hour. Without this call or <see cref="DeliveryOptions.Retention"/>, nothing is ever deleted.</summary>
+    /// <param name="messagesAfter">How long a delivered message is kept: 30 days by default, and at least 14, so that it can be sent again after a restore.</param>
+    /// <param name="inboxAfter">How long a duplicate is recognised: 60 days by default, and at least 44.</param>
+    public RelayOptions Purge(TimeSpan? messagesAfter = null, TimeSpan? inboxAfter = null)
+    {
+        Retention ??= new();
+        (Retention.Messages, Retention.Inbox) = (messagesAfter ?? Retention.Messages, inboxAfter ?? Retention.Inbox);
+        return this;
+    }
+
+    /// <summary>Takes a module's name or a source's schema.</summary>
+    internal string SchemaOf(TrilhaHost host, string outbox)
+    {
+        List<(string Name, string Schema)> known = [.. host.Modules.Select(module => (module.Name, module.Schema)), .. Sources.Select(source => (source.Schema, source.Schema))];
+        return known.Find(each => each.Name.Equals(outbox, StringComparison.OrdinalIgnoreCase)).Schema
+            ?? throw new InvalidOperationException($"There is no outbox \"{outbox}\". Name a module or the schema of a source: {string.Join(", ", known.Select(each => each.Name).Distinct())}.");
+    }
+
+    /// <summary>The settings of this outbox alone. It checks the names of all.</summary>
+    internal DeliveryOptions Of(TrilhaHost host, string schema) => Outboxes.Where(each => SchemaOf(host, each.Key) == schema).ToList() switch
+    {
+        [] => new(),
+        [var only] => only.Value,
+        var several => throw new InvalidOperationException($"Outboxes has {schema} twice, as {several[0].Key} and {several[1].Key}. Keep one."),
+    };
+
+    internal static string? NullIfEmpty(string? text) => string.IsNullOrWhiteSpace(text) ? null : text;
+
+    internal static long? Milliseconds(TimeSpan? time, string name) => Positive((long?)time?.TotalMilliseconds, name);
+
+    // The C library reads 0 as its default.
+    internal static long? Positive(long? value, string name) => value is null or > 0 ? value : throw new ArgumentOutOfRangeException(name, $"Set {name} to more than 0, in AddTrilhaRelay or under Trilha:Relay.");
+}
