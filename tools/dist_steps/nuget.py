@@ -1,4 +1,4 @@
-"""Packs the NuGet packages with the self-contained libtrilha of each Linux target."""
+"""Packs the NuGet packages with the self-contained libtrilha and program of each Linux target."""
 import pathlib
 import platform
 import shutil
@@ -9,8 +9,12 @@ from .toolchain import ROOT, Target, run, say
 NOTICES = "THIRD-PARTY-NOTICES.txt"
 
 
+def runtime_of(target: Target) -> str:
+    return f"linux{'-musl' if target.libc == 'musl' else ''}-{'x64' if target.cpu == 'x86_64' else 'arm64'}"
+
+
 def pack(targets: list[Target], version: str, scratch: pathlib.Path, output: pathlib.Path) -> None:
-    """Takes the libraries from the archives in `output`, and writes the packages beside them."""
+    """Takes the libraries and programs from the archives in `output`, and writes the packages beside them."""
     linux = [target for target in targets if not target.mac]
     if not linux:
         return
@@ -20,13 +24,15 @@ def pack(targets: list[Target], version: str, scratch: pathlib.Path, output: pat
     content = scratch / "nuget"
     for target in linux:
         run("tar", "-xf", output / f"libtrilha-{version}-{target.name}.tar.gz", "-C", scratch)
-        runtime = f"linux{'-musl' if target.libc == 'musl' else ''}-{'x64' if target.cpu == 'x86_64' else 'arm64'}"
-        shutil.move(scratch / "libtrilha/lib", content / "runtimes" / runtime / "native")
-        shutil.copy(scratch / "libtrilha" / NOTICES, content)
+        shutil.move(scratch / "libtrilha/lib", content / "relay/runtimes" / runtime_of(target) / "native")
+        shutil.copy(scratch / "libtrilha" / NOTICES, content / "relay")
+        run("tar", "-xf", output / f"trilha-{version}-{target.name}.tar.gz", "-C", scratch)
+        shutil.move(scratch / "trilha", content / "tool" / runtime_of(target))
     # The packages embed SQL that the program exports, so one must run on this machine.
     if host := next((target for target in linux if target.libc == "gnu" and target.cpu == platform.machine()), None):
-        run("tar", "-xf", output / f"trilha-{version}-{host.name}.tar.gz", "-C", scratch)
+        build = shutil.copytree(content / "tool" / runtime_of(host), scratch / "trilha")
     else:
+        build = ROOT / "build"
         run("make", "-C", ROOT, "build", "BUILD=build")
     say("packing the NuGet packages")
-    run(ROOT / "bindings/dotnet/scripts/pack", scratch / "trilha" if host else ROOT / "build", output, content)
+    run(ROOT / "bindings/dotnet/scripts/pack", build, output, content)
