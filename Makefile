@@ -193,7 +193,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers emitter node consumers webhooks against_libraries))
+	  $(call SHOWN,$(if $(T),$(T),peers emitter node consumers webhooks against_libraries dotnet))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
@@ -224,11 +224,13 @@ test-dist: dist ## run them in root file systems that hold nothing else, arm64 u
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
 
 test-dotnet: ## test examples/dotnet-interop and the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
-	@tools/install-deps core
+	@tools/install-deps test
 	@tools/install-dotnet >/dev/null
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example
 	@PATH=$$(tools/install-dotnet):$$PATH tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_example.py $(BUILD)/example/dist
 	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
+	@python3 tests/dotnet/test_tool.py $(BUILD)/example $(BUILD)/example/dist
+	@python3 tests/dotnet/test_deployment.py $(BUILD)/example $(BUILD)/example/dist
 
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'

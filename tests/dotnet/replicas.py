@@ -1,0 +1,133 @@
+"""Publishes the application in ledger/, and runs its replicas behind a load balancer."""
+import contextlib
+import functools
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import pwd
+import random
+import re
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+
+from test_package import ROOT, packages, shell
+
+SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-deployed-")
+USER = pwd.getpwuid(os.getuid()) if os.getuid() else pwd.getpwnam("nobody")
+TIMEOUT_S, CLIENTS, REQUESTS_A_SECOND = 180, 25, 100
+
+
+def until(condition: Callable[[], object], what: str) -> None:
+    deadline = time.monotonic() + TIMEOUT_S
+    while not condition():
+        assert time.monotonic() < deadline, f"not in time: {what}"
+        time.sleep(0.1)
+
+
+@functools.cache
+def image() -> pathlib.Path:
+    """A folder with the published application, and the .NET runtimes without the SDK."""
+    folder = pathlib.Path(SCRATCH.name)
+    version = next(packages().glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+    source = shutil.copytree(ROOT / "tests/dotnet/ledger", folder / "source")
+    shell(f"dotnet publish -p:TrilhaVersion={version} --output ../app", source)
+    shutil.rmtree(source)
+    for part in ("host", "shared"):
+        shutil.copytree(pathlib.Path(os.environ["DOTNET_ROOT"], part), folder / "runtime" / part)
+    folder.chmod(0o755)
+    return folder
+
+
+class Replica(contextlib.ExitStack):
+    """One process, with no home folder, no PATH and no privileges."""
+
+    def __init__(self, database: str, **variables: str) -> None:
+        super().__init__()
+        self.output = self.enter_context(tempfile.NamedTemporaryFile())
+        self.process = self.enter_context(subprocess.Popen(
+            [image() / "app/Ledger", "--urls", "http://127.0.0.1:0"], cwd=image() / "app", stdout=self.output, stderr=self.output,
+            env={"DOTNET_ROOT": str(image() / "runtime"), "DOTNET_EnableDiagnostics": "0", "Database": database} | variables,
+            **({} if os.getuid() else {"user": USER.pw_uid, "group": USER.pw_gid, "extra_groups": []})))
+        self.callback(self.process.kill)
+        until(lambda: "Application started" in self.log() or self.process.poll() is not None, "the replica starts")
+        assert self.process.poll() is None, self.log()
+        self.port = int(re.search(r"listening on: \S+:(\d+)", self.log())[1])
+
+    def log(self) -> str:
+        return pathlib.Path(self.output.name).read_text()
+
+    def status(self, field: str) -> int:
+        return int(re.search(rf"{field}:\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[1])
+
+    def begin(self, path: str) -> http.client.HTTPResponse:
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_S)
+        connection.request("POST", path, headers={"Connection": "close"})
+        return connection.getresponse()
+
+    def post(self, path: str) -> int:
+        with self.begin(path) as response:
+            if response.status != 200:
+                raise http.client.HTTPException(f"{path}: {response.status}")
+            return json.load(response)
+
+    def stop(self) -> None:
+        self.process.terminate()
+        assert self.process.wait(TIMEOUT_S) == 0, self.log()[-4000:]
+
+
+class Load(contextlib.ExitStack):
+    """Two replicas under steady requests. Each client posts one account's entries in order, and repeats a request that failed."""
+
+    def __init__(self, database: str) -> None:
+        super().__init__()
+        self.database, self.lock, self.ending = database, threading.Lock(), threading.Event()
+        self.replicas: list[Replica] = []
+        self.in_flight: dict[int, Replica] = {}
+        self.acknowledged: list[tuple[int, int]] = []
+        self.failures: list[Exception] = []
+        for _ in range(2):
+            self.add()
+        self.started = time.monotonic()
+        self.clients = [threading.Thread(target=self.post_entries, args=(account,), daemon=True) for account in range(CLIENTS)]
+        for client in self.clients:
+            client.start()
+        self.callback(self.end)
+
+    def add(self) -> None:
+        self.replicas.append(self.enter_context(Replica(self.database)))
+
+    def remove_oldest(self) -> Replica:
+        with self.lock:
+            replica = self.replicas.pop(0)
+        until(lambda: replica not in list(self.in_flight.values()), "the balancer's requests end")
+        return replica
+
+    def post_entries(self, account: int) -> None:
+        number = 1
+        for tick in itertools.count(account, CLIENTS):
+            if self.ending.wait(self.started + tick / REQUESTS_A_SECOND - time.monotonic()):
+                return
+            with self.lock:
+                replica = self.in_flight[account] = random.choice(self.replicas)
+            try:
+                replica.post(f"/entries/{account}/{number}")
+                self.acknowledged.append((account, number))
+                number += 1
+            except (OSError, http.client.HTTPException) as failure:
+                self.failures.append(failure)
+            del self.in_flight[account]
+
+    def go_on(self, requests: int = 300) -> None:
+        goal = len(self.acknowledged) + requests
+        until(lambda: len(self.acknowledged) >= goal, f"{requests} more requests succeed")
+
+    def end(self) -> None:
+        self.ending.set()
+        for client in self.clients:
+            client.join()

@@ -1,0 +1,163 @@
+"""test_deployment.py BUILD [PACKAGES]: a published application on the .NET packages, through deployments, kills, a pooler and a failover.
+
+TRILHA_TEST_MESSAGES sets the size of the memory test."""
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+import urllib.parse
+from collections.abc import Iterator
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("support", "failover", "program/cli")]
+import pair
+import postgres
+import tap
+from replicas import REQUESTS_A_SECOND, ROOT, SCRATCH, USER, Load, Replica, image, until
+
+MESSAGES = int(os.environ.get("TRILHA_TEST_MESSAGES", "500000"))
+
+
+def npgsql(url: str) -> str:
+    parts = urllib.parse.urlsplit(url)
+    return f"Host={parts.netloc.partition('@')[2]};Username={parts.username};Password={parts.password};Database={parts.path[1:]}"
+
+
+def install(url: str) -> None:
+    with Replica(npgsql(url)) as replica:
+        replica.post("/install")
+        replica.stop()
+
+
+@contextlib.contextmanager
+def server() -> Iterator[list[str]]:
+    """Yields the URLs of an installed database: the direct one, and one through PgBouncer in transaction mode."""
+    tool, folder = ROOT / "tools/private-postgres", image() / "server"
+    urls = subprocess.check_output([tool, "start", folder, "--no-fsync", "--pgbouncer", "--pool-size", "12", "--owner", str(os.getpid())], text=True).split()
+    try:
+        install(urls[0])
+        yield urls
+    finally:
+        subprocess.run([tool, "stop", folder], check=True)
+
+
+def number(url: str, sql: str) -> int:
+    return int(postgres.query(url, sql)[0][0])
+
+
+def await_delivery(url: str) -> None:
+    until(lambda: number(url, "SELECT count(*) FROM outbox_ledger.producer_outbox WHERE status <> 'Dispatched'") == 0, "every message is delivered")
+
+
+def check_effects(url: str, acknowledged: list[tuple[int, int]]) -> None:
+    start = time.monotonic()
+    await_delivery(url)
+    print(f"# {len(acknowledged)} entries; the last effect came {time.monotonic() - start:.1f} s after the last request")
+    entries = postgres.query(url, 'SELECT "Account", "Number" FROM "Entries" ORDER BY 1, 2')
+    assert set(acknowledged) <= {(int(account), int(entry)) for account, entry in entries}, "an acknowledged entry is lost"
+    assert postgres.query(url, 'SELECT "Account", "Number" FROM "Effects" ORDER BY 1, "Id"') == entries, "an effect is lost, repeated or out of order"
+
+
+def test_the_published_application_needs_only_the_runtimes_and_no_root() -> None:
+    data = image() / "data"
+    data.mkdir()
+    os.chown(data, USER.pw_uid, -1)
+    with server() as (url, _):
+        for database in (npgsql(url), f"Data Source={data}/ledger.db"):
+            with Replica(database) as replica:
+                replica.post("/install")
+                replica.post("/entries/1/1")
+                until(lambda: replica.post("/count-effects") == 1, "the effect")
+                assert replica.status("Uid") != 0
+                mapped = set(re.findall(r"(?m) (/.*\.(?:dll|so[.\d]*))$", pathlib.Path(f"/proc/{replica.process.pid}/maps").read_text()))
+                foreign = [path for path in mapped if not path.startswith(str(image()))]
+                assert any(path.endswith("/libtrilha.so") for path in mapped)
+                assert not [path for path in foreign if re.search(r"trilha|dotnet|\.dll", path)], foreign
+                if any(image().glob("app/**/libtrilha-*.so")):  # self-contained packages
+                    assert not [path for path in foreign if re.search("libpq|sqlite|utf8proc", path)], foreign
+                replica.stop()
+
+
+def test_rolling_two_replicas_fails_no_request_and_uses_no_attempt() -> None:
+    with server() as (url, _), Load(npgsql(url)) as load:
+        for account in (-1, -2):
+            load.go_on()
+            old = load.remove_oldest()
+            with old.begin(f"/entries-at-shutdown/{account}") as response:
+                old.stop()
+                assert response.read() == b"1"
+            assert "fail:" not in old.log(), old.log()[-4000:]
+            load.add()
+        load.go_on()
+        until(lambda: len(load.acknowledged) >= 0.98 * REQUESTS_A_SECOND * (time.monotonic() - load.started), "the replicas keep up")
+        load.end()
+        assert not load.failures, load.failures[:5]
+        check_effects(url, load.acknowledged)
+        # A lease that a replica left behind would count as an attempt.
+        assert postgres.query(url, 'SELECT max("Attempt"), count(DISTINCT "Process") FROM "Effects"') == [("1", "4")]
+
+
+def kill_replicas(load: Load, url: str) -> None:
+    for _ in range(3):
+        load.go_on()
+        load.replicas[0].process.kill()
+        load.remove_oldest()
+        load.add()
+    load.end()
+    check_effects(url, load.acknowledged)
+    assert number(url, 'SELECT max("Attempt") FROM "Effects"') > 1, "no kill interrupted a delivery"
+
+
+def test_kills_harm_no_effect() -> None:
+    with server() as (url, _), Load(npgsql(url)) as load:
+        kill_replicas(load, url)
+
+
+def test_pgbouncer_in_transaction_mode_fails_no_request_and_harms_no_effect() -> None:
+    with server() as (url, pooled), Load(npgsql(pooled) + ";No Reset On Close=true") as load:
+        load.go_on(1000)
+        assert not load.failures, load.replicas[0].log()[-4000:]
+        assert number(url, 'SELECT max("Attempt") FROM "Effects"') == 1
+        kill_replicas(load, url)
+
+
+def test_a_failover_to_a_synchronous_standby_harms_no_effect() -> None:
+    with pair.CLEANUP:
+        servers = pair.Pair()
+        install(servers.direct("a"))
+        with Load(npgsql(servers.both()) + ";Target Session Attributes=primary") as load:
+            load.go_on(600)
+            servers.do("kill", "a")
+            until(lambda: all("relay.store_away" in replica.log() for replica in load.replicas), "both relays give up on the primary")
+            servers.do("promote", "b")
+            load.go_on(600)
+            load.end()
+            check_effects(servers.direct("b"), load.acknowledged)
+            for replica in load.replicas:
+                replica.stop()
+
+
+def test_memory_stays_flat() -> None:
+    each, batch, samples = 10, 500, []
+    quick = ";Max Auto Prepare=20;No Reset On Close=true;Maximum Pool Size=12"  # these settings only save CPU time
+    with server() as (url, _), Replica(npgsql(url) + quick, DOTNET_ThreadPool_UnfairSemaphoreSpinLimit="0") as replica:
+        for sent in range(batch, MESSAGES + 1, batch):
+            for account in range((sent - batch) // each, sent // each, 10):
+                replica.post(f"/accounts/{account}/10/{each}")
+            measures = sent % (MESSAGES // 10) == 0
+            goal = sent if measures else sent - batch
+            until(lambda goal=goal: number(url, 'SELECT coalesce(max("Id"), 0) FROM "Effects"') >= goal, "the handlers keep up")
+            if measures:
+                samples.append((replica.post("/collect-garbage") / 2**20, replica.status("RssAnon") / 1024))
+                print(f"# after {sent} messages: {samples[-1][0]:.1f} MiB of live objects, {samples[-1][1]:.1f} MiB of private memory", flush=True)
+        check_effects(url, [(account, entry + 1) for account in range(MESSAGES // each) for entry in range(each)])
+    # The first two samples are the warm-up. At the full size, a leak of 9 managed or 34 native bytes a message exceeds a limit.
+    for series, limit_mib in zip(zip(*samples, strict=True), (2, 8), strict=True):
+        assert min(series[-2:]) - max(series[2:4]) < limit_mib, series
+
+
+if __name__ == "__main__":
+    with SCRATCH:
+        tap.run(globals())
