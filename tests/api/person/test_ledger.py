@@ -1,6 +1,7 @@
 # person: a process that has the ledger applies it to a database that has lost an erasure, before it delivers.
 import contextlib
 import json
+import socket
 from collections.abc import Iterator
 
 from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, holding, logins, tap, wait_until
@@ -68,6 +69,18 @@ def test_the_workers_of_a_service_apply_the_ledger_side_by_side() -> None:
         with serving(log, log.db.url):
             await_erased_delivery(log, "erp", "crm")
         assert "ledger_not_applied" not in text_of(log, "serve.log"), text_of(log, "serve.log")
+
+
+def test_only_a_changed_outbox_waits_for_an_unreachable_log() -> None:
+    with Scene() as scene, socket.socket() as closed:
+        log = after_a_lost_erasure(scene)
+        closed.bind(("127.0.0.1", 0))
+        log.folder.write("trilha.yaml", json.dumps({"store": f"postgresql://app@127.0.0.1:{closed.getsockname()[1]}/log", "sources": [
+            {"name": name, "store": db.url, "schema": "billing"} for name, db in (("changed", log.db), ("same", scene.app))]}))
+        worker = ("worker", "run", "--once", "--destination", "erp", "--stdout", "--source")
+        waited = log.folder.run(*worker, "changed", **log.env)
+        assert "ERASURE_NOT_APPLIED" in waited.err and not waited.out, waited
+        assert BIA["text"] in log.folder.run(*worker, "same", **log.env).out
 
 
 def test_a_consumer_destroys_the_key_again_and_appends_the_tombstone() -> None:

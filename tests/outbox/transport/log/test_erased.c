@@ -1,4 +1,4 @@
-/* transport: what live subscribers receive of a message that is older than the erasure of its subject. */
+/* transport: what subscribers and handlers receive of a message that is older than the erasure of its subject. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,8 @@
 
 #include "base/clock.h"
 #include "outbox/producer.h"
+#include "trilha/async.h"
+#include "trilha/backup.h"
 #include "trilha/relay.h"
 #include "trilha/subject.h"
 
@@ -66,9 +68,55 @@ static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_
   assert_non_null(strstr(got.payload, "ana"));
 }
 
+/* Leaves a message about Ana in a backup from before her erasure. */
+static void lose_an_erasure(const trilha_fixture *f, const char *path) {
+  const trilha_backup_options backup = {.size = sizeof backup, .store_url = f->url, .destination = path};
+  const trilha_subject_request request = {.size = sizeof request,
+                                          .subject = TRILHA_TEXT("ana"),
+                                          .tenant_id = TRILHA_TEXT("acme"),
+                                          .reason = TRILHA_TEXT("test")};
+  trilha_fixture_register(f->handle, "demand", "1.0.0", "{\"type\":\"object\",\"properties\":{\"who\":" SEALED "}}");
+  relay(f->handle, "00000000-0000-4000-8000-000000000001", 1, trilha_clock_wall_us());
+  trilha_producer producer = trilha_producer_open(f, true);
+  trilha_outbox *outbox = trilha_producer_outbox(f);
+  assert_int_equal(trilha_outbox_route_add(outbox, TRILHA_TEXT("demand"), TRILHA_TEXT("mail"), NULL), TRILHA_OK);
+  trilha_outbox_close(outbox);
+  trilha_message message = trilha_producer_message("acme", "2");
+  message.message_type = TRILHA_TEXT("demand");
+  message.payload = TRILHA_TEXT("{\"who\":\"ana\"}");
+  assert_int_equal(trilha_producer_enqueue(&producer, &message, &(trilha_enqueued){0}, NULL), TRILHA_OK);
+  trilha_producer_close(&producer);
+  assert_int_equal(trilha_backup(&backup, NULL, NULL), TRILHA_OK);
+  assert_int_equal(trilha_subject_erase(f->handle, &request, NULL, NULL), TRILHA_OK);
+}
+
+static void a_hosted_relay_applies_the_ledger_before_its_handler_gets_a_restored_message(void **state) {
+  const trilha_fixture *f = *state;
+  char url[256], options[512], payload[1024] = "";
+  trilha_async *async = NULL;
+  int64_t id = 0;
+  (void)snprintf(url, sizeof url, "sqlite:%s/copy.db", f->folder);
+  (void)snprintf(options, sizeof options, "{\"url\":\"%s\",\"schema\":\"billing\",\"destinations\":[\"mail\"]}", url);
+  lose_an_erasure(f, url + strlen("sqlite:"));
+  const trilha_options log = {.store_url = url, .keyring = f->keyring};
+  assert_int_equal(trilha_async_open(&log, NULL, &async, NULL), TRILHA_OK);
+  assert_int_equal(trilha_async_start_relay(async, options, 1, &id, NULL), TRILHA_OK);
+  while (payload[0] == '\0' && trilha_async_wait(async, 120000)) {
+    const trilha_async_item *item = trilha_async_take(async, 1);
+    if (item != NULL && item->envelope != NULL)
+      (void)snprintf(payload, sizeof payload, "%.*s", (int)item->envelope->payload.size, item->envelope->payload.data);
+    trilha_async_items_free(item);
+  }
+  trilha_async_close(async);
+  assert_non_null(strstr(payload, "trilha_apagado"));
+  assert_null(strstr(payload, "\"ana\""));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_erasure,
+                                      trilha_fixture_setup, trilha_fixture_teardown),
+      cmocka_unit_test_setup_teardown(a_hosted_relay_applies_the_ledger_before_its_handler_gets_a_restored_message,
                                       trilha_fixture_setup, trilha_fixture_teardown),
   };
   cmocka_set_message_output(CM_OUTPUT_TAP);
