@@ -74,6 +74,10 @@ const cases = {
     site.sql('', `BEGIN IMMEDIATE; ${site.sql('', `SELECT 'DROP TRIGGER ' || name || ';' ${guards}`)}
       UPDATE billing_outbox_message SET created_us = created_us - 31 * 86400000000 WHERE message_id = '${id}'; ${site.sql('', `SELECT sql || ';' ${guards}`)} COMMIT`);
     await reaches('DeadLettered');
+    // An attempt that timed out may have had an effect.
+    site.sql('', `INSERT INTO billing_outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, error_code)
+      SELECT aggregate_id, aggregate_sequence, destination, max(attempt) + 1, at_us, 'WEBHOOK_LATE' FROM billing_outbox_attempt
+      WHERE aggregate_id = (SELECT aggregate_id FROM billing_outbox_message WHERE message_id = '${id}') GROUP BY destination`);
     await show(page, 'lanes?destination=erp');
     await button(page, 'Retry all').click();
     await consent.check();

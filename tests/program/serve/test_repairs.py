@@ -258,6 +258,8 @@ def test_the_api_sends_messages_older_than_retry_days_only_when_asked():
     with Server() as server, Receiver() as receiver:
         outbox = Outbox(server, more=", retry_days: 0")
         message = outbox.say("acme", "1")
+        outbox.work("--exec", "false")  # a failure that may have had an effect
+        assert server.store.run("outbox", "probe", "--source", "billing", "--destination", "erp").status == 0
         many = {"destination": "erp", "code": "WEBHOOK_REFUSED", "dry_run": False}
         for receiver.status, path, body in ((422, f"/messages/{message}/retry", {"destination": "erp"}), (422, "/retry", many),
                                             (200, "/destinations/erp/resend", {"since": "1h", "dry_run": False})):

@@ -84,7 +84,9 @@ static void lose_an_erasure(const trilha_fixture *f, const char *path) {
   trilha_message message = trilha_producer_message("acme", "2");
   message.message_type = TRILHA_TEXT("demand");
   message.payload = TRILHA_TEXT("{\"who\":\"ana\"}");
+  trilha_producer_run(&producer, "BEGIN");
   assert_int_equal(trilha_producer_enqueue(&producer, &message, &(trilha_enqueued){0}, NULL), TRILHA_OK);
+  trilha_producer_run(&producer, "COMMIT");
   trilha_producer_close(&producer);
   assert_int_equal(trilha_backup(&backup, NULL, NULL), TRILHA_OK);
   assert_int_equal(trilha_subject_erase(f->handle, &request, NULL, NULL), TRILHA_OK);
