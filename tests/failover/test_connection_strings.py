@@ -128,6 +128,8 @@ def test_the_ways_to_ask_for_tls_are_never_served_in_clear_text():
         for text in (url + "?sslmode=no-verify", url + "?ssl=true", url + "?ssl=require", url + "?sslaccept=strict", f"jdbc:{url}?ssl=true"):
             outcome = folder.run("events", "list", TRILHA_STORE=text)
             assert outcome.status == 4 and "SSL was required" in " ".join(outcome.err.split()), (text, outcome)
+        outcome = folder.run("events", "list", TRILHA_STORE=url, PGSSLMODE="no-verify")
+        assert "SSL was required" in " ".join(outcome.err.split()), outcome
 
 
 def test_a_refusal_names_the_part_at_fault_and_never_the_password():

@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -119,6 +120,10 @@ def test_init_writes_the_printed_module_and_overwrites_nothing() -> None:
     assert (app / "trilha.keyring").read_bytes() == key
     assert "combined with --store" in shell(printed("npx trilha init") + " --store sqlite:a.db", app, 2)
     assert "no package.json" in shell("../node_modules/.bin/trilha init --nestjs", app / "src", 2)
+    (app / "damaged").mkdir()
+    (app / "damaged/package.json").write_text('{"type": "module",')
+    assert "add .js to the path" in shell("../node_modules/.bin/trilha init --nestjs", app / "damaged")
+    shutil.rmtree(app / "damaged")
     portuguese = (ROOT / "LEIA-ME.md").read_text(encoding="utf-8")
     assert all(printed(word, portuguese) == printed(word) for word in ("make node", "npx", "curl", "mailed", "billed"))
 

@@ -33,15 +33,13 @@ typedef struct consumer {
   trilha_text colonia, grupo;
   const trilha_text *types;
   size_t type_count;
-  bool from_kafka, concurrent;
+  bool from_kafka;
   trilha_consumer_states *rows; /* of its whole colony */
 } consumer;
 
 static trilha_status read_consumer(trilha_job *job, bool with_lag, consumer *c, trilha_error *error) {
-  *c = (consumer){.handle = job->handle,
-                  .colonia = trilha_job_text(job, "colonia"),
-                  .grupo = trilha_job_text(job, "grupo"),
-                  .concurrent = trilha_job_integer(job, "concurrency") > 1};
+  *c = (consumer){
+      .handle = job->handle, .colonia = trilha_job_text(job, "colonia"), .grupo = trilha_job_text(job, "grupo")};
   if (c->grupo.data == NULL) c->grupo = TRILHA_TEXT("");
   c->types = trilha_job_list(job, "tipos", &c->type_count);
   if (c->colonia.size == 0 || c->type_count == 0)
@@ -124,27 +122,33 @@ static trilha_status is_due(const consumer *c, const trilha_event *event, bool r
   return TRILHA_OK;
 }
 
-/* A cursor stays behind an event that failed, so its lag does not tell. Deliveries that run one at a time end in order,
- * and then the first and the last event are enough to look at. */
+/* Looks at one page of events. */
+static trilha_status page_has_due_event(const consumer *c, const trilha_events_filter *filter, bool repeats_pending,
+                                        int64_t *ret_total, bool *ret_due, trilha_error *error) {
+  trilha_events_page *page = NULL;
+  trilha_status status = trilha_events_query(c->handle, filter, &page, error);
+  if (status != TRILHA_OK) return status;
+  *ret_total = page->total;
+  for (size_t i = 0; status == TRILHA_OK && !*ret_due && i < page->count; i++)
+    status = is_due(c, &page->linhas[i], repeats_pending, ret_due, error);
+  trilha_events_page_free(page);
+  return status;
+}
+
+/* A cursor stays behind an event that failed, so its lag does not tell. After the first event, the pages are read from
+ * the end, where a consumer that still works through a run of failures has its due events. */
 static trilha_status has_due_event(const consumer *c, const trilha_consumer_state *cursor, bool *ret_due,
                                    trilha_error *error) {
   const bool repeats_pending = !is_held_or_paused(cursor); /* the next holder of the lease does */
-  const bool only_ends = !c->concurrent && !repeats_pending;
-  trilha_events_filter filter = {.tipo = trilha_text_of(cursor->tipo),
-                                 .sequence_inicio = cursor->last_sequence + 1,
-                                 .limite = only_ends ? 1 : DUE_PAGE};
-  trilha_status status = TRILHA_OK;
+  trilha_events_filter filter = {
+      .tipo = trilha_text_of(cursor->tipo), .sequence_inicio = cursor->last_sequence + 1, .limite = 1};
+  int64_t total = 0;
   *ret_due = false;
-  for (int64_t total = 1; status == TRILHA_OK && !*ret_due && filter.deslocamento < total;) {
-    trilha_events_page *page = NULL;
-    status = trilha_events_query(c->handle, &filter, &page, error);
-    if (status != TRILHA_OK) break;
-    total = page->total;
-    filter.deslocamento += filter.limite;
-    if (only_ends && filter.deslocamento < total) filter.deslocamento = total - 1;
-    for (size_t i = 0; status == TRILHA_OK && !*ret_due && i < page->count; i++)
-      status = is_due(c, &page->linhas[i], repeats_pending, ret_due, error);
-    trilha_events_page_free(page);
+  trilha_status status = page_has_due_event(c, &filter, repeats_pending, &total, ret_due, error);
+  filter.limite = DUE_PAGE;
+  for (int64_t end = total; status == TRILHA_OK && !*ret_due && end > 1; end -= DUE_PAGE) {
+    filter.deslocamento = end > DUE_PAGE ? end - DUE_PAGE : 1;
+    status = page_has_due_event(c, &filter, repeats_pending, &total, ret_due, error);
   }
   return status;
 }

@@ -4,7 +4,8 @@
 #include "trilha/delayed.h"
 
 trilha_outbox_options trilha_job_outbox_options(trilha_job *job) {
-  (void)trilha_job_required(job, "url");
+  /* An empty url fails like any malformed one, when the outbox is opened. */
+  if (trilha_job_text(job, "url").data == NULL) (void)trilha_job_required(job, "url");
   return (trilha_outbox_options){.url = trilha_job_string(job, "url"),
                                  .schema = trilha_job_string(job, "schema"),
                                  .lock_timeout_ms = trilha_job_unsigned(job, "lockTimeoutMs"),

@@ -66,8 +66,10 @@ trilha_status trilha_pg_url_add_trust(trilha_url_dialect dialect, trilha_buffer 
   PQconninfoOption *options = trilha_pg_effective_options(trilha_buffer_text(conninfo).data);
   if (options == NULL) return trilha_error_no_memory(err);
   const char *mode = trilha_pg_conninfo_value(options, "sslmode");
+  /* node-postgres's word can also come from PGSSLMODE, which libpq reads itself. */
+  if (mode != NULL && strcmp(mode, "no-verify") == 0) trilha_pg_conninfo_add(conninfo, "sslmode", "require");
   const trilha_status status =
       add_trust(dialect, mode == NULL ? "" : mode, trilha_pg_conninfo_value(options, "sslrootcert"), conninfo, err);
   PQconninfoFree(options);
-  return status;
+  return status == TRILHA_OK ? trilha_buffer_check(conninfo, err) : status;
 }

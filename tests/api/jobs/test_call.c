@@ -97,6 +97,27 @@ static void a_consumer_has_caught_up_when_only_dead_letters_follow_its_cursor(vo
   }
 }
 
+static void an_event_between_two_dead_letters_is_due_after_the_cursor_moved_back(void **state) {
+  loop *l = loop_open(state, NULL);
+  const trilha_text tipo = TRILHA_TEXT("teste.a");
+  const trilha_consumer_options options = {
+      .colonia = TRILHA_TEXT("d1"), .types = &tipo, .type_count = 1, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  CHECKED(trilha_async_consume(l->async, &options, false, 1, NULL, error));
+  WAIT_UNTIL(answers(l, "consumerStarted", CONSUMER, "true"));
+  for (int n = 1; n <= 3; n++) {
+    loop_publish(l, "teste.a", n, NULL);
+    const trilha_async_item *delivery = loop_next(l, TRILHA_ASYNC_DELIVERY);
+    if (n == 2) loop_ack(l, delivery);
+    if (n != 2) loop_fail(l, delivery, "no");
+    WAIT_UNTIL(answers(l, "consumerCaughtUp", CONSUMER, "true"));
+  }
+  assert_true(answers(l, "setCursor",
+                      "{\"colonia\":\"d1\",\"tipo\":\"teste.a\",\"after\":0,\"user\":\"ana\",\"reason\":\"again\"}",
+                      ""));
+  (void)loop_next(l, TRILHA_ASYNC_DELIVERY);
+  assert_true(answers(l, "consumerCaughtUp", CONSUMER, "false"));
+}
+
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
@@ -105,6 +126,7 @@ int main(void) {
       LOOP_TEST(every_job_answers_a_call_without_arguments),
       LOOP_TEST(a_long_replay_comes_whole_or_in_parts),
       LOOP_TEST(a_consumer_has_caught_up_when_only_dead_letters_follow_its_cursor),
+      LOOP_TEST(an_event_between_two_dead_letters_is_due_after_the_cursor_moved_back),
   };
   return cmocka_run_group_tests_name("jobs", tests, NULL, NULL);
 }

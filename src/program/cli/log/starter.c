@@ -16,6 +16,9 @@
 #define SAY_NO_APPLICATION                                                \
   "there is no package.json here: run this in your application's folder", \
       "não há package.json aqui: execute na pasta da sua aplicação"
+#define SAY_UNREADABLE                                                                              \
+  "\npackage.json cannot be read: %s\nIf its \"type\" is \"module\", add .js to the path below.\n", \
+      "\nNão foi possível ler package.json: %s\nSe o seu \"type\" for \"module\", acrescente .js ao caminho abaixo.\n"
 #define LINES_TO_PASTE "  import { OrdersModule } from './orders.module%s';\n  imports: [OrdersModule],\n\n"
 #define SAY_NEXT                                             \
   "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE           \
@@ -43,20 +46,21 @@ static trilha_status write_missing(trilha_cli *cli, const char *name, const char
   return status;
 }
 
-/* An ES module's imports need the suffix ".js", with which Jest finds no TypeScript file in a CommonJS package. A
- * package.json that cannot be read counts as CommonJS, which is npm's default. */
-static bool is_es_module(void) {
+/* An ES module's imports need the suffix ".js", with which Jest finds no TypeScript file in a CommonJS package. */
+static const char *import_suffix(trilha_cli *cli) {
   const trilha_json_limits limits = TRILHA_JSON_LIMITS;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_input_decoder decoder = {0};
   trilha_json_document *package = NULL;
-  trilha_error ignored = {0};
-  if (trilha_input_read("package.json", limits.bytes_max, &decoder, NULL, &text, &ignored) != TRILHA_OK ||
-      trilha_json_parse(trilha_buffer_text(&text), &limits, &package, NULL, &ignored) != TRILHA_OK)
-    return false;
+  trilha_error error = {0};
+  if (trilha_input_read("package.json", limits.bytes_max, &decoder, NULL, &text, &error) != TRILHA_OK ||
+      trilha_json_parse(trilha_buffer_text(&text), &limits, &package, NULL, &error) != TRILHA_OK) {
+    trilha_cli_tell(cli, SAY_UNREADABLE, error.text);
+    return "";
+  }
   const bool is_module = trilha_text_is(trilha_json_member_string(package->values, "type"), "module");
   trilha_json_document_free(package);
-  return is_module;
+  return is_module ? ".js" : "";
 }
 
 int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
@@ -73,6 +77,8 @@ int trilha_cli_write_starter(trilha_cli *cli, const trilha_cli_args *args) {
       write_missing(cli, "types/order.placed.yaml", trilha_starter_files[0].data, &error) != TRILHA_OK ||
       write_missing(cli, "src/orders.module.ts", trilha_starter_files[1].data, &error) != TRILHA_OK)
     return trilha_cli_fail(cli, &error);
-  if (!cli->dry_run) trilha_cli_tell(cli, SAY_NEXT, is_es_module() ? ".js" : "");
+  if (cli->dry_run) return TRILHA_EXIT_OK;
+  const char *suffix = import_suffix(cli);
+  trilha_cli_tell(cli, SAY_NEXT, suffix);
   return TRILHA_EXIT_OK;
 }

@@ -29,5 +29,15 @@ trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run,
                          .dry_run = dry_run,
                          .found = {trilha_sql_postgres_outbox_migrations, MIGRATIONS, applied, .outbox = true},
                          .inspect = inspect};
-  return trilha_pg_upgrade_run(&u, report, user, err);
+  trilha_error cause = {0};
+  const trilha_status status = trilha_pg_upgrade_run(&u, report, user, &cause);
+  if (status == TRILHA_OK) return status;
+  /* The first migration begins with this sequence, which outlives the tables. */
+  if (strcmp(cause.sqlstate, "42P07") != 0 || strstr(cause.text, "outbox_lease_token") == NULL)
+    return trilha_error_copy(err, &cause);
+  return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ALTERED",
+                          "the outbox's tables were dropped from the schema %s, as TypeORM's synchronize(true) and "
+                          "dropSchema do: restore a backup, or, if you need nothing in it, run DROP SCHEMA %s CASCADE "
+                          "and install again. Keep your own tables in another schema",
+                          o->schema, o->schema);
 }
