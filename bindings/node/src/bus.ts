@@ -27,6 +27,7 @@ import {
   reviveRows,
 } from './dto.js';
 import { TrilhaError, invalidArgument } from './errors.js';
+import { withHostFaults } from './host-faults.js';
 import { KafkaSubscriptions } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import {
@@ -38,6 +39,7 @@ import {
 } from './options.js';
 import { type OutboxOperator, outboxOperator } from './outbox-operator.js';
 import { snapshotPayload } from './payload.js';
+import { acceptProxies, markTarget } from './proxies.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
 import { type RetryOptions, retryArguments, retryOf } from './retry.js';
@@ -66,7 +68,7 @@ export interface Audited {
 export interface SubscribeOptions {
   /**
    * Runs the handler in the asynchronous context of the publish, and so in its ambient transaction if it has one.
-   * Default: true, and false for the decorator.
+   * Default: the bus's `inheritContext`, and false for the decorator.
    */
   inheritContext?: boolean;
   /**
@@ -92,6 +94,7 @@ export interface Health {
   /**
    * The problems that `trilha status` finds in the log and in the outboxes that this bus installs or relays, and the checks
    * that could not run; absent when there are none. The log's pending dead letters are only counted.
+   * The check 'application' reports handlers that do not run, and work that does not share its transaction.
    * Restarting this process would not repair them, so only a relay of its own that keeps restarting changes the status.
    */
   findings?: HealthFinding[];
@@ -169,9 +172,14 @@ export class EventBus {
   /** @internal While true, subscriptions that Kafka feeds wait for startKafka(). */
   bootstrapping = false;
 
+  static {
+    acceptProxies(this);
+  }
+
   /** @internal */
   constructor(session: Session) {
     if (!(session instanceof Session)) throw invalidArgument('a bus comes from openBus() or EventBusModule.forRoot()');
+    markTarget(this);
     this.#session = session;
     if (session.forwardsToKafka)
       this.#startInBackground(
@@ -284,6 +292,8 @@ export class EventBus {
           .catch(() => undefined);
       return;
     }
+    const inherits = options.inheritContext ?? this.#session.inheritContext;
+    if (inherits === undefined && !options.retry) this.#session.typesInheritingByDefault.add(tipo);
     this.#session.register(
       'subscribe',
       {
@@ -293,7 +303,7 @@ export class EventBus {
         ...retryArguments(options.retry, this.#session.test.retryDelayMs),
       },
       {
-        inheritsContext: options.inheritContext ?? true,
+        inheritsContext: inherits ?? true,
         read(parsed) {
           const event = parsed as EventoConsultado;
           return {
@@ -603,11 +613,14 @@ export class EventBus {
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
       const { publishes, deliveries, retrying, lostFirst, lostLast } = this.#session.counts();
+      const starting = [...this.#workers].flatMap(
+        (worker) => (worker instanceof RunningConsumer && worker.slowStart) || [],
+      );
       const counts: Omit<Health, 'status'> = {
         pendingPublishes: publishes,
         pendingDeliveries: deliveries,
         ...statistics,
-        ...results,
+        ...withHostFaults(results, [...this.#session.hostFaults.values(), ...starting]),
       };
       if (retrying > 0) counts.retrying = retrying;
       if (lostFirst !== undefined && lostLast !== undefined)

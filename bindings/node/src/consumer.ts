@@ -4,6 +4,7 @@ import type { Delivery } from './delivery.js';
 import type { Handler } from './running-delivery.js';
 import { type StoredEvent, reviveEvent } from './dto.js';
 import { invalidArgument } from './errors.js';
+import type { HostFault } from './host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { checkMilliseconds } from './options.js';
 import { type RetryOptions, retryArguments, retryOf } from './retry.js';
@@ -93,6 +94,8 @@ export class RunningConsumer extends RunningWorker {
   readonly #session: Session;
   readonly #options: ConsumerOptions;
   readonly #fromKafka: boolean;
+  /** While its start takes long. */
+  slowStart: HostFault | undefined;
 
   constructor(session: Session, options: ConsumerOptions) {
     refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
@@ -170,6 +173,7 @@ export class RunningConsumer extends RunningWorker {
       if (waited < SLOW_START_MS && (waited += pause) >= SLOW_START_MS) this.#warnOfSlowStart();
       await sleep(pause);
     }
+    this.slowStart = undefined;
     if (this.failure !== undefined) throw this.failure;
     if (!this.#fromKafka) await this.#warnOfUnknownTypes();
   }
@@ -177,12 +181,8 @@ export class RunningConsumer extends RunningWorker {
   #warnOfSlowStart(): void {
     const what = this.#fromKafka ? 'Kafka to assign partitions to its group' : 'the store to create its cursors';
     const message = `${this.name} has not started yet: it waits for ${what}`;
-    this.#session.log({
-      level: 'warn',
-      name: 'consumer.starting',
-      message,
-      fields: { colonia: this.#options.colonia },
-    });
+    this.slowStart = { level: 'warn', name: 'consumer.starting', message };
+    this.#session.log({ ...this.slowStart, fields: { colonia: this.#options.colonia } });
   }
 
   /** Not an error, since the publisher may register the type later. A misspelt type would otherwise stay silent. */

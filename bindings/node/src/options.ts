@@ -107,6 +107,8 @@ export interface BusOptions {
   aroundDelivery?: AroundDelivery;
   /** Called for every failed call of a handler, with the unredacted error. It is not awaited, and changes no outcome. */
   onHandlerError?: HandlerErrorHook;
+  /** The default of subscribe()'s option. Set it to false if you use ambient transactions. Default: true. */
+  inheritContext?: boolean;
   /** False: this instance starts no durable consumer, and leaves their events to other instances. Default: true. */
   consumers?: boolean;
   /** Acknowledge a publish before it is on disk. For tests only. */
@@ -148,6 +150,7 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   archive: true,
   aroundDelivery: true,
   onHandlerError: true,
+  inheritContext: true,
   consumers: true,
   unsafeNoFsync: true,
 };
@@ -177,7 +180,7 @@ export function openArguments(options: BusOptions): object {
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
   for (const name of ['logger', 'aroundDelivery', 'onHandlerError'] as const)
     if (typeof (options[name] ?? Function) !== 'function') throw invalidArgument(`${name} must be a function`);
-  for (const name of ['consumers', 'eventLog'] as const)
+  for (const name of ['consumers', 'eventLog', 'inheritContext'] as const)
     if (typeof (options[name] ?? true) !== 'boolean') throw invalidArgument(`${name} must be true or false`);
   for (const name of ['types', 'kafka', 'archive'] as const)
     if (options.eventLog === false && options[name])

@@ -6,6 +6,7 @@ import { type Acknowledger, Dispatcher } from './dispatcher.js';
 import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
 import { FailureReporter } from './failure-reporter.js';
+import { type HostFault, openBuses } from './host-faults.js';
 import { ignoredValues } from './ignored-values.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
@@ -34,6 +35,7 @@ import {
   hasUnsetStore,
   openArguments,
 } from './options.js';
+import { inAmbientTransaction } from './outbox/ambient.js';
 import { passwordOf } from './password.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
@@ -135,6 +137,11 @@ function logToConsole(diagnostic: Diagnostic): void {
 
 export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
+  /** The types with a subscriber that inherits the publisher's context without having asked for it. */
+  readonly typesInheritingByDefault = new Set<string>();
+  readonly inheritContext: boolean | undefined;
+  /** By message. */
+  readonly hostFaults = new Map<string, HostFault>();
   readonly shutdownTimeoutMs: number;
   readonly handlerTimeoutMs: number;
   readonly runsConsumers: boolean;
@@ -174,6 +181,7 @@ export class Session implements Acknowledger {
     this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
     this.handlerTimeoutMs = options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS;
     this.runsConsumers = options.consumers ?? true;
+    this.inheritContext = options.inheritContext ?? undefined;
     this.user = options.user ?? 'unknown';
     this.failures = new FailureReporter((diagnostic) => this.#logInOrder(diagnostic), options.onHandlerError);
     this.#store = options.store ?? DEFAULT_STORE;
@@ -215,6 +223,7 @@ export class Session implements Acknowledger {
       throw error;
     }
     session.#open = true;
+    openBuses.add(session);
     session.warnOfIgnoredValues('openBus', options);
     const file = sqliteFileOf(session.#store);
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
@@ -295,6 +304,7 @@ export class Session implements Acknowledger {
   }
 
   #release(): void {
+    openBuses.delete(this);
     clearInterval(this.#keepAliveTimer);
     this.#password = undefined;
     this.#addon.release(this.#handle);
@@ -373,6 +383,17 @@ export class Session implements Acknowledger {
     this.log({ level: 'warn', name, message, fields });
   }
 
+  report(fault: HostFault): void {
+    if (this.hostFaults.has(fault.message)) return;
+    this.hostFaults.set(fault.message, fault);
+    this.log({ ...fault, fields: {} });
+  }
+
+  #reportJoinedSubscriber(tipo: string): void {
+    const message = `a subscriber of ${JSON.stringify(tipo)} runs in its publisher's ambient transaction, and its writes are lost if that rolls back: set inheritContext: false on the bus or in subscribe()`;
+    this.report({ level: 'warn', name: 'subscriber.in_transaction', message });
+  }
+
   warnOfIgnoredValues(call: string, options: object): void {
     for (const problem of ignoredValues(options)) this.warnOnce('call.value_ignored', `${call} ${problem}`);
   }
@@ -419,6 +440,7 @@ export class Session implements Acknowledger {
       check(refused);
       const depth = (parent?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
+      if (this.typesInheritingByDefault.has(dto.tipo) && inAmbientTransaction()) this.#reportJoinedSubscriber(dto.tipo);
       if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
       this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
     });

@@ -7,6 +7,8 @@ import type { ConsumerOptions } from '../consumer.js';
 import type { Handler, LimitedHandler } from '../running-delivery.js';
 import { invalidArgument } from '../errors.js';
 import { fanOut } from '../fan-out.js';
+import type { HostFault } from '../host-faults.js';
+import { noteAmbientSource } from '../outbox/ambient.js';
 import { clearInterval, setInterval } from '../timers.js';
 import {
   type DeclaredHandler,
@@ -19,6 +21,8 @@ import {
 } from './discovery.js';
 
 const LAZY_MODULES_POLL_MS = 500;
+/** How long after the bus has opened the application may still be starting, before that counts as a fault. */
+const START_WAIT_MS = 10_000;
 
 /** A colony's types have one lease and one order, so all methods of a colony and group share a consumer. */
 function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions {
@@ -82,6 +86,10 @@ function consumersOf(all: DeclaredHandler<'consumer'>[]): ConsumerOptions[] {
 export class DeclaredHandlers {
   /** Of the application's OutboxModules. */
   readonly outboxSchemas = new Set<string>();
+  /** The schemas whose OutboxModule has yet to start its relay. */
+  readonly unstartedRelays = new Set<string>();
+  startIsOverdue = false;
+  readonly #startTimer: NodeJS.Timeout;
   readonly all: DeclaredHandler[] = [];
   readonly #bus: EventBus;
   readonly #modules: ModulesContainer;
@@ -99,12 +107,39 @@ export class DeclaredHandlers {
     this.#starting = new Promise((resolve, reject) => ([this.#started, this.#failed] = [resolve, reject]));
     this.#starting.catch(() => undefined);
     this.#add(handlersOfClasses(modules));
+    this.#startTimer = setInterval(() => this.#logOverdueStart(), START_WAIT_MS).unref();
+  }
+
+  #logOverdueStart(): void {
+    const { session } = this.#bus;
+    const fault = session.closing ? undefined : this.notStarted();
+    this.startIsOverdue = true;
+    if (fault !== undefined) session.warnOnce(fault.name, fault.message);
+    if (fault !== undefined || session.closing || this.#starting === undefined) clearInterval(this.#startTimer);
+  }
+
+  /** Names the handlers and relays that wait for a lifecycle hook. */
+  notStarted(): HostFault | undefined {
+    const declared = this.#hasValues ? this.all : [...this.all, ...handlersOfValues(this.#modules)];
+    const waits = ({ declaration: { kind } }: DeclaredHandler): boolean =>
+      this.#starting !== undefined &&
+      (kind === 'subscriber' || (kind === 'consumer' && this.#bus.session.runsConsumers));
+    const names = new Set(declared.filter(waits).map(({ handler }) => handler.name));
+    for (const schema of this.unstartedRelays) names.add(`the relay of ${schema}`);
+    if (names.size === 0) return undefined;
+    const message = `not started yet: ${[...names].join(', ')}. Handlers and relays start at the end of app.init() or app.listen(); startAllMicroservices() alone is not enough`;
+    return { level: 'error', name: 'handler.not_started', message };
+  }
+
+  #reportUnreachable(message: string): void {
+    this.#bus.session.report({ level: 'warn', name: 'handler.unreachable', message });
   }
 
   /** Call it when all providers exist. */
   addValues(): void {
     if (!this.#hasValues) this.#add(handlersOfValues(this.#modules));
     this.#hasValues = true;
+    for (const { instance } of providersOf(this.#modules)) noteAmbientSource(instance);
   }
 
   /** Whether a consumer or subscriber is declared. */
@@ -146,6 +181,7 @@ export class DeclaredHandlers {
 
   /** After a failed start, the waiting deliveries become dead letters at once. */
   stop(): void {
+    clearInterval(this.#startTimer);
     clearInterval(this.#lazyModulesTimer);
     this.#failed(Object.assign(new Error('the application closed before it had started'), { permanent: true }));
   }
@@ -162,7 +198,7 @@ export class DeclaredHandlers {
       for (const { declaration, handler } of handlersOfClasses(added as ModulesContainer)) {
         if (this.all.some((other) => other.declaration === declaration)) continue;
         const message = `${handler.name} is never called: its module was loaded lazily, so import that module at the start`;
-        session.warnOnce('handler.unreachable', message);
+        this.#reportUnreachable(message);
       }
     }, LAZY_MODULES_POLL_MS).unref();
   }
@@ -195,14 +231,11 @@ export class DeclaredHandlers {
       const { schema } = declaration;
       if (schema === undefined ? this.outboxSchemas.size > 0 : this.outboxSchemas.has(schema)) continue;
       const missing = schema === undefined ? 'OutboxModule' : `OutboxModule with the schema '${schema}'`;
-      session.warnOnce('handler.unreachable', `${handler.name} is never called: the application has no ${missing}`);
+      this.#reportUnreachable(`${handler.name} is never called: the application has no ${missing}`);
     }
     for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
       if (handlersOf.has(declaration)) continue;
-      session.warnOnce(
-        'handler.unreachable',
-        `${handler.name} is never called: list its class in a module's providers`,
-      );
+      this.#reportUnreachable(`${handler.name} is never called: list its class in a module's providers`);
     }
     for (const provider of providersOf(this.#modules)) {
       const type = classOf(provider);
@@ -211,7 +244,7 @@ export class DeclaredHandlers {
       const injected = (Reflect.getMetadata('design:paramtypes', type) ?? []) as { prototype?: unknown }[];
       if (hook === undefined || !injected.some((parameter) => parameter?.prototype instanceof EventBus)) continue;
       const message = `${type.name} is request-scoped, so Nest never calls its ${hook}(): declare its handlers with @Consume() or @Subscribe()`;
-      session.warnOnce('handler.unreachable', message);
+      this.#reportUnreachable(message);
     }
   }
 }

@@ -51,7 +51,7 @@ async function withHttpErrors<T>(call: Promise<T>): Promise<T> {
 @UseGuards(PapelOperadorGuard)
 @SetMetadata('swagger/apiExcludeController', [true]) // what @ApiExcludeController() sets, without needing @nestjs/swagger
 export class EventBusController {
-  readonly #reprocessing = new RateLimit(1);
+  private readonly reprocessing = new RateLimit(1);
 
   constructor(private readonly eventBus: EventBusService) {}
 
@@ -59,12 +59,12 @@ export class EventBusController {
   async consultarEventos(@Query() filtros: ConsultarEventosDto): Promise<object> {
     const repeated = Object.entries(filtros).find(([, value]) => typeof value !== 'string');
     if (repeated !== undefined) throw new BadRequestException(`${repeated[0]} must be given once`);
-    return await this.#page(filtros);
+    return await this.page(filtros);
   }
 
   @Get('trace/:correlacaoId')
   obterTrace(@Param('correlacaoId') correlacaoId: string): Promise<object> {
-    return this.#page({ correlacao_id: correlacaoId, limite: TRACE_EVENTS_MAX });
+    return this.page({ correlacao_id: correlacaoId, limite: TRACE_EVENTS_MAX });
   }
 
   @Get(':eventId')
@@ -87,11 +87,11 @@ export class EventBusController {
         `the body must be {"colonia": "NAME"}, with 1 to ${COLONY_CHARACTERS_MAX} characters`,
       );
     }
-    this.#reprocessing.take(request.operator?.address ?? '', response);
+    this.reprocessing.take(request.operator?.address ?? '', response);
     return await withHttpErrors(this.eventBus.reprocessarPendentesDLQ(colonia, request.operator));
   }
 
-  async #page(filtros: ConsultarEventosDto): Promise<object> {
+  private async page(filtros: ConsultarEventosDto): Promise<object> {
     const page = await withHttpErrors(this.eventBus.consultarEventos(filtros));
     return { ...page, linhas: page.linhas.map(toJson) };
   }

@@ -1,4 +1,4 @@
-import { ConfigurableModuleBuilder, Global, Module } from '@nestjs/common';
+import { ConfigurableModuleBuilder, type ConfigurableModuleCls, Global, Module } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import type { BusOptions } from '../options.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
@@ -11,6 +11,8 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .setClassMethodName('forRoot')
   .setFactoryMethodName('createEventBusOptions')
   .build();
+// Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
+const Base: ConfigurableModuleCls<BusOptions, 'forRoot', 'createEventBusOptions'> = ConfigurableModuleClass;
 
 /** The token of the options, for `overrideProvider(EVENT_BUS_OPTIONS).useValue(testBusOptions(…))` in tests. */
 export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
@@ -29,4 +31,4 @@ export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
   ],
   exports: [EventBusService, EventBusHealthIndicator],
 })
-export class EventBusModule extends ConfigurableModuleClass {}
+export class EventBusModule extends Base {}

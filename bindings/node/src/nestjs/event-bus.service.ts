@@ -6,10 +6,12 @@ import {
   type OnModuleDestroy,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { EventBus } from '../bus.js';
+import { EventBus, type Health } from '../bus.js';
 import { type ConsumerOptions, STARTUP_SEQUENCE } from '../consumer.js';
 import { type TrilhaError, invalidArgument } from '../errors.js';
+import { withHostFaults } from '../host-faults.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
+import { acceptProxies } from '../proxies.js';
 import { Session } from '../session.js';
 import { now } from '../timers.js';
 import type { Worker } from '../worker.js';
@@ -31,6 +33,10 @@ export class EventBusService
   readonly #drains = new Map<keyof typeof SHARES, Promise<void>>();
   /** While the application starts: the first sequence number that it can have published. */
   #firstSequence: bigint | undefined;
+
+  static {
+    acceptProxies(this);
+  }
 
   /** @internal */
   static async open(options: BusOptions, modules = new ModulesContainer()): Promise<EventBusService> {
@@ -80,6 +86,15 @@ export class EventBusService
       // One attempt differs from no retries only in a shutdown, which then leaves a failing event to the next process.
       retry: retry === undefined || retry === false ? { attempts: 1 } : retry,
     };
+  }
+
+  /** It also names declared handlers and relays that have not started, and is 'down' for them 10 s after the bus opened. */
+  override async health(timeoutMs?: number): Promise<Health> {
+    const health = await super.health(timeoutMs);
+    const fault = this.declared.notStarted();
+    if (fault === undefined || health.status === 'down') return health;
+    const status = this.declared.startIsOverdue ? 'down' : 'up';
+    return { ...withHostFaults(health, [fault]), status, message: fault.message };
   }
 
   override async waitForDeliveries(timeoutMs?: number): Promise<void> {

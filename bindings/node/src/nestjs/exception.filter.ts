@@ -25,15 +25,13 @@ function statusOf({ code, kind, retriable }: TrilhaError): number {
  */
 @Catch(TrilhaError)
 export class TrilhaExceptionFilter extends BaseExceptionFilter<TrilhaError | HttpException> {
-  readonly #logger = new Logger('EventBus');
-
   override catch(error: TrilhaError, host: ArgumentsHost): void {
     const adapter = this.applicationRef ?? this.httpAdapterHost?.httpAdapter;
     if (host.getType() !== 'http' || !adapter) throw error;
     const statusCode = statusOf(error);
     const { code, message, payloadErrors, stack } = error;
     const response: unknown = host.switchToHttp().getResponse();
-    if (statusCode >= 500) this.#logger.error(`${code}: ${message}`, stack);
+    if (statusCode >= 500) new Logger('EventBus').error(`${code}: ${message}`, stack);
     if (statusCode === 503 && !adapter.isHeadersSent(response))
       adapter.setHeader(response, 'Retry-After', RETRY_AFTER_S);
     const body =

@@ -14,16 +14,16 @@ import { EventBusService } from './event-bus.service.js';
 
 /** Nest 11 reversed the order of the shutdown hooks, so both modules have them, and the first call does the work. */
 abstract class OutermostModule implements OnModuleDestroy, OnApplicationShutdown {
-  readonly #modules: ModulesContainer;
-
-  protected constructor(modules: ModulesContainer, distance: number) {
-    this.#modules = modules;
+  protected constructor(
+    private readonly modules: ModulesContainer,
+    distance: number,
+  ) {
     for (const module of modules.values()) if (module.metatype === this.constructor) module.distance = distance;
   }
 
   /** None when a test has replaced the service with a mock. */
   protected get buses(): EventBusService[] {
-    const instances = providersOf(this.#modules)
+    const instances = providersOf(this.modules)
       .filter(({ token }) => token === EventBusService)
       .map(({ instance }): unknown => instance);
     return [...new Set(instances)].filter((instance) => EventBusService.isOpened(instance));

@@ -11,6 +11,7 @@ import {
 } from '@nestjs/common';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { acceptProxies, markTarget } from '../proxies.js';
 import { OPERATOR_OPTIONS, type OperatorJwtOptions, type OperatorOptions } from './operator.options.js';
 import { type HttpResponse, RateLimit } from './rate-limit.js';
 
@@ -109,12 +110,17 @@ export class PapelOperadorGuard implements CanActivate, OnModuleInit {
   readonly #requests: RateLimit;
   #verifier: ReturnType<typeof verifierOf> | undefined;
 
+  static {
+    acceptProxies(this);
+  }
+
   constructor(@Inject(OPERATOR_OPTIONS) options: OperatorOptions) {
     refuseUnknownOptions('EventBusOperatorModule', options, OPTIONS);
     refuseUnknownOptions('jwt', options.jwt, JWT_OPTIONS);
     const { allow = [], requestsPerMinute = REQUESTS_PER_MINUTE } = options;
     if (!Number.isInteger(requestsPerMinute) || requestsPerMinute < 1)
       throw invalidArgument('requestsPerMinute must be an integer from 1');
+    markTarget(this);
     this.#jwt = options.jwt;
     this.#allowed = allowlistOf(allow);
     this.#requests = new RateLimit(requestsPerMinute);

@@ -1,5 +1,5 @@
 import type { KeyObject } from 'node:crypto';
-import { ConfigurableModuleBuilder } from '@nestjs/common';
+import { ConfigurableModuleBuilder, type ConfigurableModuleCls } from '@nestjs/common';
 
 /** How tokens are verified. Give one of `secret`, `publicKey` and `jwksUrl`. A token must have an expiry. */
 export interface OperatorJwtOptions {
@@ -27,8 +27,14 @@ export interface OperatorOptions {
   requestsPerMinute?: number;
 }
 
-export const { ConfigurableModuleClass: OperatorModuleBase, MODULE_OPTIONS_TOKEN: OPERATOR_OPTIONS } =
-  new ConfigurableModuleBuilder<OperatorOptions>({ moduleName: 'EventBusOperator' })
-    .setClassMethodName('forRoot')
-    .setFactoryMethodName('createOperatorOptions')
-    .build();
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OperatorOptions>({
+  moduleName: 'EventBusOperator',
+})
+  .setClassMethodName('forRoot')
+  .setFactoryMethodName('createOperatorOptions')
+  .build();
+
+// Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
+export const OperatorModuleBase: ConfigurableModuleCls<OperatorOptions, 'forRoot', 'createOperatorOptions'> =
+  ConfigurableModuleClass;
+export const OPERATOR_OPTIONS = MODULE_OPTIONS_TOKEN;

@@ -1,20 +1,33 @@
 // What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../errors.js';
+import { reportToAll } from '../host-faults.js';
+import { databaseError } from './database-errors.js';
 import type { PgPipeline } from './pg-pipeline.js';
+import { type Prisma8, prisma8Queries } from './prisma8.js';
 
-/** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource, or a Drizzle or SQLite database. */
+/** Runs the application's ambient transactions. The TransactionHost of nestjs-cls is one. */
+export interface TransactionRunner<Tx extends object = object> {
+  /** A getter: the ORM's transaction around the running code, and its outer client outside one. */
+  readonly tx: Tx;
+  /** Runs `work` in a transaction, which it commits if `work` resolves. */
+  withTransaction(work: () => Promise<unknown>): Promise<unknown>;
+}
+
+/** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource, a Drizzle or SQLite database, or a runner. */
 export type TransactionOf<D> = D extends { $connect: unknown }
   ? Omit<D, '$connect' | '$disconnect' | '$on' | '$use' | '$extends'>
-  : D extends { createQueryRunner: unknown; manager: infer Manager }
-    ? Manager
-    : D extends { prepare: unknown; exec: unknown }
-      ? Pick<D, 'prepare' | 'exec'>
-      : D extends { transaction(work: (tx: infer Tx) => never): unknown }
-        ? Tx
-        : D extends { query: unknown }
-          ? Pick<D, 'query'>
-          : object;
+  : D extends { withTransaction: unknown; tx: infer Tx }
+    ? Tx
+    : D extends { createQueryRunner: unknown; manager: infer Manager }
+      ? Manager
+      : D extends { prepare: unknown; exec: unknown }
+        ? Pick<D, 'prepare' | 'exec'>
+        : D extends { transaction(work: (tx: infer Tx) => never): unknown }
+          ? Tx
+          : D extends { query: unknown }
+            ? Pick<D, 'query'>
+            : object;
 
 /**
  * Runs one statement in your open transaction, and returns the driver's result.
@@ -27,7 +40,7 @@ export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseL
 export interface TransactionOptions {
   /** SQLite is always serializable. */
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
-  /** Prisma only: its `timeout` and `maxWait`. */
+  /** Prisma only: its `timeout`, and before Prisma 8 its `maxWait`. */
   timeoutMs?: number;
   maxWaitMs?: number;
 }
@@ -47,6 +60,8 @@ export interface Queries {
 
 /** @internal */
 export interface Connection extends Queries {
+  /** Absent for a query function. */
+  library?: Library;
   dialect: 'postgres' | 'sqlite' | 'unknown';
   /** The same for a transaction and its savepoints. */
   key: object;
@@ -54,6 +69,8 @@ export interface Connection extends Queries {
   knownOpen: boolean;
   /** Prisma only: who commits the transaction, and its id there. */
   prisma?: { engine: PrismaEngine; id: string };
+  /** Only of a Prisma client on PostgreSQL that has extensions. All its transactions share this object. */
+  extensions?: PrismaExtensions;
   /** The driver's connection. Prisma hides it, and only that of `pg` emits notices. */
   client?: Partial<NoticeSource>;
 }
@@ -70,6 +87,15 @@ export interface PrismaEngine {
 }
 
 /** @internal */
+export interface PrismaExtensions {
+  isEmpty?(): boolean;
+  getAllQueryCallbacks?(model: string, operation: string): unknown;
+}
+
+/** @internal 'like pg': any other object with query(), such as an application's wrapper of a client. */
+export type Library = 'prisma' | 'prisma 8' | 'typeorm' | 'drizzle' | 'pg' | 'like pg' | 'sqlite';
+
+/** @internal */
 export type Work = (tx: object) => Promise<unknown>;
 /** @internal */
 export interface Shapes {
@@ -80,6 +106,12 @@ export interface Shapes {
   _engine?: PrismaEngine;
   _engineConfig?: { adapter?: { adapterName?: string } };
   _activeProvider?: unknown;
+  _extensions?: PrismaExtensions;
+  orm?: unknown;
+  raw?: { sql?: unknown };
+  invalidated?: boolean;
+  dialect?: unknown;
+  connectionParameters?: unknown;
   $executeRawUnsafe?(sql: string): PromiseLike<unknown>;
   $queryRawUnsafe?(sql: string, ...values: Values): PromiseLike<Row[]>;
   $transaction?(work: Work, options: object): Promise<unknown>;
@@ -90,6 +122,7 @@ export interface Shapes {
   connection?: Shapes;
   options?: { type?: unknown };
   driver?: Shapes;
+  subscribers?: object[];
   isTransactionActive?: boolean;
   session?: { client?: object };
   databaseConnection?: object;
@@ -111,6 +144,8 @@ export interface Shapes {
 }
 
 const PRISMA_SCOPE = Symbol.for('prisma.client.transaction.scope_context');
+/** In its place, before Prisma had nested transactions. */
+const PRISMA_ID = Symbol.for('prisma.client.transaction.id');
 
 /** @internal */
 export function notInTransaction(what: string): TrilhaError {
@@ -124,17 +159,31 @@ function unknownLibrary(): TrilhaError {
   );
 }
 
+/** @internal A failure that comes from neither the server nor the network shows that query() is not that of pg. */
+export function refuseIfUnlikePg(library: Library | undefined, { code, kind, sqlstate }: TrilhaError): void {
+  if (library === 'like pg' && code === 'DATABASE_ERROR' && kind === 'internal' && !sqlstate) throw unknownLibrary();
+}
+
+/** @internal A client that an application gave these members, such as its PrismaService, remains a client. */
+export function isRunner(value: object): value is TransactionRunner {
+  const { withTransaction, query, transaction, $transaction } = (value ?? {}) as Shapes & Partial<TransactionRunner>;
+  return typeof withTransaction === 'function' && 'tx' in value && !(query ?? transaction ?? $transaction);
+}
+
 /** @internal */
-export function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' | 'sqlite' {
+export function libraryOf(value: Shapes): Library {
   if (
     typeof value === 'function' ||
     [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function')
   )
     throw unknownLibrary();
   if (typeof value?.$queryRawUnsafe === 'function') return 'prisma';
+  if (isRunner(value as object)) throw invalidArgument("this call takes the runner's tx, not the runner");
   if ((value?.createQueryBuilder ?? value?.isTransactionActive) !== undefined) return 'typeorm';
   if (typeof (value?.execute ?? value?.all) === 'function' && value.session !== undefined) return 'drizzle';
-  if (typeof value?.query === 'function') return 'pg';
+  if (typeof value?.raw?.sql === 'function' && value.orm !== undefined) return 'prisma 8';
+  if (typeof value?.query === 'function')
+    return (value.connectionParameters ?? value.totalCount) === undefined ? 'like pg' : 'pg';
   // node-sqlite3 has these methods too, with callbacks.
   if (typeof value?.prepare === 'function' && typeof value.exec === 'function' && !value.all) return 'sqlite';
   throw unknownLibrary();
@@ -150,6 +199,8 @@ export function dialectOf(db: Shapes): 'postgres' | 'sqlite' {
   const library = libraryOf(db);
   const kind = library === 'prisma' ? db._activeProvider : (dataSourceOf(db)?.options?.type ?? library);
   const onSqlite = kind === 'sqlite' || kind === 'better-sqlite3' || (kind === 'drizzle' && db.execute === undefined);
+  if (typeof kind === 'string' && !onSqlite && kind !== library && !/postgres|cockroach/.test(kind))
+    throw invalidArgument(`this client's driver is ${kind}: an outbox needs PostgreSQL or an SQLite file`);
   return onSqlite ? 'sqlite' : 'postgres';
 }
 
@@ -215,6 +266,8 @@ export function queriesOf(client: object): Queries {
         query: (sql, values) => start(() => db.$queryRawUnsafe(sql, ...values)),
         execute: (sql) => start(() => db.$executeRawUnsafe(sql)),
       };
+    case 'prisma 8':
+      return prisma8Queries(client as Prisma8);
     case 'drizzle':
       return {
         query: (sql, values) =>
@@ -231,15 +284,29 @@ export function queriesOf(client: object): Queries {
   }
 }
 
-function stateOf(tx: Required<Shapes>): Pick<Connection, 'key' | 'knownOpen' | 'prisma' | 'client'> {
+type State = Pick<Connection, 'key' | 'knownOpen' | 'prisma' | 'extensions' | 'client'>;
+
+function prismaStateOf(tx: Required<Shapes>): State {
+  if (!isTransaction(tx)) throw notInTransaction('the outer PrismaClient');
+  const scope = Reflect.get(tx, PRISMA_SCOPE) as { scopeState?: object; txId?: string } | undefined;
+  const id = scope?.txId ?? (Reflect.get(tx, PRISMA_ID) as string | undefined);
+  const known = id !== undefined && typeof tx._engine?.transaction === 'function';
+  const extended = tx._extensions?.isEmpty?.() === false && dialectOf(tx) === 'postgres';
+  return {
+    key: scope?.scopeState ?? tx,
+    knownOpen: true,
+    prisma: known ? { engine: tx._engine, id } : undefined,
+    extensions: extended ? tx._extensions : undefined,
+  };
+}
+
+function stateOf(tx: Required<Shapes>): State {
   switch (libraryOf(tx)) {
-    case 'prisma': {
-      if (tx.$connect !== undefined) throw notInTransaction('the outer PrismaClient');
-      const { scopeState, txId: id } =
-        (tx as object as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
-      const known = id !== undefined && typeof tx._engine?.transaction === 'function';
-      return { key: scopeState ?? tx, knownOpen: true, prisma: known ? { engine: tx._engine, id } : undefined };
-    }
+    case 'prisma':
+      return prismaStateOf(tx);
+    case 'prisma 8':
+      if (!isTransaction(tx)) throw notInTransaction('this Prisma client');
+      return { key: tx, knownOpen: true };
     case 'typeorm': {
       const runner = tx.queryRunner ?? tx;
       if (runner.isTransactionActive !== true) throw notInTransaction('this DataSource, EntityManager or QueryRunner');
@@ -249,6 +316,7 @@ function stateOf(tx: Required<Shapes>): Pick<Connection, 'key' | 'knownOpen' | '
       if (tx.rollback === undefined) throw notInTransaction('the outer Drizzle database');
       return { key: tx.session, knownOpen: false, client: tx.session.client };
     case 'pg':
+    case 'like pg':
       if (tx.totalCount !== undefined) throw notInTransaction('a Pool');
       return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T', client: tx as object };
     case 'sqlite':
@@ -271,7 +339,7 @@ export function connectionOf(transaction: object): Connection {
     };
   }
   const tx = transaction as Required<Shapes>;
-  const connection = { ...stateOf(tx), ...queriesOf(tx), dialect: dialectOf(tx) };
+  const connection = { ...stateOf(tx), ...queriesOf(tx), dialect: dialectOf(tx), library: libraryOf(tx) };
   if (connection.dialect === 'sqlite' && isSynchronous(tx) && !synchronousTransactions.has(connection.key)) {
     const message =
       "a synchronous SQLite driver's own transaction cannot await: pass the tx of a running transaction(db, work)";
@@ -281,6 +349,20 @@ export function connectionOf(transaction: object): Connection {
 }
 
 const busyClients = new WeakSet<object>();
+
+async function sendBegin(client: Required<Shapes>, opening: string): Promise<void> {
+  const library = libraryOf(client);
+  try {
+    await client.query(opening);
+  } catch (error) {
+    refuseIfUnlikePg(library, databaseError('the transaction', error));
+    throw error;
+  }
+  if (library !== 'like pg') return;
+  const message =
+    'transaction() takes an unknown client for one connection of pg. If it is a pool, statements commit separately: pass the Pool of pg itself';
+  reportToAll({ level: 'warn', name: 'client.unknown', message });
+}
 
 async function pgTransaction(
   db: Required<Shapes>,
@@ -302,7 +384,7 @@ async function pgTransaction(
   client.on('error', onError);
   try {
     const opening = level === undefined ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`;
-    if (!pipeline?.deferBegin(client, opening)) await client.query(opening);
+    if (!pipeline?.deferBegin(client, opening)) await sendBegin(client, opening);
     const result = await work(client);
     if (!pipeline?.committed) await client.query('COMMIT');
     return result;
@@ -322,23 +404,46 @@ const PRISMA_LEVELS = {
   serializable: 'Serializable',
 };
 
+/** @internal Tells an open transaction from an ORM's outer client. A client of pg can be both, and counts as outer. */
+export function isTransaction(db: Shapes): boolean {
+  switch (libraryOf(db)) {
+    case 'prisma':
+      return db.$connect === undefined;
+    case 'prisma 8':
+      return db.invalidated === false;
+    case 'typeorm':
+      return (db.queryRunner ?? db).isTransactionActive === true;
+    case 'drizzle':
+      return db.rollback !== undefined;
+    default:
+      return synchronousTransactions.has(db);
+  }
+}
+
 /** @internal Refuses what begin() cannot do. */
 export function checkBegin(database: object, { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions): void {
+  if (isRunner(database)) {
+    if ((isolationLevel ?? timeoutMs ?? maxWaitMs) !== undefined)
+      throw invalidArgument(
+        'a runner begins the transaction itself: set the isolation level and the time limits there',
+      );
+    if (isSynchronous(database.tx) || libraryOf(database.tx).endsWith('pg'))
+      throw invalidArgument(
+        "a runner's tx must be that of Prisma, TypeORM or asynchronous Drizzle: pass the client itself",
+      );
+    return;
+  }
   const db = database as Required<Shapes>;
   const library = libraryOf(db);
   if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
     throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
   }
-  if (library !== 'prisma' && (timeoutMs ?? maxWaitMs) !== undefined)
+  if (!library.startsWith('prisma') && (timeoutMs ?? maxWaitMs) !== undefined)
     throw invalidArgument('timeoutMs and maxWaitMs apply to Prisma only');
-  const nested = {
-    prisma: db.$connect === undefined,
-    typeorm: (db.queryRunner ?? db).isTransactionActive,
-    drizzle: db.rollback,
-    pg: false,
-    sqlite: synchronousTransactions.has(db),
-  };
-  if (nested[library])
+  if (library === 'prisma 8' && maxWaitMs !== undefined)
+    throw invalidArgument("Prisma 8 has no maxWaitMs: set its pool's connection timeout");
+  if (library === 'like pg' && typeof db.on !== 'function') throw unknownLibrary();
+  if (isTransaction(db))
     throw invalidArgument(
       "transaction() takes the outer client; to nest, use the ORM's own nested transaction or SAVEPOINT",
     );
@@ -351,8 +456,14 @@ export function begin(
   { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
   pipeline?: PgPipeline,
 ): Promise<unknown> {
+  if (isRunner(database)) return database.withTransaction(() => work(database.tx));
   const db = database as Required<Shapes>;
   switch (libraryOf(db)) {
+    case 'prisma 8':
+      return db.transaction(work, {
+        isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],
+        timeout: timeoutMs,
+      });
     case 'prisma':
       return db.$transaction(work, {
         isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],

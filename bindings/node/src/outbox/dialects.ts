@@ -1,7 +1,7 @@
 // How a statement runs in an open transaction of each database, and how that transaction remembers its failures and
 // its afterCommit() callbacks. Both are kept in the database, so that ROLLBACK TO undoes them, whoever made the savepoint.
 import { TrilhaError } from '../errors.js';
-import { type Connection, type Row, type Values, notInTransaction } from './database.js';
+import { type Connection, type Row, type Values, notInTransaction, refuseIfUnlikePg } from './database.js';
 import { abortedError, databaseError, sqliteErrorOf } from './database-errors.js';
 import type { StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
@@ -36,6 +36,12 @@ export async function refuseRolledBack(connection: Connection, last: Row, xid?: 
   if (status === 'committed') return;
   const message = "the effect rolled back the inbox's transaction, so nothing was stored: use a savepoint, or throw";
   throw new TrilhaError({ code: 'TRANSACTION_ABORTED', kind: 'conflict', message });
+}
+
+/** @internal Whether two statements in a row run in one PostgreSQL transaction. It writes nothing. */
+export async function staysInTransaction(connection: Connection): Promise<boolean> {
+  await connection.query(MARK_OPEN, []);
+  return (await connection.query(`SELECT 'on' AS mark${IF_OPEN}`, [])).length > 0;
 }
 
 const postgres: Dialect = {
@@ -149,6 +155,9 @@ export async function inDialect<R>(
   try {
     return await step(DIALECTS[connection.dialect]);
   } catch (error) {
-    throw error instanceof TrilhaError ? error : databaseError(what, error);
+    if (error instanceof TrilhaError) throw error;
+    const failure = databaseError(what, error);
+    refuseIfUnlikePg(connection.library, failure);
+    throw failure;
   }
 }

@@ -3,12 +3,22 @@ import type { Delivery } from '../delivery.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
+import { acceptProxies, markTarget } from '../proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
 import type { RunningDelivery } from '../running-delivery.js';
-import { type QueryFunction, type TransactionOf, type Values, noRows } from './database.js';
+import {
+  type QueryFunction,
+  type TransactionOf,
+  type Values,
+  connectionOf,
+  isRunner,
+  isTransaction,
+  noRows,
+} from './database.js';
 import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { withinPoolShare } from './pool-share.js';
+import { checkExtensionsAgain } from './prisma-extensions.js';
 import { inboxStatements } from './statements.js';
 import { type WatchedTransactionOptions, expectCommit, runTransaction, statement, withoutData } from './transaction.js';
 import { warnIgnored, warnProcess } from './warnings.js';
@@ -101,11 +111,16 @@ export class Inbox<D extends object> {
   readonly #transaction: WatchedTransactionOptions;
   readonly #sql: ReturnType<typeof inboxStatements>;
 
-  /** `db` is a client that transaction() takes. */
+  static {
+    acceptProxies(this);
+  }
+
+  /** `db` is a client or runner that transaction() takes. */
   constructor(db: D, options: InboxOptions) {
     refuseUnknownOptions('Inbox', options, OPTIONS);
     const { schema, consumer, ordered = false, ...rest } = options;
     if (!textValue('consumer', consumer)) throw invalidArgument('consumer is required: the name of this receiver');
+    markTarget(this);
     this.#db = db;
     this.#consumer = consumer;
     this.#ordered = ordered;
@@ -114,14 +129,22 @@ export class Inbox<D extends object> {
   }
 
   /** In a transaction of its own: accepts the message, runs the effect if it is new, and stores the result for duplicates. */
-  process<R>(message: InboxMessage, effect: (tx: TransactionOf<D>) => R | PromiseLike<R>): Promise<InboxResult<R>> {
+  async process<R>(
+    message: InboxMessage,
+    effect: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+  ): Promise<InboxResult<R>> {
+    if (isRunner(this.#db) && isTransaction(this.#db.tx)) {
+      throw invalidArgument(
+        'inbox.process() needs a transaction of its own, or a caught failure would count as handled: remove the @Transactional() around it, or call inbox.accept(tx, …) and let its error roll back',
+      );
+    }
     const pipeline = new PgPipeline();
     const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
       this.accept(tx as object, message, () => {
         pipeline.noteWrite(); // the new message's row
         return effect(tx);
       });
-    return runTransaction(this.#db, work, this.#transaction, pipeline);
+    return await runTransaction(this.#db, work, this.#transaction, pipeline);
   }
 
   /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
@@ -131,12 +154,19 @@ export class Inbox<D extends object> {
     effect: () => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
     const values = this.#values(message);
+    const connection = connectionOf(tx);
     const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    const result = await effect();
+    let result: R;
+    try {
+      result = await effect();
+    } catch (error) {
+      checkExtensionsAgain(connection, this.#sql.accept);
+      throw error;
+    }
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });

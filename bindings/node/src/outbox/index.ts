@@ -1,4 +1,4 @@
-export type { QueryFunction, TransactionOf, TransactionOptions } from './database.js';
+export type { QueryFunction, TransactionOf, TransactionOptions, TransactionRunner } from './database.js';
 export { sqlStateOf } from './database-errors.js';
 export type { Delay, DelayedEnqueued } from './delay.js';
 export { Inbox, type InboxMessage, type InboxOptions, type InboxResult } from './inbox.js';

@@ -1,4 +1,11 @@
-import { ConfigurableModuleBuilder, Inject, Injectable, Module, type OnApplicationBootstrap } from '@nestjs/common';
+import {
+  ConfigurableModuleBuilder,
+  type ConfigurableModuleCls,
+  Inject,
+  Injectable,
+  Module,
+  type OnApplicationBootstrap,
+} from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { completionOf } from '../completion.js';
 import { invalidArgument } from '../errors.js';
@@ -10,6 +17,7 @@ import {
   type InstallOutboxOptions,
   type OutboxHandler,
   type OutboxLocation,
+  type Relay,
   type RelayOptions,
   RunningRelay,
   outboxUrl,
@@ -72,6 +80,9 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .setFactoryMethodName('createOutboxOptions')
   .setExtras({ isGlobal: false }, (definition, { isGlobal }) => ({ ...definition, global: isGlobal }))
   .build();
+// Annotated, because TypeScript before 5.3 cannot parse the type that would be inferred.
+const Base: ConfigurableModuleCls<OutboxModuleOptions, 'register', 'createOutboxOptions', { isGlobal: boolean }> =
+  ConfigurableModuleClass;
 
 /** Keeps the difference between a `url` that is absent and one that is undefined. */
 function locationOf(options: OutboxModuleOptions): Pick<OutboxLocation, 'url'> {
@@ -98,6 +109,7 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusServi
     }
   }
   if (options.relay === false) return;
+  declared.unstartedRelays.add(options.schema);
   const file = sqliteFileOf(url);
   outbox.checkDialect = (dialect) => {
     if ((dialect === 'sqlite') !== (file !== undefined))
@@ -140,11 +152,11 @@ class RelayStarter implements OnApplicationBootstrap {
 
   async onApplicationBootstrap(): Promise<void> {
     const { relay } = this.options;
-    await within(ROUTE_CHECK_WAIT_MS, this.#checkClients());
+    await within(ROUTE_CHECK_WAIT_MS, this.checkClients());
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     const timeoutsMs = { ...relay?.timeoutsMs };
-    for (const [destination, handler, timeoutMs] of this.#decoratedHandlers()) {
+    for (const [destination, handler, timeoutMs] of this.decoratedHandlers()) {
       if (handlers.has(destination))
         throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
       handlers.set(destination, withoutDataInErrors(handler));
@@ -159,26 +171,35 @@ class RelayStarter implements OnApplicationBootstrap {
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
     }
-    const running = this.outbox.startRelay(this.bus, {
+    const running = this.start({
       ...relay,
       ...locationOf(this.options),
       handlers: Object.fromEntries(handlers),
       timeoutsMs,
-      restart: relay?.restart ?? true,
     });
+    if (EventBusService.isOpened(this.bus)) this.bus.declared.unstartedRelays.delete(this.options.schema);
     // An outbox that is unreachable must not delay the start.
     if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
   }
 
+  /** A relay that restarts refuses a malformed url at once. By default, that fails only the relay and its health. */
+  private start(options: RelayOptions): Relay {
+    try {
+      return this.outbox.startRelay(this.bus, { ...options, restart: options.restart ?? true });
+    } catch {
+      return this.outbox.startRelay(this.bus, options); // throws any other error again
+    }
+  }
+
   /** An instance that neither installs nor relays needs no url. */
-  async #checkClients(): Promise<void> {
+  private async checkClients(): Promise<void> {
     const { options, bus } = this;
     if (!EventBusService.isOpened(bus) || (options.relay === false && !options.install)) return;
     const providers = providersOf(this.modules).map(({ instance }): unknown => instance);
     await warnIfUnreachable(bus.session, urlOf(options, bus), options.schema, providers);
   }
 
-  #decoratedHandlers(): [string, OutboxHandler, number | undefined][] {
+  private decoratedHandlers(): [string, OutboxHandler, number | undefined][] {
     const { schema } = this.options;
     return ofKind('outbox', [...handlersOfClasses(this.modules), ...handlersOfValues(this.modules)])
       .filter(({ declaration }) => (declaration.schema ?? schema) === schema)
@@ -194,4 +215,4 @@ class RelayStarter implements OnApplicationBootstrap {
   ],
   exports: [Outbox],
 })
-export class OutboxModule extends ConfigurableModuleClass {}
+export class OutboxModule extends Base {}

@@ -6,6 +6,7 @@ import { type PublishedPayloadOf, withToJson } from '../dto.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
+import { acceptProxies, markTarget } from '../proxies.js';
 import { type Relay, type RelayOptions, outboxUrl } from '../relay.js';
 import { Session } from '../session.js';
 import { activeTrace } from '../tracing.js';
@@ -81,6 +82,8 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
+const FAILURE_UNWATCHED =
+  'a call of the outbox failed in a transaction that Trilha did not begin. If you catch that error without a savepoint, the commit can report success although rows or messages are missing: let it roll back, or use transaction()';
 const KEY_CHARACTERS_MAX = 255;
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -121,14 +124,17 @@ export class Outbox {
   readonly #warn: Warn = (name, message) =>
     this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
   #events: EventChecker | undefined;
-  /** A delayed message with a key was enqueued for a tenant other than 'default'. */
-  #hasTenantKeys = false;
   /** @internal OutboxModule's: the time of a test's clock. */
   testNow: (() => Date | undefined) | undefined;
   /** @internal OutboxModule's: compares each transaction's database with the relay's. */
   checkDialect: ((dialect: 'postgres' | 'sqlite') => void) | undefined;
 
+  static {
+    acceptProxies(this);
+  }
+
   constructor(options: OutboxOptions) {
+    markTarget(this);
     refuseUnknownOptions('Outbox', options, OPTIONS);
     this.#options = { ...options };
     this.#sql = outboxStatements(options.schema, NAMES);
@@ -235,10 +241,10 @@ export class Outbox {
       throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message });
     };
     return this.#run('cancelDelayed', tx, this.#sql.cancelDelayed, 2, values, ({ cancelled }) => {
-      if (cancelled !== 'true' && this.#hasTenantKeys && !options.tenant_id && this.#tenant(undefined) === 'default') {
+      if (cancelled !== 'true' && !(options.tenant_id ?? this.#options.tenant_id)) {
         const problem =
-          "cancelDelayed() found nothing in the tenant 'default', and this outbox has keys of other tenants";
-        this.#warn('outbox.tenant_implicit', `${problem}: pass { tenant_id }`);
+          "cancelDelayed() named no tenant and found nothing, so another tenant's message with that key is still sent";
+        this.#warn('outbox.tenant_implicit', `${problem}: pass { tenant_id }, or set the outbox's tenant_id`);
       }
       return cancelled === 'true';
     });
@@ -247,7 +253,6 @@ export class Outbox {
   /** A key belongs to its tenant, and cancelling in all tenants would hit other customers' messages. */
   #noteTenantOfKey(given: string | undefined): void {
     if (this.#tenant(given) === 'default') return;
-    this.#hasTenantKeys = true;
     if (given ?? this.#options.tenant_id) return;
     this.#warn(
       'outbox.tenant_implicit',
@@ -289,6 +294,7 @@ export class Outbox {
     }
     const { dialect } = connection;
     const watched = wakeAfterCommit(connection, this.#wake);
+    const commitIsChecked = watched || connection.library === 'prisma' || connection.library === 'typeorm';
     const refused = (error: unknown): Call => ({
       values: Array.from({ length: count }, () => null),
       refusal: error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw'),
@@ -302,7 +308,11 @@ export class Outbox {
     }
     const result = statement(what, tx, sql, call)
       .finally(() => this.checkDialect?.(dialect !== 'unknown' ? dialect : sql.seenOnSqlite ? 'sqlite' : 'postgres'))
-      .then(resultOf);
+      .then(resultOf, (error: TrilhaError) => {
+        if (!commitIsChecked && error.code !== 'NOT_IN_TRANSACTION')
+          this.#warn('outbox.failure_unwatched', FAILURE_UNWATCHED);
+        throw error;
+      });
     if (watched) result.catch(() => undefined); // transaction() reports it
     return result;
   }

@@ -1,5 +1,6 @@
 // Keeps one connection of the application's pool free of inbox handlers. A relay leases more messages than a pool has
 // connections, and requests would otherwise queue behind all of them.
+import { isRunner } from './database.js';
 
 interface PgPool {
   totalCount?: number;
@@ -58,7 +59,7 @@ function startNext(share: Share): void {
 
 /** @internal Runs `work`, which takes one connection, in its queue's call order. All inboxes on one pool have one share. */
 export async function withinPoolShare<R>(db: object, queueName: string, work: () => Promise<R>): Promise<R> {
-  const pool = poolOf(db);
+  const pool = poolOf(isRunner(db) ? db.tx : db);
   if (!pool?.size) return work();
   const share: Share = shares.get(pool.key) ?? { free: Math.max(1, pool.size - 1), arrivals: 0, queues: new Map() };
   const queue = share.queues.get(queueName) ?? { running: 0, waiting: [] };

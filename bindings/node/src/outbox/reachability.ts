@@ -15,7 +15,7 @@ function isClient(value: unknown): value is object {
     if (typeof kind === 'string') return /postgres|sqlite/.test(kind);
     const isPool = typeof db.totalCount === 'number' && typeof db.connect === 'function';
     const isDrizzle = typeof db.session === 'object' && db.$client !== undefined;
-    return isPool || isDrizzle;
+    return isPool || isDrizzle || (typeof db.raw?.sql === 'function' && typeof db.orm === 'object');
   } catch {
     return false;
   }

@@ -4,7 +4,9 @@
 // and vanish in its rollback. No library has a hook for that, so their methods are wrapped: a caller outside the
 // transaction's asynchronous context waits for its end, and a write that cannot wait is refused.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { createRequire } from 'node:module';
 import { TrilhaError } from '../errors.js';
+import { reportToAll } from '../host-faults.js';
 import { now, sleep } from '../timers.js';
 import { type Shapes, dataSourceOf, isSynchronous, libraryOf } from './database.js';
 import { LOCK_WAIT_MS, busyError, queued } from './sqlite-queue.js';
@@ -16,7 +18,11 @@ type Method = (this: object, ...values: unknown[]) => unknown;
 function wrap(owner: object, name: string, around: (call: () => unknown, values: unknown[]) => unknown): void {
   const methods = owner as Record<string, Method | undefined>;
   const original = methods[name];
-  if (typeof original !== 'function') return;
+  if (typeof original !== 'function') {
+    const message =
+      "this SQLite client lacks a method that Trilha relies on, so other requests' writes can join a transaction() and be lost in its rollback: use a supported version, or make all writes in transaction()";
+    return reportToAll({ level: 'warn', name: 'client.unprotected', message });
+  }
   methods[name] = function (...values) {
     return around(() => original.apply(this, values), values);
   };
@@ -135,9 +141,9 @@ function guardSynchronous(client: object, gate: Gate): void {
   for (const name of ['run', 'get', 'all']) wrap(statements, name, withoutJoining);
 }
 
-/** An awaited insert, update or delete of Drizzle can wait. Their builders inherit then() from one class. */
-function guardDrizzleBuilders(db: { delete(table: object): object }): void {
-  let base = db.delete({});
+/** An awaited insert, update or delete of Drizzle can wait. */
+function guardDrizzleBuilder(builder: object): void {
+  let base = builder;
   while (!Object.hasOwn(base, 'then')) base = Object.getPrototypeOf(base) as object;
   if (guardedClasses.has(base)) return;
   guardedClasses.add(base);
@@ -146,6 +152,24 @@ function guardDrizzleBuilders(db: { delete(table: object): object }): void {
     const gate = gates.get(this.session?.client as object);
     return gate?.blocksCaller ? gate.pass(() => then.call(this)).then(...callbacks) : then.apply(this, callbacks);
   });
+}
+
+interface DrizzleWrites {
+  insert(table: object): { values(row: object): object };
+  update(table: object): { set(row: object): object };
+  delete(table: object): object;
+}
+
+/** The builders inherit then() from one class, and since Drizzle 1.0 each has a copy. None of these queries runs. */
+function guardDrizzle(db: DrizzleWrites): void {
+  if (guardedClasses.has(db.constructor)) return;
+  const { sqliteTable, text } = createRequire(__filename)('drizzle-orm/sqlite-core') as {
+    sqliteTable(name: string, columns: object): object;
+    text(name: string): object;
+  };
+  const table = sqliteTable('t', { c: text('c') });
+  [db.insert(table).values({ c: '' }), db.update(table).set({ c: '' }), db.delete(table)].forEach(guardDrizzleBuilder);
+  guardedClasses.add(db.constructor);
 }
 
 function gateOf(db: Shapes, file: string): Gate {
@@ -160,7 +184,7 @@ function gateOf(db: Shapes, file: string): Gate {
   const library = libraryOf(db);
   if (library === 'typeorm') return guarded(dataSourceOf(db)?.driver as Required<Shapes>, guardTypeOrm);
   if (library === 'prisma') return guarded(db._engine ?? db, guardPrisma);
-  if (library === 'drizzle') guardDrizzleBuilders(db as never);
+  if (library === 'drizzle') guardDrizzle(db as never);
   // libsql gives a transaction its own connection, so other writes only need to wait.
   return guarded(db.session?.client ?? db, isSynchronous(db) ? guardSynchronous : () => undefined);
 }

@@ -11,6 +11,7 @@ import {
   type Work,
   begin,
   connectionOf,
+  isRunner,
   isSynchronous,
   libraryOf,
   queriesOf,
@@ -105,6 +106,7 @@ async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions
   };
   for (; ; await sleep(RETRY_MS)) {
     try {
+      if (isRunner(db as object)) return await beginLocked(db, noted, options);
       if (isSynchronous(db)) return await beginSynchronous(db as Required<Shapes>, noted);
       if (libraryOf(db) === 'drizzle' && 'executeMultiple' in Object(db.session?.client))
         return await beginWithLibsql(db.session as { client: LibsqlClient }, noted);
@@ -120,10 +122,11 @@ async function beginWhenFree(db: Shapes, work: Work, options: TransactionOptions
 
 /** @internal Every transaction of SQLite is serializable, whatever level is asked for. */
 export async function beginOnSqlite(db: object, work: Work, options: TransactionOptions): Promise<unknown> {
-  const file = await fileOf(db);
+  const client = isRunner(db) ? db.tx : db;
+  const file = await fileOf(client);
   refuseDeadlock(file, 'a second transaction', 'pass the open tx on, as in inbox.accept(tx, …)');
   const waitMs = options.maxWaitMs ?? LOCK_WAIT_MS;
   const deadline = now() + waitMs;
   const holding: Work = (tx) => holdingWriteLock(file, () => work(tx));
-  return queued(file, waitMs, () => alone(db, file, deadline, () => beginWhenFree(db, holding, options, deadline)));
+  return queued(file, waitMs, () => alone(client, file, deadline, () => beginWhenFree(db, holding, options, deadline)));
 }

@@ -21,12 +21,12 @@ export interface StandbyFunction {
 
 /** A commit that wrote nothing would not wait, although the work that it found done may be missing on the standby. */
 async function writeWalRecord(connection: Connection): Promise<void> {
-  await connection.query('SAVEPOINT trilha_wal_record', []);
+  await connection.execute('SAVEPOINT trilha_wal_record');
   try {
     await connection.query("SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '')::text", []);
   } catch {
     // A hosted server may refuse that function.
-    await connection.query('ROLLBACK TO SAVEPOINT trilha_wal_record', []);
+    await connection.execute('ROLLBACK TO SAVEPOINT trilha_wal_record');
     await connection.query('SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0))::text', []);
   }
 }

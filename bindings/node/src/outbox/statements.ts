@@ -14,6 +14,8 @@ export interface Statement {
   sqlite?: string;
   /** Runs after `sqlite`. */
   sqliteCleanup?: string;
+  /** If it committed on its own, a message would be lost. */
+  mustRollBack?: boolean;
   /** Set once a query function has turned out to run on SQLite. */
   seenOnSqlite?: boolean;
 }
@@ -82,6 +84,7 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
   const answer = `${schema}_inbox_answer`;
   return {
     accept: {
+      mustRollBack: true,
       standby: standbyOf(schema),
       postgres: `SELECT a.outcome, a.result, pg_catalog.pg_current_xact_id_if_assigned()::text AS xid FROM "${schema}".${postgres} a`,
       sqlite: `INSERT INTO ${schema}_${sqlite} RETURNING (SELECT outcome FROM ${answer}) AS outcome, (SELECT result FROM ${answer}) AS result`,

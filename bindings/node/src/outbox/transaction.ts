@@ -2,8 +2,10 @@
 import { type Delivery, currentDelivery } from '../delivery.js';
 import { DeliveryError } from '../delivery-error.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
+import { type HostFault, reportToAll } from '../host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import type { RunningDelivery } from '../running-delivery.js';
+import { noteAmbientSource, reportBypassedRunner } from './ambient.js';
 import {
   type Connection,
   type PrismaEngine,
@@ -13,12 +15,16 @@ import {
   begin,
   checkBegin,
   connectionOf,
+  dataSourceOf,
   dialectOf,
+  isRunner,
+  isTransaction,
   sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
 import type { PgPipeline } from './pg-pipeline.js';
+import { checkExtensions } from './prisma-extensions.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
@@ -51,6 +57,19 @@ const OPTIONS: OptionNames<WatchedTransactionOptions> = {
 };
 
 const LOG_STANDBY: StandbyFunction = { schema: 'core', name: 'require_standby' };
+
+const SHARED: HostFault = {
+  level: 'warn',
+  name: 'transaction.shared',
+  message:
+    "on SQLite, other requests' writes and messages join this ORM's own transaction while it awaits, and are lost in its rollback: begin the outermost transaction with transaction()",
+};
+const COMMIT_UNGUARDED: HostFault = {
+  level: 'warn',
+  name: 'client.unprotected',
+  message:
+    "Trilha cannot check the commit of this client's own transaction, so an enqueue that is caught or not awaited can lose writes: use transaction(), or a supported version",
+};
 
 const watches = new WeakMap<object, Watch>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
@@ -119,8 +138,28 @@ function enlistInPrisma<T>(
   return result;
 }
 
-/** The queues of transactions that nobody watches, while a statement of theirs waits for its values. */
+/** The queues of transactions that nobody watches, while a statement of theirs waits for its values, and all of TypeORM's. */
 const queues = new WeakMap<object, Watch>();
+
+/**
+ * TypeORM's own transaction has the same faults as Prisma's, but a public hook. On SQLite, a COMMIT that fails would
+ * also break all later transactions of TypeORM 0.3.20.
+ */
+const TYPEORM_SUBSCRIBER = {
+  async beforeTransactionCommit({ queryRunner }: { queryRunner: object }): Promise<void> {
+    const queue = queues.get(queryRunner);
+    while (queue?.pending !== undefined) await queue.pending;
+    if (queue?.failure === undefined) return;
+    await checkBeforeCommit(connectionOf(queryRunner), queue);
+    queue.failure = undefined; // it was rolled back
+  },
+};
+
+function guardTypeOrmCommits(tx: object): void {
+  const subscribers = dataSourceOf(tx)?.subscribers;
+  if (!Array.isArray(subscribers)) reportToAll(COMMIT_UNGUARDED);
+  else if (!subscribers.includes(TYPEORM_SUBSCRIBER)) subscribers.push(TYPEORM_SUBSCRIBER);
+}
 
 /** @internal Runs a statement in the caller's open transaction, in call order. A promise of `call` must not reject. */
 export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
@@ -128,17 +167,24 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   const watch = watches.get(connection.key);
   if (watch?.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
-    inDialect(what, current, (dialect) =>
-      dialect.run(watch?.pipeline?.next(current) ?? current, current.knownOpen || watch !== undefined, sql, ready),
-    ).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
+    inDialect(what, current, async (dialect) => {
+      if (current.extensions !== undefined) await checkExtensions(current, sql);
+      const open = current.knownOpen || watch !== undefined;
+      return await dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready);
+    }).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
   const step = (): Promise<Row> =>
     'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
   if (watch !== undefined) return enlist(watch, step);
+  if (sharesConnection(tx)) reportToAll(SHARED);
   if (connection.prisma !== undefined)
     return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
-  if ('values' in call && queues.get(connection.key)?.pending === undefined) return step();
+  if (connection.library === 'prisma') reportToAll(COMMIT_UNGUARDED);
+  const runsNow = 'values' in call && queues.get(connection.key)?.pending === undefined;
+  if (connection.library === 'typeorm') guardTypeOrmCommits(tx);
+  else if (runsNow) return step();
   const queue = queues.get(connection.key) ?? newWatch();
   queues.set(connection.key, queue);
+  if (runsNow) return enlist(queue, step);
   // The transaction may end meanwhile.
   return enlist(queue, () =>
     Promise.resolve(call).then((ready) => run({ ...connectionOf(tx), knownOpen: false }, ready)),
@@ -149,7 +195,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
 export function refuseSharedTransaction(what: string, tx: object): void {
   if (sharesConnection(tx) && !watches.has(connectionOf(tx).key))
     throw invalidArgument(
-      `on SQLite, ${what} needs the tx of transaction(db, work): other requests' writes would join the ORM's own transaction, and be lost in its rollback`,
+      `on SQLite, ${what} needs the tx of transaction() as the outermost transaction, because other requests' writes would join the ORM's own, and be lost in its rollback: inside @Transactional() or the ORM's transaction, call outbox.enqueue() instead`,
     );
 }
 
@@ -169,7 +215,7 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   const watch = watches.get(connection.key);
   if (watch === undefined)
     throw invalidArgument(
-      "afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction does not report its commit",
+      "afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction, or that of @Transactional(), does not report its commit",
     );
   const entry = { run: callback, previous: 0 };
   const number = watch.callbacks.push(entry);
@@ -235,6 +281,7 @@ function warn(error: unknown): void {
 /**
  * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database,
  * or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
+ * With a TransactionRunner in place of the client, it joins the ambient transaction, or begins one.
  *
  * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
@@ -248,6 +295,20 @@ export function transaction<D extends object, R>(
   return runTransaction(db, work, options);
 }
 
+/** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
+async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
+  const connection = connectionOf(tx);
+  if (watches.has(connection.key)) return await work();
+  let result: R;
+  try {
+    result = await work();
+  } finally {
+    await queues.get(connection.key)?.pending;
+  }
+  await checkBeforeCommit(connection, newWatch());
+  return result;
+}
+
 /** @internal With a `pipeline`, `work` must begin with statement(). */
 export async function runTransaction<D extends object, R>(
   db: D,
@@ -257,10 +318,14 @@ export async function runTransaction<D extends object, R>(
 ): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   checkBegin(db, options);
+  const client = isRunner(db) ? db.tx : db;
+  if (client === db) reportBypassedRunner(db);
+  else [db, dataSourceOf(client)].forEach(noteAmbientSource);
+  if (isTransaction(client)) return await join(client, () => work(client as TransactionOf<D>));
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
   let lastCallback = 0;
-  const committed = await (dialectOf(db) === 'sqlite' ? beginOnSqlite : begin)(
+  const committed = await (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(
     db,
     async (tx) => {
       const connection = connectionOf(tx);

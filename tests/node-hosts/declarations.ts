@@ -1,0 +1,26 @@
+// Only compiled, by the oldest and the newest TypeScript.
+import type { TransactionHost } from '@nestjs-cls/transactional';
+import type { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
+import { EventBusModule, EventBusOperatorModule } from 'trilha/nestjs';
+import { Inbox, OutboxModule, type TransactionRunner, transaction } from 'trilha/outbox/nestjs';
+import { testBusOptions } from 'trilha/testing';
+import type { DataSource, EntityManager } from 'typeorm';
+import { runInTransaction } from 'typeorm-transactional';
+
+declare const host: TransactionHost<TransactionalAdapterTypeOrm>, dataSource: DataSource;
+const runner = {
+  get tx() {
+    return dataSource.manager;
+  },
+  withTransaction: runInTransaction,
+};
+export const runners: TransactionRunner<EntityManager>[] = [host, runner];
+export const count: Promise<number> = transaction(host, (tx) => tx.count('effect'));
+new Inbox(runner, { schema: 'shop', consumer: 'c' }).handler((tx) => tx.count('effect'));
+
+EventBusModule.forRoot(testBusOptions({ inheritContext: false }));
+OutboxModule.register({ schema: 'shop', isGlobal: true });
+// @ts-expect-error it needs a schema
+OutboxModule.register({});
+// @ts-expect-error it needs jwt
+EventBusOperatorModule.forRoot({ allow: [] });

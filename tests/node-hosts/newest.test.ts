@@ -1,0 +1,87 @@
+// The tests of the oldest versions, and the clients that are tested in one version only.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import postgres from 'postgres';
+import { createPool, sql } from 'slonik';
+import { Inbox, type QueryFunction, atomicHandler, transaction } from 'trilha/outbox';
+import './oldest.test.ts';
+import { connect, insert } from './prisma8.ts';
+import { INBOX, Shop, ignore, keepsWorkTogether, message, received, undo } from './shop.ts';
+
+/** `run` gives its work an open transaction of the library itself. */
+async function worksInOwnTransaction(shop: Shop, run: (work: (tx: object) => Promise<unknown>) => Promise<unknown>) {
+  const inbox = new Inbox({}, INBOX);
+  const work = (tx: object) =>
+    inbox.accept(tx, received('own'), async () => (await shop.outbox.enqueue(tx, message('own'))).message_id);
+  await assert.rejects(
+    run((tx) => work(tx).then(undo)),
+    /undone/,
+  );
+  for (const outcome of ['new', 'duplicate']) assert.equal((await run(work)).outcome, outcome);
+  await assert.rejects(
+    run((tx) => shop.outbox.enqueue(tx, message('own', 'unrouted'))),
+    { code: 'NO_ROUTE' },
+  );
+  await shop.has('own', 0, 1);
+  assert.ok(shop.logged.includes('outbox.failure_unwatched'));
+}
+
+test('Prisma 8 enqueues, receives and moves a cursor', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = connect(shop.url);
+  shop.atEnd(() => db.close());
+  await keepsWorkTogether(shop, db, insert);
+  await worksInOwnTransaction(shop, (work) => db.transaction(work));
+  for (const outside of [db, await transaction(db, (tx) => tx)])
+    await assert.rejects(shop.outbox.enqueue(outside, message('k')), { code: 'NOT_IN_TRANSACTION' });
+  await transaction(db, async (tx) => {
+    await assert.rejects(
+      tx.transaction((nested) => shop.outbox.enqueue(nested, message('k')).then(undo)),
+      /undone/,
+    );
+    await shop.outbox.enqueue(tx, message('k'));
+  });
+  await shop.has('k', 0, 1);
+
+  const handler = atomicHandler(db, (tx) => insert(tx, 'consumed'), {
+    isolationLevel: 'repeatable read',
+    timeoutMs: 60_000,
+  });
+  await shop.bus.consume({ colonia: 'c', tipos: ['placed'], guarantee: 'atomic', handler });
+  await shop.bus.publish({ tipo: 'placed', origem: 'shop', payload: {} });
+  await shop.bus.waitForDeliveries(60_000);
+  await shop.has('consumed', 1, 0);
+
+  const leaking = new Inbox(db, INBOX).handler((tx) =>
+    tx.execute(tx.raw.sql`SELECT ${'secret'}::int`.affectedCount().build()),
+  );
+  await assert.rejects(
+    leaking(received('x')),
+    (error) => error.sqlstate === '22P02' && !error.message.includes('secret'),
+  );
+});
+
+test('Slonik is not taken for pg, and works through a query function', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const pool = await createPool(shop.url);
+  shop.atEnd(() => pool.end());
+  await assert.rejects(transaction(pool, ignore), /a function \(sql, values\)/);
+  await assert.rejects(
+    pool.transaction((tx) => shop.outbox.enqueue(tx, message('k'))),
+    /a function \(sql, values\)/,
+  );
+  const queryOf =
+    (tx: typeof pool): QueryFunction =>
+    (text, values) => {
+      const parts = text.split(/\$\d+/);
+      return tx.query(sql.unsafe(Object.freeze(Object.assign([...parts], { raw: Object.freeze(parts) })), ...values));
+    };
+  await worksInOwnTransaction(shop, (work) => pool.transaction((tx) => work(queryOf(tx))));
+});
+
+test('Postgres.js works through a query function', async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const db = postgres(shop.url);
+  shop.atEnd(() => db.end());
+  await worksInOwnTransaction(shop, (work) => db.begin((tx) => work((text, values) => tx.unsafe(text, values))));
+});

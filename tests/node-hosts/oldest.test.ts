@@ -1,0 +1,4 @@
+// One process, because the imports are slow. The ambient libraries come last, since one patches TypeORM.
+import './clients.test.ts';
+import './application.test.ts';
+import './ambient.test.ts';
