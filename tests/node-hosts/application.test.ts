@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DynamicModule } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
+import { LazyModuleLoader, NestFactory } from '@nestjs/core';
 import { Consume, EventBusModule, EventBusOperatorModule, EventBusService, Subscribe } from 'trilha/nestjs';
 import { Inbox, OnOutboxMessage, Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
@@ -61,6 +61,10 @@ test('handlers and relays that startAllMicroservices() leaves unstarted show in 
   await waitForOutbox(bus, 60_000);
   assert.deepEqual([calls.sort(), (await bus.health(60_000)).status], [['billed', 'counted'], 'up']);
   assert.deepEqual(await faultsOf(bus), [[], ['handler.unreachable']]);
+
+  await app.get(LazyModuleLoader).load(() => OutboxModule.register({ schema: 'lazy', busDestination: 'bus' }));
+  const { status, warnings } = await bus.health(60_000);
+  assert.match(`${status} ${warnings.at(-1).text}`, /^up the relay of lazy never starts/);
 });
 
 // NestJS 10 has no instrumentation.

@@ -105,7 +105,7 @@ test("the repair is named after TypeORM dropped the outbox's tables", async (t) 
       entities: (await shop.typeorm()).options.entities,
     }).initialize()
   ).destroy();
-  await assert.rejects(shop.bus.installOutbox({ schema: 'shop' }), /DROP SCHEMA shop CASCADE/);
+  await assert.rejects(shop.bus.installOutbox({ schema: 'shop' }), /drop that schema/);
   await shop.pool.query('DROP SCHEMA shop CASCADE');
   await shop.bus.installOutbox({ schema: 'shop' });
 });

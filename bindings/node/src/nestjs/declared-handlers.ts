@@ -118,6 +118,14 @@ export class DeclaredHandlers {
     if (fault !== undefined || session.closing || this.#starting === undefined) clearInterval(this.#startTimer);
   }
 
+  expectRelay(schema: string): void {
+    if (this.#starting !== undefined) this.unstartedRelays.add(schema);
+    else
+      this.#reportUnreachable(
+        `the relay of ${schema} never starts: its module was loaded lazily, so import that module at the start, or set relay: false`,
+      );
+  }
+
   /** Names the handlers and relays that wait for a lifecycle hook. */
   notStarted(): HostFault | undefined {
     const declared = this.#hasValues ? this.all : [...this.all, ...handlersOfValues(this.#modules)];

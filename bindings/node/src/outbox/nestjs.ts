@@ -109,7 +109,7 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusServi
     }
   }
   if (options.relay === false) return;
-  declared.unstartedRelays.add(options.schema);
+  declared.expectRelay(options.schema);
   const file = sqliteFileOf(url);
   outbox.checkDialect = (dialect) => {
     if ((dialect === 'sqlite') !== (file !== undefined))

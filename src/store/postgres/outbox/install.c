@@ -35,9 +35,9 @@ trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run,
   /* The first migration begins with this sequence, which outlives the tables. */
   if (strcmp(cause.sqlstate, "42P07") != 0 || strstr(cause.text, "outbox_lease_token") == NULL)
     return trilha_error_copy(err, &cause);
-  return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ALTERED",
-                          "the outbox's tables were dropped from the schema %s, as TypeORM's synchronize(true) and "
-                          "dropSchema do: restore a backup, or, if you need nothing in it, run DROP SCHEMA %s CASCADE "
-                          "and install again. Keep your own tables in another schema",
-                          o->schema, o->schema);
+  return trilha_error_set(
+      err, TRILHA_CORRUPT, "STORE_ALTERED",
+      "the outbox's tables were dropped from the schema %s, as TypeORM's synchronize(true) does: restore a backup, or "
+      "drop that schema with all its objects and install again. Keep your own tables in another schema",
+      o->schema);
 }
