@@ -34,6 +34,11 @@ export const TEXTS = [
     'the receiver answered 401: it rejects the authorization or signature; its lanes are held until it accepts them',
     'o receptor respondeu 401: ele rejeita a autorização ou a assinatura; suas faixas ficam retidas até que as aceite',
   ],
+  ['the receiver answered 410 (Gone)', 'o receptor respondeu 410 (Gone)'],
+  [
+    'the receiver answered 401: it rejects the authorization or signature',
+    'o receptor respondeu 401: ele rejeita a autorização ou a assinatura',
+  ],
   [
     'the receiver answered 403: these credentials may not send this message',
     'o receptor respondeu 403: estas credenciais não podem enviar esta mensagem',

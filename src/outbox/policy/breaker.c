@@ -124,6 +124,8 @@ static void accept_in(const context *c, trilha_breaker *b, const trilha_result *
   /* Waking a destination reads all of its lanes. After a brief outage, each tenant's own probe does the job. */
   const bool brief = b == c->destination && c->now_us - b->opened_us < trilha_policy_probe_ms(c->policy) * 1000;
   b->wake |= trilha_breaker_is_outage(b->state) && !brief;
+  /* It was throttled only in order to be probed. */
+  if (b->state == HELD && b->failures < TRILHA_BREAKER_FAILURES_MAX) b->throttled_until_us = b->slow_until_us;
   move(c, b, ACCEPTED, r);
 }
 
@@ -185,8 +187,7 @@ static void fail_in(const context *c, trilha_breaker *b, const trilha_result *r)
 /* A tenant in trouble stays throttled until a minute after its next accepted message, or for a day without any send. */
 static void throttle(const context *c, trilha_breaker *t, bool slow) {
   const int64_t was_until_us = t->throttled_until_us, was_slow_us = t->slow_until_us;
-  if (t->slow_until_us <= c->now_us) t->slow_until_us = 0;
-  if (t->throttled_until_us <= c->now_us) t->throttled_until_us = 0;
+  if (t->throttled_until_us <= c->now_us) t->throttled_until_us = t->slow_until_us = 0;
   if (slow) t->slow_until_us = c->now_us + THROTTLE_US;
   if (slow || t->failures >= TRILHA_BREAKER_FAILURES_MAX || trilha_breaker_is_outage(t->state))
     t->throttled_until_us = most(c->now_us, t->retry_us) + RETRY_US;

@@ -31,7 +31,6 @@ struct trilha_account {
   int64_t credit, retry_credit; /* requests; of those, the ones that may be retries */
   int64_t failed_first;         /* attempts, since it is throttled */
   int64_t useful_until_ms, kept_until_ms;
-  int64_t usual_ms; /* how long its slower accepted requests take */
   int64_t held_at;
   size_t size;
   char tenant[];
@@ -233,13 +232,11 @@ void trilha_budget_return(trilha_budget *budget, const trilha_ticket *ticket, tr
     close_account(budget, link_of(budget, (trilha_text){a->tenant, a->size}));
 }
 
-void trilha_ticket_note_accepted(const trilha_ticket *ticket, int64_t took_ms) {
-  ticket->account->usual_ms = most(took_ms, ticket->account->usual_ms * 3 / 4);
-}
-
-bool trilha_ticket_is_slow(const trilha_ticket *ticket, int64_t took_ms, int64_t now_ms) {
-  const trilha_account *a = ticket->account;
-  return took_ms >= TRILHA_POLICY_SLOW_MS && (a->useful_until_ms <= now_ms || took_ms > 2 * a->usual_ms);
+bool trilha_ticket_note_failure(const trilha_ticket *ticket, int64_t took_ms, int64_t now_ms) {
+  trilha_account *a = ticket->account;
+  const bool delivered_lately = a->useful_until_ms > now_ms;
+  if (took_ms >= LATELY_MS) a->useful_until_ms = 0; /* or tenants that hang often could fill all lanes */
+  return took_ms >= TRILHA_POLICY_SLOW_MS && !delivered_lately;
 }
 
 bool trilha_budget_note_slow(trilha_budget *budget, const trilha_ticket *ticket, int64_t now_ms) {

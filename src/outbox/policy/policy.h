@@ -141,9 +141,9 @@ typedef enum trilha_lane_use {
   TRILHA_LANE_WASTED
 } trilha_lane_use;
 void trilha_budget_return(trilha_budget *budget, const trilha_ticket *ticket, trilha_lane_use use, int64_t now_ms);
-/* A failure is slow if it occupies its lane for much longer than the tenant's accepted requests lately did. */
-void trilha_ticket_note_accepted(const trilha_ticket *ticket, int64_t took_ms);
-bool trilha_ticket_is_slow(const trilha_ticket *ticket, int64_t took_ms, int64_t now_ms);
+/* Returns whether the failure is slow: it took long, and its tenant has delivered nothing lately. A delivery counts for
+ * a few seconds, or until a request has hung. */
+bool trilha_ticket_note_failure(const trilha_ticket *ticket, int64_t took_ms, int64_t now_ms);
 /* Returns true for the first slow failure in a while. */
 bool trilha_budget_note_slow(trilha_budget *budget, const trilha_ticket *ticket, int64_t now_ms);
 

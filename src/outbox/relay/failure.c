@@ -58,7 +58,7 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   lane->failure = kind_of(lane, status);
   lane->slow = !lane->deferred && !is_withdrawn(lane) &&
-               trilha_ticket_is_slow(&lane->ticket, (now_ns - lane->begun_ns) / 1000000, now_ns / 1000000);
+               trilha_ticket_note_failure(&lane->ticket, (now_ns - lane->begun_ns) / 1000000, now_ns / 1000000);
   /* The waiting lanes may hang too. Given back, they return one for each tenant. */
   if (lane->slow && trilha_budget_note_slow(&round->budget, &lane->ticket, now_ns / 1000000))
     trilha_relay_give_back(round);

@@ -32,6 +32,7 @@ enum {
   TRILHA_RELAY_WIDE_CAPACITY = 4096,  /* a transport with this much room is a broker: it gains from large batches */
   TRILHA_RELAY_WIDE_PATIENCE = 10,    /* so during a backlog it gets this multiple of SETTLE_AFTER_MS and QUICK_MS */
   TRILHA_RELAY_CLAIM_MESSAGES = 4096, /* the runs of a claim grow to so many in all, if sendings are extended */
+  TRILHA_RELAY_RUN_MS = 1000,         /* a lane that was claimed this long ago is given back after its current send */
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };

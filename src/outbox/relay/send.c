@@ -309,13 +309,13 @@ static void advance(trilha_sending *lane, size_t count) {
 }
 
 void trilha_relay_accepted(trilha_sending *lane, size_t count) {
-  if (lane->at == 0)
-    trilha_ticket_note_accepted(&lane->ticket, (trilha_clock_monotonic_ns() - lane->begun_ns) / 1000000);
   advance(lane, count);
-  if (lane->at < lane->count)
-    trilha_relay_put(&lane->round->waiting, lane);
-  else
+  if (lane->at == lane->count)
     trilha_relay_finish(lane);
+  else if (trilha_clock_monotonic_ns() - lane->group->begun_ns >= TRILHA_RELAY_RUN_MS * INT64_C(1000000))
+    give_back(lane); /* other lanes may be waiting for its slot */
+  else
+    trilha_relay_put(&lane->round->waiting, lane);
 }
 
 /* A worker that was not told to wait would use up an attempt of the message. One that never failed stays due like all

@@ -220,6 +220,32 @@ static void rare_errors_of_a_slow_receiver_cost_little_throughput(void **state) 
   world_free(w);
 }
 
+/* Three tenants use 65 % of the lanes, and one request in 200 fails. The last cases mix all kinds of fault. */
+static void rare_faults_under_steady_high_load_delay_only_the_failed_messages(void **state) {
+  for (int seed = 0; seed < 8 * (PORT_CLOSED + 1); seed++) {
+    const int kind = ERROR_500 + seed / 8;
+    world *w = world_new((uint64_t)seed, 3, 1 + seed % WORKERS_MOST, 800);
+    w->one_in = 200;
+    w->retry_after = SECOND;
+    for (int t = 0; t < 3; t++) w->tenants[t].every = 230 / w->worker_count;
+    for (int second = 0; second < 600; second++) {
+      break_all(w, (answer)(kind <= PORT_CLOSED ? kind : ERROR_500 + world_draw(w, PORT_CLOSED)), 0);
+      world_run(w, SECOND);
+    }
+    int64_t failed = 0, longest = 0;
+    for (const message *m = w->messages; m < w->messages + w->count; m++) {
+      const int64_t waited = (m->ended == 0 ? w->now : m->ended) - m->enqueued;
+      failed += m->failed_us != 0;
+      if (m->failed_us == 0 && m->last == OK && waited > longest) longest = waited;
+      AT_MOST(m->dead, m->last == REFUSED_400, seed);
+    }
+    assert_true(failed > 10);
+    const bool asked_to_wait = kind == LIMITED_429 || kind > PORT_CLOSED;
+    AT_MOST(longest, w->latency + (asked_to_wait ? 4 * SECOND : SECOND), seed);
+    world_free(w);
+  }
+}
+
 static void a_message_that_fails_while_others_pass_dies_after_a_day(void **state) {
   for (int number = 0; number < 6; number++) {
     world *w = world_new(1, 1, 1, 20);
@@ -299,6 +325,7 @@ int main(void) {
       cmocka_unit_test(a_wrong_secret_kills_nothing_although_each_tenant_has_one_message),
       cmocka_unit_test(a_wrong_secret_that_begins_among_concurrent_requests_kills_nothing),
       cmocka_unit_test(rare_errors_of_a_slow_receiver_cost_little_throughput),
+      cmocka_unit_test(rare_faults_under_steady_high_load_delay_only_the_failed_messages),
       cmocka_unit_test(a_message_that_fails_while_others_pass_dies_after_a_day),
       cmocka_unit_test(configured_attempts_end_a_bad_message_but_none_in_an_outage),
       cmocka_unit_test(four_workers_deliver_four_times_as_much_of_one_tenant),

@@ -163,6 +163,35 @@ def test_one_run_tries_five_hundred_bad_messages_once_and_delivers_those_behind_
         assert site.receiver.requests == {"bad": 500, "good": 20}
 
 
+def test_messages_that_get_401_or_410_do_not_hold_the_good_ones_of_their_tenant():
+    for status in (401, 410):
+        with Site(bad_gets(status)) as site:
+            site.enqueue("bad", 60)
+            site.enqueue("good", 20)
+            site.run(*site.worker("--once", "--lease", "600"), role="relay")
+            assert site.receiver.requests == {"bad": 60, "good": 20} and site.count("outbox_lane WHERE state = 'R'") == 60
+
+
+def test_long_slow_lanes_give_their_slots_to_another_tenant():
+    slow_before = []
+
+    def answer(tenant, kind):
+        if kind == "slow":
+            time.sleep(1.1)
+        else:
+            slow_before.append(site.receiver.requests["slow"])
+        return 204
+
+    with Site(answer) as site:
+        for _ in range(16):
+            site.batches = 0  # the same lanes again
+            site.enqueue("slow", 8, TENANTS[:2])
+        site.enqueue("good", 1, TENANTS[2:3])
+        site.start_worker()
+        until(lambda: slow_before, "the third tenant is served")
+        assert slow_before[0] <= 2 * 16, slow_before
+
+
 def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it():
     for tenants, each in ((["acme"], 5000), ([f"t{number}" for number in range(200)], 25)):
         with Site(bad_gets(503)) as site:

@@ -33,6 +33,7 @@ world *world_new(uint64_t seed, int tenants, int workers, int64_t latency) {
   TRILHA_ASSERT(w != NULL);
   *w = (world){.policy = {.backoff_ms = SECOND, .backoff_max_ms = 5 * MINUTE},
                .latency = latency,
+               .retry_after = RETRY_AFTER_MS,
                .now = 1,
                .random = seed,
                .tenants = calloc((size_t)tenants, sizeof *w->tenants),
@@ -122,19 +123,21 @@ static void send_message(world *w, worker *k, size_t id, const trilha_throttled_
       [OK] = {.kind = TRILHA_RESULT_ACCEPTED},
       [ERROR_500] = {.kind = TRILHA_RESULT_ERROR},
       [BUSY_503] = {.kind = TRILHA_RESULT_UNAVAILABLE},
-      [LIMITED_429] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT, .retry_after_ms = RETRY_AFTER_MS},
-      [DENIED_401] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT},
+      [LIMITED_429] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT},
+      [DENIED_401] = {.kind = TRILHA_RESULT_UNAVAILABLE},
       [REFUSED_400] = {.kind = TRILHA_RESULT_REFUSED},
       [HANGS] = {.kind = TRILHA_RESULT_UNAVAILABLE},
       [PORT_CLOSED] = {.kind = TRILHA_RESULT_UNREACHABLE}};
   message *m = &w->messages[id];
   tenant *t = &w->tenants[m->tenant];
-  const answer a = world_draw(w, 100) < t->percent ? t->fault : m->fault;
+  const bool rare = w->one_in != 0 && world_draw(w, w->one_in) == 0;
+  const answer a = rare || world_draw(w, 100) < t->percent ? t->fault : m->fault;
   const trilha_breaker *b = trilha_breaker_is_outage(t->breaker.state) ? &t->breaker : &w->destination;
   const int64_t took = a == HANGS ? TIMEOUT_MS : w->latency + world_draw(w, 5);
   TRILHA_ASSERT(k->open < WINDOW);
   request *r = &k->requests[k->open++];
-  *r = (request){.message = id, .ends = w->now + took, .result = results[a], .given_back = a == DENIED_401};
+  *r = (request){.message = id, .ends = w->now + took, .result = results[a]};
+  if (a == LIMITED_429) r->result.retry_after_ms = w->retry_after;
   r->result.begun_us = us_of(w->now);
   r->result.probe = t->breaker.state == TRILHA_BREAKER_HELD || w->destination.state == TRILHA_BREAKER_HELD;
   r->result.attempts = m->attempts;
@@ -257,8 +260,7 @@ static void settle(world *w, worker *k, request r) {
   const bool accepted = r.result.kind == TRILHA_RESULT_ACCEPTED;
   const bool useful = accepted || (r.result.kind == TRILHA_RESULT_REFUSED && !r.ticket.retry);
   const int64_t took = (set.now_us - r.result.begun_us) / 1000;
-  if (accepted) trilha_ticket_note_accepted(&r.ticket, took);
-  r.result.slow = !accepted && trilha_ticket_is_slow(&r.ticket, took, w->now);
+  r.result.slow = !accepted && trilha_ticket_note_failure(&r.ticket, took, w->now);
   if (r.result.slow) trilha_budget_note_slow(&k->budget, &r.ticket, w->now);
   if (r.result.retry_after_ms > 0) t->asked_until = w->now + r.result.retry_after_ms;
   r.result.tenant = &breakers[1];
@@ -271,18 +273,16 @@ static void settle(world *w, worker *k, request r) {
     w->delivered++;
     return;
   }
-  if (!r.given_back) {
-    m->failed_us = set.now_us;
-    if (m->attempts == 0) m->failing_since_us = set.now_us;
-    m->attempts += r.result.fate != TRILHA_FATE_SPARED;
-    m->dead = r.result.fate == TRILHA_FATE_DEAD;
-    if (!m->dead) m->spared = r.result.fate == TRILHA_FATE_SPARED;
-  }
+  m->failed_us = set.now_us;
+  if (m->attempts == 0) m->failing_since_us = set.now_us;
+  m->attempts += r.result.fate != TRILHA_FATE_SPARED;
+  m->dead = r.result.fate == TRILHA_FATE_DEAD;
+  if (!m->dead) m->spared = r.result.fate == TRILHA_FATE_SPARED;
   w->dead += m->dead;
   if (m->dead)
     m->ended = w->now;
   else
-    put(w, r.message, w->now + (r.given_back ? 0 : r.result.delay_ms));
+    put(w, r.message, w->now + r.result.delay_ms);
 }
 
 /* Returns the time of its next turn. */

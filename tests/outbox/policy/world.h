@@ -43,7 +43,6 @@ typedef struct request {
   int64_t ends;
   trilha_ticket ticket;
   trilha_result result;
-  bool given_back;
 } request;
 
 typedef struct worker {
@@ -56,6 +55,8 @@ typedef struct worker {
 typedef struct world {
   trilha_policy policy;
   int64_t latency, now, requests, delivered, dead, turns;
+  int64_t retry_after; /* of LIMITED_429 */
+  int one_in;          /* one request in so many gets its tenant's fault, whatever `percent` is; 0: none */
   uint64_t random;
   trilha_breaker destination;
   message *messages;

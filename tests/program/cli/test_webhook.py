@@ -295,28 +295,35 @@ def test_retry_after_is_heeded_and_capped_and_nonsense_is_ignored():
             assert len(receiver.requests) >= 1
 
 
-def test_a_410_holds_its_tenant_without_using_attempts():
-    with Producer() as producer, Receiver(reply(410)) as receiver:
-        for key in ("1", "2", "3"):
-            producer.say(key=key)
-        outcome = producer.work(receiver.url, "--attempts", "1")
-        lanes = parsed(producer.run("outbox", "lanes", "--json", *STORE).out)
-        assert [lane["status"] for lane in lanes] == ["Pending"] * 3 and [lane["attempts"] for lane in lanes] == [0] * 3, lanes
-        assert "failed attempts 0" in outcome.err, outcome
+def test_a_tenant_whose_every_message_gets_401_or_410_loses_none():
+    for status, code, logged in ((401, "WEBHOOK_CREDENTIALS", "webhook.credentials"), (410, "WEBHOOK_GONE", "webhook.gone")):
+        with Producer() as producer, Receiver(reply(status)) as broken, Receiver() as repaired:
+            for key in "123456":
+                producer.say(key=key)
+            outcome = producer.work(broken.url, "--attempts", "1")
+            lanes = parsed(producer.run("outbox", "lanes", "--json", *STORE).out)
+            assert [lane["error_code"] for lane in lanes if lane["status"] != "DeadLettered"] == [code] * 6 and logged in outcome.err, (lanes, outcome)
+            producer.run("outbox", "probe", "--destination", "shop", *STORE)
+            producer.work(repaired.url, "--attempts", "1")
+            assert parsed(producer.run("outbox", "lanes", "--json", *STORE).out) == []
 
 
-def test_a_401_holds_its_tenant_without_using_attempts_until_we_are_known():
-    known = threading.Event()
-    with Producer() as producer, Receiver(lambda peer, n: reply(200 if known.is_set() else 401)(peer, n)) as receiver:
-        for key in ("1", "2", "3"):
-            producer.say(key=key)
-        outcome = producer.work(receiver.url, "--attempts", "1")
-        lanes = parsed(producer.run("outbox", "lanes", "--json", *STORE).out)
-        assert [lane["status"] for lane in lanes] == ["Pending"] * 3 and [lane["attempts"] for lane in lanes] == [0] * 3, lanes
-        assert "failed attempts 0" in outcome.err and "webhook.credentials" in outcome.err and "401" in outcome.err, outcome
-        known.set()
-        producer.work(receiver.url, "--attempts", "1")
-        assert parsed(producer.run("outbox", "lanes", "--json", *STORE).out) == []
+def unfinished(head, stalls=True):
+    def answer(peer, _):
+        with contextlib.suppress(OSError):
+            peer.sendall(head)
+            if stalls:
+                peer.recv(1)
+    return answer
+
+
+def test_the_status_decides_although_the_body_stalls_or_is_cut_off():
+    for stalls in (True, False):
+        with Producer() as producer, Receiver(unfinished(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", stalls)) as receiver:
+            producer.say()
+            assert "sent 1" in producer.work(receiver.url, "--timeout", "1").err and len(receiver.requests) == 1
+    fails_with(unfinished(b"HTTP/1.1 422 No\r\nContent-Length: 9\r\n\r\n"), "WEBHOOK_REFUSED", "--timeout", "1")
+    fails_with(unfinished(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n"), "WEBHOOK_LATE", "--timeout", "1")
 
 
 def certificate(folder, name):

@@ -79,7 +79,9 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         outbox.work("--exec", "sh", "-c", f"echo no customer {SECRET} >&2; exit 65")
         receiver.status, receiver.body = 401, b"the key has expired"
         held = outbox.say("acme", "4")
-        server.store.run("worker", "run", "--destination", "erp", "--once", *receiver.words)
+        for _ in range(2):  # the fifth failure in a row opens the breaker
+            server.store.run("outbox", "probe", "--destination", "erp")
+            server.store.run("worker", "run", "--destination", "erp", "--once", *receiver.words)
 
         seen = "".join(server.get(f"{BASE}/{path}", token=viewer).body.decode()
                        for path in ("lanes", "blocked", f"messages/{refused}/attempts", f"messages/{printed}/attempts", f"messages/{printed}"))
@@ -98,7 +100,7 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert (answer["status"], answer["body"], answer["destination"]) == (422, ANSWER, "erp") and answer["duration_ms"] >= 0, answer
         assert [(row[0], row[2]) for row in outbox.trail()] == [("trilha.outbox-message.revealed", "ticket 12")]
         assert reveal(binary)["answers"][0]["body"] == "??" + "é" * 511
-        assert [(row["status"], row["body"]) for row in reveal(held)["answers"]] == [(401, "the key has expired")]
+        assert {(row["status"], row["body"]) for row in reveal(held)["answers"]} == {(401, "the key has expired")}
         assert server.get(f"{BASE}/breakers", token=server.issue("--tenant", "*")).json()["last_answered"] == [{"destination": "erp", "message_id": held}]
         assert f"trilha outbox show {held} --answers" in server.store.run("outbox", "status").err
         assert [row["error_text"] for row in reveal(printed)["attempts"]] == [f"exit status 65: no customer {SECRET}"]

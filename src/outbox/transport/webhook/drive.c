@@ -29,7 +29,8 @@ static void note_state(trilha_webhook *w, long answer, const trilha_send_result 
   trilha_webhook_state now = before;
   w->failures = result->status == TRILHA_OK || result->status == TRILHA_INVALID ? 0 : w->failures + 1;
   if (w->failures == 0) now = TRILHA_WEBHOOK_OPEN_TO_ALL;
-  if (w->failures >= (w->breaker_failures != 0 ? w->breaker_failures : BREAKER_FAILURES) || result->held ||
+  if (w->failures >= (w->breaker_failures != 0 ? w->breaker_failures : BREAKER_FAILURES) ||
+      answer == TRILHA_WEBHOOK_STATUS_GONE || answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED ||
       result->retry_after_ms > 0)
     now = answer == TRILHA_WEBHOOK_STATUS_GONE ? TRILHA_WEBHOOK_GONE : TRILHA_WEBHOOK_HELD;
   if (now == before) return;
@@ -38,13 +39,11 @@ static void note_state(trilha_webhook *w, long answer, const trilha_send_result 
   if (!trilha_deadline_passed(w->quiet_until[now])) return;
   w->quiet_until[now] = trilha_deadline_in_ms(LOG_EVERY_MS);
   if (now == TRILHA_WEBHOOK_GONE)
-    tell(w, TRILHA_ERROR, "webhook.gone",
-         "the receiver answered 410: the tenant's lanes are held, and one message at a time probes it", NULL);
+    tell(w, TRILHA_ERROR, "webhook.gone", "the receiver answered 410; the message is retried", NULL);
   else if (now == TRILHA_WEBHOOK_OPEN_TO_ALL)
     tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver accepts messages again; its lanes resume", NULL);
   else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
-    tell(w, TRILHA_ERROR, "webhook.credentials",
-         "the receiver rejects the credentials; the tenant's lanes are held, and one message at a time probes it",
+    tell(w, TRILHA_ERROR, "webhook.credentials", "the receiver rejects the credentials; the message is retried",
          &result->error);
   else
     tell(w, TRILHA_WARNING, "webhook.breaker_open", "the receiver keeps failing; its messages are retried",

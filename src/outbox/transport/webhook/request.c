@@ -53,8 +53,12 @@ static size_t hear_body(char *data, size_t one, size_t size, void *user) {
 
 static size_t hear_header(char *data, size_t one, size_t size, void *user) {
   trilha_webhook_request *r = user;
-  (void)data;
+  long code = 0;
   (void)one;
+  /* An interim answer and a proxy's answer to CONNECT end with an empty line too. */
+  if (size > 0 && (data[0] == '\r' || data[0] == '\n') &&
+      curl_easy_getinfo(r->handle->easy, CURLINFO_RESPONSE_CODE, &code) == CURLE_OK)
+    r->headers_complete = code >= 200;
   r->header_bytes += size;
   r->header_too_long = r->header_bytes > TRILHA_WEBHOOK_HEADER_BYTES_MAX;
   return r->header_too_long ? 0 : size;
@@ -262,13 +266,10 @@ static trilha_status judge_answer(long code, bool permanent, trilha_error *err) 
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_REDIRECT",
                             "the receiver answered %ld: a redirect is never followed", code);
   if (code == TRILHA_WEBHOOK_STATUS_GONE)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_GONE",
-                            "the receiver answered 410 (Gone); the tenant's lanes are held");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_GONE", "the receiver answered 410 (Gone)");
   if (code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
-    return trilha_error_set(
-        err, TRILHA_UNAVAILABLE, "WEBHOOK_CREDENTIALS",
-        "the receiver answered 401: it rejects the authorization or signature; the tenant's lanes are held "
-        "until it accepts them");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_CREDENTIALS",
+                            "the receiver answered 401: it rejects the authorization or signature");
   if (code == 403)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FORBIDDEN",
                             "the receiver answered 403: these credentials may not send this message");
@@ -301,8 +302,8 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   trilha_send_result *result = &r->result;
   long code = 0;
   curl_easy_getinfo(r->handle->easy, CURLINFO_RESPONSE_CODE, &code);
-  /* A body that is too long does not change what the status said. */
-  bool answered = ended == CURLE_OK || (ended == CURLE_WRITE_ERROR && !r->header_too_long);
+  /* The status decides, even if the body is too long, is cut off or never ends. */
+  bool answered = ended == CURLE_OK || (r->headers_complete && !r->header_too_long);
   r->whole = ended == CURLE_OK;
   /* A refused connection has neither an answer nor a duration of interest, and leaves the last answer in place. */
   if (code >= 300 || ended == CURLE_OPERATION_TIMEDOUT) report_answer(r, code);
@@ -313,9 +314,8 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
     bool permanent = code >= TRILHA_WEBHOOK_FIRST_FAILURE && code <= TRILHA_WEBHOOK_LAST_FAILURE &&
                      r->webhook->permanent[code - TRILHA_WEBHOOK_FIRST_FAILURE];
     result->status = judge_answer(code, permanent, &result->error);
-    if (permanent) return; /* it is about this message alone, even if it is a 401 or a 410 */
+    if (permanent) return;
     result->retry_after_ms = asked_to_wait_ms(r, code);
-    result->held = code == TRILHA_WEBHOOK_STATUS_GONE || code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED;
     r->answer = code;
   } else {
     long request_bytes = 0;

@@ -79,7 +79,7 @@ typedef struct trilha_webhook_request {
   trilha_deadline deadline; /* of a request that began with a lookup */
   size_t turn;              /* the proxy's, when this request chose its address */
   size_t answer_bytes, header_bytes;
-  bool address_refused, header_too_long;
+  bool address_refused, header_too_long, headers_complete;
   bool whole;  /* the transfer ended as it should: its handle is as good as new */
   long answer; /* status of HTTP; 0: none came, or a permanent one */
   char reason[CURL_ERROR_SIZE];

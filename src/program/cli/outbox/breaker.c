@@ -182,7 +182,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
                 "probe is due. While a breaker is open, failures use no attempts. The first accepted message closes it.",
                 "Mostra o circuit breaker de cada destino, e depois até 1000 tenants com falhas ou pausados: desde quando falham, por quê, e quando "
                 "será a próxima sondagem. Com o circuit breaker aberto, as falhas não gastam tentativas. A primeira mensagem aceita o fecha."},
-   .manual = "A breaker opens after five failures in a row. A tenant is held, and only probed, after Retry-After, 401 or 410.",
+   .manual = "A breaker opens after five failures in a row. A tenant is held, and only probed, after Retry-After.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = breakers_options,

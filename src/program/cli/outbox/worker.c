@@ -229,7 +229,7 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
              "Flags override the configuration. Without a transport flag, the destination runs as trilha.yaml declares it. With "
              "one, it keeps the declared max_in_flight and service. With the declared URL, --webhook also keeps the "
              "webhook's settings, except structured and id_per_revision.\n"
-             "A webhook's 401, 410 or Retry-After holds that tenant until a probe passes. Other statuses are retried, and "
+             "A webhook's Retry-After holds that tenant for the time that it names. Other failures are retried, and "
              "redirects are not followed.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,

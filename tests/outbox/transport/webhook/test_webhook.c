@@ -377,7 +377,7 @@ static void a_hundred_messages_take_one_handle_and_one_connection(void **state) 
 }
 
 /* What a webhook says of itself, for operators, once its receiver has answered so. */
-static void expect_hold(trilha_text payload, trilha_webhook_state expected) {
+static void expect_state(trilha_text payload, trilha_webhook_state expected) {
   receiver r;
   char url[64];
   receiver_begin(&r, url, sizeof url);
@@ -388,7 +388,7 @@ static void expect_hold(trilha_text payload, trilha_webhook_state expected) {
   assert_null(transport.holding(transport.user));
   const trilha_send_result result = send_and_tell(&transport, payload);
   assert_int_equal(result.status, TRILHA_UNAVAILABLE);
-  assert_true(result.held);
+  assert_false(result.held);
   assert_int_equal(trilha_webhook_state_now(w), expected);
   assert_null(transport.holding(transport.user)); /* a reason here would apply to every tenant's lanes */
   assert_int_equal(send_one(&transport, TRILHA_TEXT("{}")), TRILHA_OK);
@@ -397,10 +397,10 @@ static void expect_hold(trilha_text payload, trilha_webhook_state expected) {
   receiver_end(&r);
 }
 
-static void what_holds_a_webhooks_lanes_is_told(void **state) {
+static void a_401_or_410_is_reported_and_holds_nothing(void **state) {
   (void)state;
-  expect_hold(TRILHA_TEXT("{\"gone\":1}"), TRILHA_WEBHOOK_GONE);
-  expect_hold(TRILHA_TEXT("{\"stranger\":1}"), TRILHA_WEBHOOK_HELD);
+  expect_state(TRILHA_TEXT("{\"gone\":1}"), TRILHA_WEBHOOK_GONE);
+  expect_state(TRILHA_TEXT("{\"stranger\":1}"), TRILHA_WEBHOOK_HELD);
 }
 
 static void the_handle_of_a_request_that_failed_is_not_kept(void **state) {
@@ -497,7 +497,7 @@ int main(void) {
       cmocka_unit_test(the_handle_of_a_request_that_failed_is_not_kept),
       cmocka_unit_test(the_memory_of_a_large_body_is_not_kept_with_its_handle),
       cmocka_unit_test(a_header_has_room_for_all_lines_that_there_can_be),
-      cmocka_unit_test(what_holds_a_webhooks_lanes_is_told),
+      cmocka_unit_test(a_401_or_410_is_reported_and_holds_nothing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
