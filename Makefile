@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -213,6 +213,13 @@ dotnet-package: ## build the NuGet packages for this machine and its libraries (
 	@$(MAKE) --no-print-directory build
 	@bindings/dotnet/scripts/pack $(BUILD) $(BUILD)/nuget
 	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget'   # then follow bindings/dotnet/README.md"
+
+demo-dotnet: ## run the purchasing system of examples/dotnet on SQLite, with a failure and its repair; installs the .NET SDK unless the system has it
+	@tools/install-deps build
+	@echo "building the library and the program; the first time, this takes a few minutes"
+	@$(MAKE) --no-print-directory build
+	@examples/dotnet/build $(BUILD) Demo
+	@"$$(tools/install-dotnet)/dotnet" $(BUILD)/purchasing/bin/Demo/debug/Demo.dll
 
 dist: ## build the self-contained npm and NuGet packages, program and C library into build/dist (T=linux-x64: one; SOURCES=FILE: from a sources archive)
 	@tools/install-deps build dist

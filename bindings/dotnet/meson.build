@@ -3,6 +3,7 @@ if get_option('tests') and get_option('b_sanitize') == 'none'
   foreach name, arguments : {
     'core' : ['Trilha.Tests', 'Suite!=processes'],
     'processes' : ['Trilha.Tests', 'Suite=processes'],
+    'purchasing' : ['Purchasing'],
     'simulation' : ['Trilha.Simulation.Tests'],
     # EF Core skips that one case itself.
     'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],

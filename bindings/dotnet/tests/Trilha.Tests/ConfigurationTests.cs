@@ -52,6 +52,14 @@ public class ConfigurationTests
     }
 
     [Fact]
+    public void The_settings_that_the_guide_shows_are_read()
+    {
+        var shown = File.ReadAllText(TestDatabase.Folder("Root") + "docs/guide/dotnet.md").Split("```json")[1].Split("```")[0];
+        using var services = new ServiceCollection().AddSettings(System.Text.Json.JsonElement.Parse(shown).GetProperty("Trilha").GetRawText()).AddTrilhaRelay().BuildServiceProvider();
+        Assert.True(services.GetRequiredService<IOptions<RelayOptions>>().Value is { HandlerTimeout.TotalSeconds: 60, Retention: not null, Outboxes.Count: 1, Webhooks.Count: 1 });
+    }
+
+    [Fact]
     public async Task An_endpoint_is_not_mapped_without_its_secret_or_policy()
     {
         await using App app = new(Store.Sqlite) { Register = services => Web.AddUsers(services.AddTrilhaOperator()), Map = _ => { } };
