@@ -123,7 +123,7 @@ def on_both_stores(test):
 
 def test_each_package_has_documentation_symbols_and_a_readme():
     version = re.search(r"--version (\d\S+)", CREATE)[1]
-    for name in ("Trilha", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
+    for name in ("Trilha", "Trilha.AspNetCore", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
         with zipfile.ZipFile(packages() / f"{name}.{version}.nupkg") as package:
             assert {"README.md", f"lib/net10.0/{name}.xml"} <= set(package.namelist())
             assert b"MPDB" in package.read(f"lib/net10.0/{name}.dll")  # the signature of embedded symbols
@@ -171,9 +171,9 @@ def test_a_bundle_adopts_an_outbox_of_release_0_4_0_with_its_message(shop):
     assert shop.invoices_after_an_order(2) == [5, 12]
 
 
-def test_a_new_route_needs_a_migration_which_needs_no_native_library():
+def test_a_new_route_and_the_audit_trail_need_a_migration_which_needs_no_native_library():
     shop = shop_on("postgresql")
-    shop.edit(".Handle<", '.Message<OrderPlaced>("shop.order.placed", to: "mail").Handle<')
+    shop.edit(".Handle<", '.Message<OrderPlaced>("shop.order.placed", to: "mail").WithAudit().Handle<')
     shop.edit("public DbSet<Order>", 'protected override void OnModelCreating(ModelBuilder model) => model.HasDefaultSchema("own"); public DbSet<Order>')
     shop.edit("o.UseNpgsql", 'o.UseSnakeCaseNamingConvention().UseNpgsql')
     shop.empty()
@@ -184,9 +184,10 @@ def test_a_new_route_needs_a_migration_which_needs_no_native_library():
     assert 'lack the route of shop.order.placed to "mail". Run `dotnet ef migrations add' in shop.run(f"ulimit -c 0; timeout 100 {START}", status=1)
     shop.run("dotnet ef migrations add Mail --no-build; dotnet build; find bin -name 'libtrilha*' -delete")
     shop.run("dotnet ef database update --no-build; dotnet ef migrations add Next --no-build")
-    assert [call for call in shop.calls("Mail") if "Trilha" in call] == ["AddTrilhaRoute", "RemoveTrilhaRoute"]
+    assert [call for call in shop.calls("Mail") if "Trilha" in call] == ["InstallTrilhaAudit", "AddTrilhaRoute", "RemoveTrilhaRoute"]
     assert shop.calls("Next") == []
     assert "mail" in shop.run(f"psql {shop.url} -c 'SELECT * FROM outbox_shop.outbox_routes()'")
+    assert postgres.query(shop.url, "SELECT count(*) FROM core.audit_tenant") == [("0",)]
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Http.Json;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Trilha.Tests;
 
@@ -41,9 +42,12 @@ public class AuditTests
         await using var app = Audited(store);
         var (db, order) = (app.Db(), new Order());
         await db.Save(order);
-        app.Database.Query("UPDATE orders SET version = 1");
-        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(Approve);
-        db.Entry(order).Reload();
+        for (var conflicts = 0; conflicts < 3; conflicts++)
+        {
+            app.Database.Query("UPDATE orders SET version = version + 1");
+            await Assert.ThrowsAsync<DbUpdateConcurrencyException>(Approve);
+            db.Entry(order).Reload();
+        }
         await Approve();
         Assert.Single(await Query(app));
 
@@ -53,6 +57,39 @@ public class AuditTests
             db.Audit(Entry("1"));
             return db.SaveChangesAsync();
         }
+    }
+
+    [Theory, EveryCase]
+    public async Task An_entry_of_a_change_that_was_given_up_is_neither_stored_nor_dropped_in_silence(bool rowIsDeleted, bool detaches)
+    {
+        await using var app = Audited(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order());
+        await db.Save(order);
+        app.Database.Query(rowIsDeleted ? "DELETE FROM orders" : "UPDATE orders SET version = 1");
+        order.Name = "approved";
+        db.Audit(Entry("1"));
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
+        if (detaches) db.Entry(order).State = EntityState.Detached;
+        else db.Entry(order).Reload();
+        await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
+        db.Audit(Entry("next"));
+        await db.Save(new Order()).FailsWith("TRANSACTION_NOT_REPEATABLE");
+        db.ChangeTracker.Clear();
+        await db.Save(new Order());
+        Assert.Empty(await Query(app));
+    }
+
+    [Fact]
+    public async Task A_row_is_not_added_again_without_the_entry_that_rolled_back_with_it()
+    {
+        await using var app = Audited(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order());
+        db.Audit(Entry("1"));
+        using (db.Database.BeginTransaction()) await db.Save(order);
+        await db.Save(order).FailsWith("TRANSACTION_NOT_REPEATABLE");
+        db.Audit(Entry("1"));
+        await db.SaveChangesAsync();
+        Assert.Single(await Query(app));
     }
 
     [Theory, EveryCase]
@@ -75,13 +112,16 @@ public class AuditTests
     [Theory, EveryCase]
     public async Task A_missing_trail_fails_the_save_and_names_the_call_that_adds_it(Store store)
     {
-        await using App app = new(store) { Purchasing = t => t.WithAudit(), Register = services => services.AddTrilhaTesting() };
+        await using App app = new(store) { Purchasing = t => t.WithAudit(), Register = services => services.AddTrilhaTesting().AddHealthChecks().AddTrilha() };
         var db = app.Db();
         db.Audit(Entry("1"));
         Assert.Contains("WithAudit()", (await Assert.ThrowsAsync<TrilhaException>(() => db.Save(new Order()))).Message);
         await Query(app).FailsWith("STORE_NOT_INITIALIZED");
         Assert.Empty(app.Orders);
+        var health = app.Get<HealthCheckService>();
+        Assert.Equal(HealthStatus.Unhealthy, (await health.CheckHealthAsync()).Status);
         for (var run = 0; run < 2; run++) await app.Get<TrilhaOutbox>().InstallAsync();
+        await app.UntilAsync(async () => (await health.CheckHealthAsync()).Status == HealthStatus.Healthy);
         await db.SaveChangesAsync();
         Assert.Single(await Query(app));
 
@@ -132,6 +172,7 @@ public class AuditTests
         Assert.Throws<ArgumentException>(() => AuditEntry.Builder("Order", 1).WithAction(Wrong.Present));
         Assert.Throws<ArgumentException>(() => AuditEntry.Builder("Order", new Order().Id));
         Assert.Throws<InvalidOperationException>(AuditEntry.Builder("Order", 1).Build);
+        Assert.Throws<InvalidOperationException>(AuditEntry.Builder("Order", 1).WithAction(Granted).WithMetadata("a", "\0").Build);
     }
 
     private static App Audited(Store store) => new(store, audited: true) { Purchasing = t => t.WithAudit() };

@@ -20,9 +20,9 @@ internal static class Availability
     {
         try
         {
-            return await host.ConnectAsync(module, session => session.QueryAsync(session.Dialect.AvailabilitySql(module.Schema)), limit).ConfigureAwait(false) switch
+            return await host.ConnectAsync(module, session => session.QueryAsync(session.Dialect.AvailabilitySql(module)), limit).ConfigureAwait(false) switch
             {
-                [] => $"the database has no outbox. {DatabaseErrors.Migrate}",
+                [] => $"the database lacks its outbox{(module.InstallsAudit ? " or the audit trail" : "")}. {DatabaseErrors.Migrate}",
                 [[false, _]] => "the database is read-only. Connect to its primary.",
                 [[_, false]] => "the login may not use the outbox. Grant it the duty producer or consumer.",
                 _ => null,

@@ -35,8 +35,7 @@ internal sealed record SchemaState(string Schema, string Release, bool HasAudit,
     {
         if (other?.Schema != Schema) return $"Trilha's schema {Schema}";
         if (IsNewerThan(other)) return $"the upgrade of Trilha's schema from {other.Release} to {Release}";
-        if (HasAudit && !other.HasAudit) return "the audit trail";
-        return Routes.Except(other.Routes).Select(route => $"the route of {route.Message} to \"{route.Destination}\"").FirstOrDefault();
+        return Routes.Except(other.Routes).Select(route => $"the route of {route.Message} to \"{route.Destination}\"").FirstOrDefault(HasAudit && !other.HasAudit ? "the audit trail" : null);
     }
 }
 

@@ -31,6 +31,9 @@ internal sealed record Raised(object Value, object Aggregate, MessageHeaders Hea
 internal sealed record SaveBatch(List<Raised> Durable, List<PostCommitEvent> Events, List<(Collector Collector, object Entity)> Sources)
 {
     public bool IsEmpty => Durable.Count + Events.Count == 0;
+
+    /// <summary>All of its entities if it has audit entries, which name theirs only by text.</summary>
+    public List<object> Audited { get; } = [];
 }
 
 /// <summary>A context's messages and events that wait for a save. They follow the rows: a failed save keeps them, and so does one that is not accepted.</summary>
@@ -41,8 +44,7 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     private (SaveBatch Batch, TransactionRecord? Record)? lastSave, unaccepted;
     private int attempted; // how many of the enqueued messages a save has tried to store
 
-    // An audit entry names its entity only by text, so it may describe any entity that is reloaded.
-    private UndoneWork Undone => field ??= new(context, entity => [.. RaisedBy(entity), .. enqueued.Take(attempted).Select(each => each.Value).OfType<AuditEntry>()]);
+    private UndoneWork Undone => field ??= new(context, RaisedBy, () => enqueued.Take(attempted).Where(each => each.Value is AuditEntry));
     private ModuleDefinition Module => producer.Module;
 
     /// <summary>Lists the tracked entities without detecting changes again.</summary>
@@ -121,6 +123,8 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
         batch.Events.RemoveAll(each => Undone.WasReloaded(each.Event));
         Undone.RemoveFrom(batch.Durable, rows);
         UndoneWork.RequireMessages(rows, batch.Durable);
+        attempted -= enqueued.RemoveAll(Undone.IsDoubted);
+        if (batch.Durable.Exists(each => each.Value is AuditEntry)) batch.Audited.AddRange(rows.Select(row => row.ToEntityEntry().Entity));
         return batch;
     }
 
@@ -128,7 +132,7 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         Forget(warn: false);
         foreach (var (collector, entity) in batch.Sources) collector.Clear(entity);
-        UndoneWork.Saved(batch.Durable, rolledBack);
+        UndoneWork.Saved(batch, rolledBack);
         if (batch.IsEmpty) return;
         lastSave = (batch, record);
         context.SavedChanges -= KeepUnlessAccepted;

@@ -119,7 +119,12 @@ public sealed class AuditEntryBuilder
     }
 
     /// <summary>Returns the entry, for <c>DbContext.Audit</c> or <see cref="TrilhaAudit.WriteAsync"/>.</summary>
-    public AuditEntry Build() => row.Action.Length == 0
-        ? throw new InvalidOperationException("An audit entry needs an action. Call WithAction.")
-        : new(row with { Metadata = metadata.ToJsonString() }, entityId, tenant);
+    public AuditEntry Build()
+    {
+        if (row.Action.Length == 0) throw new InvalidOperationException("An audit entry needs an action. Call WithAction.");
+        var json = metadata.ToJsonString();
+        return json.Replace(@"\\", "", StringComparison.Ordinal).Contains(@"\u0000", StringComparison.Ordinal) || $"{row.Entity}{entityId()}{row.User}".Contains('\0', StringComparison.Ordinal)
+            ? throw new InvalidOperationException("An audit entry cannot hold the character U+0000. Remove it from the entry's texts.")
+            : new(row with { Metadata = json }, entityId, tenant);
+    }
 }

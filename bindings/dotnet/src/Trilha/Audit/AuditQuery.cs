@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Serialization;
 
 namespace Trilha;
 
@@ -34,11 +33,9 @@ public sealed record AuditQuery
 }
 
 /// <summary>A row of the audit trail. Its time has a precision of 10 milliseconds.</summary>
-public sealed record AuditRecord(
-    [property: JsonNumberHandling(JsonNumberHandling.WriteAsString | JsonNumberHandling.AllowReadingFromString)] long Id,
-    string Entity, string EntityId, EntityChangeType ChangeType, string Action, string User, JsonElement Metadata, DateTimeOffset CreatedAt);
+public sealed record AuditRecord(long Id, string Entity, string EntityId, EntityChangeType ChangeType, string Action, string User, JsonElement Metadata, DateTimeOffset CreatedAt);
 
 /// <summary>A page of audit rows.</summary>
 /// <param name="Items">The rows, newest first.</param>
 /// <param name="Next">The cursor of the next page, or null after the last.</param>
-public sealed record AuditPage(IReadOnlyList<AuditRecord> Items, [property: JsonNumberHandling(JsonNumberHandling.WriteAsString | JsonNumberHandling.AllowReadingFromString)] long? Next);
+public sealed record AuditPage(IReadOnlyList<AuditRecord> Items, long? Next);

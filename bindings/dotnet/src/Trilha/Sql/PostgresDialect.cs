@@ -23,9 +23,10 @@ internal sealed class PostgresDialect : Dialect
     public override string TablesSql(string schema) =>
         $"SELECT schemaname::text, tablename::text FROM pg_catalog.pg_tables WHERE schemaname = '{schema}' AND tablename ~ '^(out|in)box_' OR schemaname = 'core' AND tablename IN ({OutboxSchema.LogTables(this)})";
 
-    public override string AvailabilitySql(string schema) =>
+    public override string AvailabilitySql(ModuleDefinition module) =>
         "SELECT pg_catalog.current_setting('transaction_read_only') = 'off', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE') "
-        + $"FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = '{schema}' AND p.proname = 'outbox_require_standby'";
+        + $"FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = '{module.Schema}' AND p.proname = 'outbox_require_standby'"
+        + (module.InstallsAudit ? " AND EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'core' AND tablename = 'audit_tenant')" : "");
 
     public override async Task<TransactionState> WriteAsync(
         Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)

@@ -19,7 +19,8 @@ internal sealed class SqliteDialect : Dialect
     public override string TablesSql(string schema) =>
         $"SELECT NULL, name FROM sqlite_schema WHERE type = 'table' AND (name GLOB '{Prefix(schema)}outbox_*' OR name GLOB '{Prefix(schema)}inbox_*' OR name IN ({OutboxSchema.LogTables(this)}))";
 
-    public override string AvailabilitySql(string schema) => $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(schema)}outbox_enqueue'";
+    public override string AvailabilitySql(ModuleDefinition module) => $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(module.Schema)}outbox_enqueue'"
+        + (module.InstallsAudit ? " AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'core_audit_tenant')" : "");
 
     public override async Task<TransactionState> WriteAsync(
         Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)
