@@ -1,0 +1,125 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging;
+
+namespace Bench;
+
+/// <summary>One library under test. It answers each command on standard input with a number.</summary>
+public abstract class Side
+{
+    private static readonly string Text = new('x', 250);
+    private IServiceProvider services = null!;
+    private int lastAccount;
+
+    protected static string Database => Environment.GetEnvironmentVariable("BENCH_DATABASE")!;
+
+    /// <summary>"producer" runs no handler. Wolverine also knows "16" and "partitioned".</summary>
+    protected static string Mode => Environment.GetEnvironmentVariable("BENCH_MODE")!;
+
+    /// <summary>False when the database has the library's tables already.</summary>
+    protected static bool Installs => Environment.GetEnvironmentVariable("BENCH_INSTALLS") == "True";
+
+    public IHost Build()
+    {
+        var builder = Host.CreateApplicationBuilder();
+        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace);
+        Configure(builder);
+        return builder.Build();
+    }
+
+    public async Task<int> RunAsync()
+    {
+        var answers = Console.Out;
+        Console.SetOut(Console.Error);
+        using var host = Build();
+        services = host.Services;
+        if (Mode != "producer") Batch.Current.Release();
+        await StartAsync(host);
+        while (await Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRunning) is { } line)
+        {
+            answers.WriteLine(await (line.Split(' ') switch
+            {
+                ["save", var messages, var inTransaction, var callers, var seconds] => SaveForAsync(int.Parse(messages), bool.Parse(inTransaction), int.Parse(callers), double.Parse(seconds)),
+                ["charges", var count] => HoldAsync(Charges(1, int.Parse(count))),
+                ["steps", var accounts, var each] => HoldAsync(Steps(int.Parse(accounts), int.Parse(each))),
+                ["release"] => Task.FromResult(Release()),
+                ["drain"] => DrainAsync(),
+                ["latency"] => LatencyAsync(),
+                _ => throw new ArgumentException($"unknown command: {line}"),
+            }));
+        }
+        await host.StopAsync();
+        return 0;
+    }
+
+    protected virtual void Configure(HostApplicationBuilder builder) =>
+        builder.Services.AddDbContext<Shop>(options => options.UseNpgsql(Database), optionsLifetime: ServiceLifetime.Singleton);
+
+    protected virtual Task StartAsync(IHost host) => host.StartAsync();
+
+    /// <summary>Commits the context's changes together with the messages.</summary>
+    protected virtual async Task CommitAsync(IServiceProvider scope, Shop db, IAccountMessage[] messages, bool inTransaction)
+    {
+        await using var transaction = inTransaction ? await db.Database.BeginTransactionAsync() : null;
+        await db.SaveChangesAsync();
+        if (transaction is not null) await transaction.CommitAsync();
+    }
+
+    private static IAccountMessage[] Charges(int first, int count) => [.. Enumerable.Range(first, count).Select(account => new Charge(account, Text))];
+
+    private static IAccountMessage[] Steps(int accounts, int each) =>
+        [.. from number in Enumerable.Range(1, each) from account in Enumerable.Range(1, accounts) select new Step(account, number)];
+
+    private static double Release()
+    {
+        Batch.Current.Release();
+        return 0;
+    }
+
+    private async Task SaveAsync(IAccountMessage[] messages, bool inTransaction = false)
+    {
+        await using var scope = services.CreateAsyncScope();
+        var db = scope.ServiceProvider.GetRequiredService<Shop>();
+        db.Add(new Order { Messages = messages.Length });
+        await CommitAsync(scope.ServiceProvider, db, messages, inTransaction);
+    }
+
+    // Returns saves a second. Each caller saves at least once, and each message has a new aggregate.
+    private async Task<double> SaveForAsync(int messages, bool inTransaction, int callers, double seconds)
+    {
+        var (clock, saves) = (Stopwatch.StartNew(), 0);
+        await Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
+        {
+            do
+            {
+                await SaveAsync(Charges(Interlocked.Add(ref lastAccount, messages) - messages, messages), inTransaction);
+                Interlocked.Increment(ref saves);
+            }
+            while (clock.Elapsed.TotalSeconds < seconds);
+        }));
+        return saves / clock.Elapsed.TotalSeconds;
+    }
+
+    private async Task<double> HoldAsync(IAccountMessage[] messages)
+    {
+        Batch.Current = new(messages.Length);
+        foreach (var chunk in messages.Chunk(100)) await SaveAsync(chunk);
+        return messages.Length;
+    }
+
+    // Returns the seconds until the last handler has started.
+    private static async Task<double> DrainAsync()
+    {
+        var start = Stopwatch.GetTimestamp();
+        Release();
+        return Stopwatch.GetElapsedTime(start, await Batch.Current.LastStart).TotalSeconds;
+    }
+
+    // Returns the milliseconds from the end of a save to the start of its handler.
+    private async Task<double> LatencyAsync()
+    {
+        Batch.Current = new(1);
+        Release();
+        await SaveAsync(Charges(1, 1));
+        return Math.Max(0, Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), await Batch.Current.LastStart).TotalMilliseconds);
+    }
+}
