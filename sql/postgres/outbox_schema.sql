@@ -4058,6 +4058,8 @@ wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
     UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
     WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
+    -- Many recipes for a backup role add this. Reporting it would advise the revocation that ends the backups.
+    UNION SELECT o.label, '', b.role, 'USAGE' FROM object o, backup b WHERE NOT o.is_new AND o.acl @> makeaclitem(b.role, o.owner, 'USAGE', false)
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner

@@ -1574,31 +1574,19 @@ CREATE TABLE core.event_log (
     sealed text
 );
 CREATE VIEW core.event_position WITH (security_invoker='true') AS
- SELECT e.sequence_number,
-    e.event_id,
-    e.tipo,
-    e.criado_em,
-    e.correlacao_id
-   FROM ( SELECT event_log.sequence_number,
-            event_log.event_id,
-            event_log.tipo,
-            event_log.criado_em,
-            event_log.correlacao_id,
-            false AS is_archived
-           FROM core.event_log
-        UNION ALL
-         SELECT archived_event.sequence_number,
-            archived_event.event_id,
-            archived_event.tipo,
-            archived_event.criado_em,
-            archived_event.correlacao_id,
-            true
-           FROM core.archived_event) e
-  WHERE
-        CASE
-            WHEN e.is_archived THEN ((NOT row_security_active(('core.event_log'::regclass)::oid)) OR has_table_privilege(('core.archived_event'::regclass)::oid, 'DELETE'::text))
-            ELSE true
-        END;
+ SELECT event_log.sequence_number,
+    event_log.event_id,
+    event_log.tipo,
+    event_log.criado_em,
+    event_log.correlacao_id
+   FROM core.event_log
+UNION ALL
+ SELECT archived_event.sequence_number,
+    archived_event.event_id,
+    archived_event.tipo,
+    archived_event.criado_em,
+    archived_event.correlacao_id
+   FROM core.archived_event;
 CREATE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position
     LANGUAGE sql STABLE
     AS $$
@@ -4587,6 +4575,8 @@ wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
     UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
     WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
+    -- Many recipes for a backup role add this. Reporting it would advise the revocation that ends the backups.
+    UNION SELECT o.label, '', b.role, 'USAGE' FROM object o, backup b WHERE NOT o.is_new AND o.acl @> makeaclitem(b.role, o.owner, 'USAGE', false)
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner

@@ -115,6 +115,8 @@ wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
     LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
     UNION SELECT o.label, '', b.role, 'SELECT' FROM object o, backup b
     WHERE NOT o.is_routine AND (o.is_new OR o.acl @> makeaclitem(b.role, o.owner, 'SELECT', false))
+    -- Many recipes for a backup role add this. Reporting it would advise the revocation that ends the backups.
+    UNION SELECT o.label, '', b.role, 'USAGE' FROM object o, backup b WHERE NOT o.is_new AND o.acl @> makeaclitem(b.role, o.owner, 'USAGE', false)
     UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
 needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
@@ -292,7 +294,7 @@ HAVING count(*) > 0;
 /* acknowledges nothing */
 SELECT c.oid::regclass::text, g.statement FROM pg_class l, pg_class c, (VALUES
     ('core.event_position', 'ALTER VIEW core.event_position SET (security_invoker = true)'),
-    ('core.archived_event', 'ALTER TABLE core.archived_event ENABLE ROW LEVEL SECURITY')) g(name, statement)
+    ('core.archived_event', '`trilha archive restore --all --yes`')) g(name, statement)
 WHERE l.oid = to_regclass('core.event_log') AND l.relrowsecurity AND c.oid = to_regclass(g.name) AND CASE c.relkind
     WHEN 'v' THEN NOT coalesce((SELECT o.option_value::boolean FROM pg_options_to_table(c.reloptions) o WHERE o.option_name = 'security_invoker'), false)
     ELSE NOT c.relrowsecurity AND pg_stat_get_live_tuples(c.oid) > 0 END;

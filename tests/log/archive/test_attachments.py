@@ -309,6 +309,26 @@ def test_row_security_is_never_bypassed_through_the_archive():
 
 
 @on_postgresql
+def test_a_restricted_consumer_or_replay_never_skips_archived_events() -> None:
+    of_type = ("--type", "pedido.criado")
+    with Scene((12,)) as s, role_of(s, s.log) as (role, acme):
+        log = s.log
+        log.sql(f"SELECT core.trilha_grant('{role}', 'writer')", "CREATE POLICY odd ON core.event_log USING (sequence_number % 2 = 1)")
+        for colony in ("current", "reference"):
+            log.consume(colony, *of_type)
+        log.consume("late", "--type", "other")
+        log.archive()
+        log.sql("ALTER TABLE core.event_log ENABLE ROW LEVEL SECURITY")
+        assert "ARCHIVE_ROW_SECURITY" in acme.run("events", "replay", *of_type, status=1).err
+        assert acme.consume("late", *of_type, status=1) == []
+        for count in (0, 1, 1, 1, 6):
+            if count:
+                log.publish(count)
+            assert acme.consume("current", *of_type) == [number for number in log.consume("reference", *of_type) if number % 2]
+        assert log.consume("late", *of_type) == log.consume("whole", *of_type)
+
+
+@on_postgresql
 def test_a_file_that_forced_row_security_has_thinned_is_never_used():
     with Scene((1,)) as s:
         admin = s.database("owned")
