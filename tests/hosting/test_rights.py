@@ -256,7 +256,7 @@ def test_a_backup_role_keeps_dumping_after_repeated_installs_new_colonies_and_pa
         c.install()
         c.sql("owner", "GRANT USAGE ON SCHEMA core, shop TO backup;" + "".join(
             f"GRANT SELECT ON ALL {kind} IN SCHEMA core, shop TO backup; ALTER DEFAULT PRIVILEGES IN SCHEMA core, shop GRANT SELECT ON {kind} TO backup;"
-            for kind in ("TABLES", "SEQUENCES")))
+            for kind in ("TABLES", "SEQUENCES")) + "GRANT USAGE ON ALL SEQUENCES IN SCHEMA core, shop TO backup")
         assert c.install() == ""
         assert "role backup can read every table, payloads included" in c.trilha("owner", "doctor").out
         c.sql("owner", grant_everything("app") + default_privileges("app"))
@@ -301,10 +301,10 @@ def test_the_view_of_positions_obeys_the_logs_row_security():
         positions = "SELECT sequence_number FROM core.event_position"
         assert len(c.sql("tenant", positions)) == 3
         c.sql("owner", "ALTER TABLE core.event_log ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON core.event_log USING (sequence_number = 2)")
-        assert c.sql("tenant", positions) == [("2",)] and len(c.sql("owner", positions)) == 3
+        assert sorted(c.sql("tenant", positions)) == [("0",), ("2",)] and len(c.sql("owner", positions)) == 3
         c.sql("owner", "ALTER VIEW core.event_position RESET (security_invoker); ANALYZE core.archived_event")
         warnings = c.trilha("owner", "init").err
-        assert "SET (security_invoker = true)" in warnings and "core.archived_event ENABLE ROW LEVEL SECURITY" in warnings, warnings
+        assert "SET (security_invoker = true)" in warnings and "archive restore --all" in warnings, warnings
 
 
 @tap.only_if(VERSION == "18")
@@ -317,6 +317,21 @@ def test_the_owners_transaction_timeout_does_not_end_an_index_build():
         c.sql(None, "COMMIT")
         c.install()
         assert c.sql(None, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'shop.outbox_purged_due'::regclass") == [("t",)]
+
+
+def test_a_worker_takes_the_declared_service_only_if_its_login_is_a_member() -> None:
+    with Cluster("service", "member", "cron") as c:
+        c.install()
+        c.sql(None, "GRANT service TO member")
+        c.trilha("owner", "outbox", "route", *SHOP, "*", "erp")
+        for role in ("service", "cron"):
+            c.trilha("owner", "outbox", "grant", role, *SHOP, "--duty", "relay")
+            c.trilha("owner", "service", "grant", role, *SHOP, "--destination", "erp", "--tenant", "acme", "--operation", "order.placed", "--reason", "test")
+        c.write("trilha.yaml", "sources: [{name: shop, store: '${URL}', schema: shop}]\ndestinations: [{name: erp, service: service, exec: {command: [cat]}}]")
+        for login, words, expected in (("member", (), "sent 1"), ("cron", (), "sent 1"), ("cron", ("--service", "service"), "SERVICE_UNPROVEN")):
+            c.sql("owner", ENQUEUE)
+            done = c.run("worker", "run", "--source", "shop", "--destination", "erp", "--once", "--stdout", *words, URL=c.url(login))
+            assert expected in done.err, done
 
 
 def test_the_reader_of_an_outbox_sees_its_state_and_changes_nothing():

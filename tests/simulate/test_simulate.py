@@ -154,7 +154,7 @@ def test_subtler_faults_are_caught():
     assert "logs an erased value" in violation_with("consume", 'echo zq-0001.x9-kw >&2; real "$@"', PUBLISH, erase)
     assert "ledger is missing" in violation_with("doctor", hide % "subject keys", PUBLISH, erase, "lose_ledger()")
     assert "a consumer is behind" in violation_with("doctor", hide % "ledger", FAIL, FAIL.replace("ledger", "triage"), PUBLISH)
-    assert "not understood" in violation_with("doctor", 'real "$@" | sed "s/worker run/& --nonsense/"')
+    assert "not understood" in violation_with("doctor", 'real "$@" | sed "s/outbox routes/& --nonsense/"')
     assert "never failed" in violation_with("consume", 'real "${@/#bash/false}"', PUBLISH)
     assert "another origin" in violation_with("publish", 'sed s/app/other/ | real "$@"', PUBLISH)
     assert "pause` failed" in violation_with("consumers pause", "false", "pause_consumer(colony='ledger')")

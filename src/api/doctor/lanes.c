@@ -282,6 +282,17 @@ static void report_held(trilha_doctor *d, const trilha_outbox_blocked_group *gro
     return;
   }
   d->about.kind = "lanes_held";
+  if (trilha_text_is(group->code, "ERASURE_NOT_APPLIED")) {
+    fix_for(d, "outbox lanes");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "messages to %.*s wait for the erasure ledger (ERASURE_NOT_APPLIED). The worker's log names the obstacle. If "
+        "it lasts, run `trilha subject reapply`, then finish or acknowledge the restore",
+        "mensagens para %.*s esperam o registro de apagamentos (ERASURE_NOT_APPLIED). O log do worker indica o "
+        "obstáculo. Se ele persistir, execute `trilha subject reapply` e conclua ou reconheça a restauração",
+        TEXT_ARGUMENTS(group->destination));
+    return;
+  }
   fix_for_tenant(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "messages to %.*s are held (%.*s). List the lanes to see what ends the hold",

@@ -33,13 +33,15 @@ static trilha_status report_gap(void *user, const trilha_outbox_blocked_group *g
       d, TRILHA_FINDING_PROBLEM,
       "%s answers as an ordered inbox does when it lacks an earlier message. If it was restored or "
       "failed over, waiting and retrying cannot help: list what it lost, and send that again. "
-      "If it has just become ordered, run `trilha outbox resend --since 36500d --abandon-purged`. "
+      "If it has just become ordered, and its inbox still has the ids, run `trilha outbox resend --since 36500d "
+      "--abandon-purged --destination %s`: an effect whose id was purged would repeat. "
       "If it purges with --inbox-marks, purge this outbox with a shorter --aggregates",
       "%s responde como um inbox ordenado ao qual falta uma mensagem anterior. Se ele foi restaurado "
       "ou sofreu failover, esperar e repetir não ajuda: liste o que ele perdeu e reenvie. "
-      "Se acabou de se tornar ordenado, execute `trilha outbox resend --since 36500d --abandon-purged`. "
+      "Se acabou de se tornar ordenado e seu inbox ainda tem os ids, execute `trilha outbox resend --since 36500d "
+      "--abandon-purged --destination %s`: um efeito cujo id foi removido se repetiria. "
       "Se ele usa --inbox-marks, limpe este outbox com um --aggregates mais curto",
-      group->destination.data);
+      group->destination.data, group->destination.data);
   return TRILHA_OK;
 }
 

@@ -4,10 +4,16 @@
 #include "lib/handle.h"
 #include "relay/relay.h"
 
-static bool is_transient(const trilha_error *error) {
-  const trilha_status status = error->status;
-  if (strcmp(error->code, "STORE_DENIED") == 0 || strcmp(error->code, "STORE_CANNOT_OPEN") == 0) return false;
-  return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
+/* A sweep's record has only a code. Whatever needs an operator, such as a right or an upgrade, is not listed. */
+static bool is_transient(const char *code) {
+  static const char *const codes[] = {
+      "COMMIT_UNKNOWN",        "DEADLINE_PASSED", "MESSAGE_NOT_ERASED",   "OUTCOME_UNKNOWN",
+      "REGISTRY_TIMEOUT",      "STORE_BUSY",      "STORE_COMMIT_UNKNOWN", "STORE_CONNECTIONS",
+      "STORE_CONTENTION",      "STORE_READ_ONLY", "STORE_REPLACED",       "STORE_SCHEMA_CHANGED",
+      "STORE_SESSION_CHANGED", "STORE_TIMEOUT",   "STORE_UNAVAILABLE",    "STORE_UNREACHABLE"};
+  for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+    if (strcmp(code, codes[i]) == 0) return true;
+  return false;
 }
 
 static const char SOURCE[] = "this relay"; /* no schema has this name */
@@ -15,10 +21,7 @@ static const char SOURCE[] = "this relay"; /* no schema has this name */
 /* A sweep also visits the other outboxes of the log's database. Their failures must not hold this one. */
 static trilha_status note_obstacle(void *waits, const trilha_subject_record *record) {
   if (record->code == NULL || record->source == NULL || strcmp(record->source, SOURCE) != 0) return TRILHA_OK;
-  const trilha_text code = trilha_text_of(record->code);
-  const bool of_store = strncmp(record->code, "STORE_", strlen("STORE_")) == 0 && !trilha_text_is(code, "STORE_DENIED");
-  *(bool *)waits |= of_store || trilha_text_is(code, "MESSAGE_NOT_ERASED") || trilha_text_is(code, "COMMIT_UNKNOWN") ||
-                    trilha_text_is(code, "DEADLINE_PASSED");
+  *(bool *)waits |= is_transient(record->code);
   return TRILHA_OK;
 }
 
@@ -35,13 +38,13 @@ static bool apply_with(trilha *log, const trilha_outbox_options *outbox, int64_t
                                       .user = &waits,
                                       .skip_inaccessible = true};
   const trilha_status reapplied = trilha_erasures_reapply(log, (trilha_text){0}, count, cause);
-  if (is_transient(cause)) return true;
+  if (is_transient(cause->code)) return true;
   trilha_error own = {0};
   const trilha_status status = trilha_erasures_sweep(log, &scope, false, &swept, &own);
   if (swept > *count) *count = swept;
   if (reapplied != TRILHA_OK || status == TRILHA_OK) return false;
   *cause = own;
-  return waits || (is_transient(&own) && strcmp(own.code, "SUBJECT_INCOMPLETE") != 0);
+  return waits || is_transient(own.code);
 }
 
 static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox, trilha_error *err) {
@@ -50,9 +53,13 @@ static trilha_status apply(const trilha_relay_ledger *ledger, const trilha_outbo
   int64_t count = 0;
   const trilha_status opened = log != NULL ? TRILHA_OK : ledger->open(ledger->user, &log, &cause);
   if (opened != TRILHA_OK) trilha_error_set(&cause, opened, "LOG_NOT_OPEN", "the event log could not be opened");
-  const bool waits = opened == TRILHA_OK ? apply_with(log, outbox, &count, &cause) : is_transient(&cause);
+  const bool waits = opened == TRILHA_OK ? apply_with(log, outbox, &count, &cause) : is_transient(cause.code);
+  const bool has_erasures =
+      cause.status != TRILHA_OK &&
+      trilha_ledger_may_have_erasures(opened == TRILHA_OK ? trilha_sealer_ledger(log->sealer) : ledger->erasure_ledger);
   if (ledger->log == NULL) trilha_close(log);
-  if (waits)
+  if (opened == TRILHA_NOT_FOUND && !has_erasures) return TRILHA_OK; /* an installation without a log */
+  if (waits && has_erasures)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
                             "the database has changed, so delivery waits until the erasure ledger is applied: %s",
                             cause.text);
@@ -68,6 +75,6 @@ trilha_status trilha_relay_use_ledger(trilha_relay *relay, const trilha_relay_le
   if (relay == NULL || (own.log == NULL && own.open == NULL))
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "the relay and a log, or a function that opens one, are required");
-  if (own.log == NULL || trilha_sealer_has_ledger(own.log->sealer)) trilha_relay_set_ledger(relay, &own, apply);
+  if (own.log == NULL || trilha_sealer_ledger(own.log->sealer) != NULL) trilha_relay_set_ledger(relay, &own, apply);
   return TRILHA_OK;
 }

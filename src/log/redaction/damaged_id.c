@@ -17,10 +17,11 @@ bool trilha_id_is_scientific(const char *text) {
 }
 
 static bool is_negative_or_fraction(const char *text) {
-  const char *point = strrchr(text, '.');
+  const char mark = strchr(text, ',') != NULL ? ',' : '.'; /* with a decimal comma, points group the thousands */
+  const char *point = strrchr(text, mark);
   const bool negative = *text == '-';
-  if (text[negative + strspn(text + negative, DIGITS ".")] != '\0') return false;
-  return negative || (point != NULL && point == strchr(text, '.') && (strlen(point) == 2 || strlen(point) == 3));
+  if (text[negative + strspn(text + negative, DIGITS ".,")] != '\0') return false;
+  return negative || (point != NULL && point == strchr(text, mark) && (strlen(point) == 2 || strlen(point) == 3));
 }
 
 static trilha_text trimmed(trilha_text text) {

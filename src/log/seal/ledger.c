@@ -285,6 +285,22 @@ trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *r
   return status;
 }
 
+static trilha_status stop_at_erasure(void *reader, int64_t position, trilha_text line, bool whole, trilha_error *err) {
+  trilha_ledger_entry entry;
+  return trilha_ledger_parse(reader, line, &entry) == TRILHA_OK && !entry.is_header ? TRILHA_CANCELLED : TRILHA_OK;
+}
+
+bool trilha_ledger_may_have_erasures(const char *ledger) {
+  trilha_json_reader *reader = NULL;
+  bool exists = false;
+  if (ledger == NULL) return false;
+  if (trilha_store_url_kind(trilha_text_of(ledger)) != TRILHA_STORE_KIND_UNKNOWN) return true;
+  if (trilha_json_reader_new(&reader, NULL) != TRILHA_OK) return true;
+  const trilha_status status = trilha_ledger_file_read(ledger, 0, stop_at_erasure, reader, &exists, NULL);
+  trilha_json_reader_free(reader);
+  return status == TRILHA_CANCELLED;
+}
+
 trilha_status trilha_ledger_append(trilha_sealer *sealer, const trilha_buffer *lines, trilha_error *err) {
   if (lines->failed != TRILHA_OK || lines->size == 0) return trilha_buffer_check(lines, err);
   if (is_database(sealer)) return append_database(sealer, trilha_buffer_text(lines), err);

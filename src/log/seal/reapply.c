@@ -183,8 +183,8 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
   return reapply(sealer, user, ON_REQUEST, ret_count, err);
 }
 
-bool trilha_sealer_has_ledger(const trilha_sealer *sealer) {
-  return sealer->ledger != NULL;
+const char *trilha_sealer_ledger(const trilha_sealer *sealer) {
+  return sealer->ledger;
 }
 
 void trilha_ledger_log_applied(const trilha_diagnostics *sink, int64_t count, const trilha_error *cause) {

@@ -126,7 +126,10 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;
-bool trilha_sealer_has_ledger(const trilha_sealer *sealer);
+/* The ledger's path or database URL; NULL: none is configured. */
+const char *trilha_sealer_ledger(const trilha_sealer *sealer);
+/* Whether that is a readable file with an erasure, or a database, which is not opened. */
+bool trilha_ledger_may_have_erasures(const char *ledger);
 /* Applies the ledger once for each unattended change of the log's database, and logs the result. Thread-safe. */
 void trilha_sealer_follow_database(trilha_sealer *sealer, trilha_text user);
 /* Logs the result of applying the ledger without an operator. */

@@ -262,8 +262,9 @@ struct trilha_relay {
   trilha_relay_opener open;
   trilha_transport *transports;
   char *url, *schema, *credential;
-  char owner[64];     /* host:pid:random, for operators */
-  char *destinations; /* their names, for operators */
+  bool falls_back_to_login; /* if that is no member of `credential` */
+  char owner[64];           /* host:pid:random, for operators */
+  char *destinations;       /* their names, for operators */
 
   pthread_mutex_t lock; /* guards workers, worker_count and first_error; never held across I/O */
   trilha_relay_worker *workers;

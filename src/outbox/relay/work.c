@@ -234,7 +234,10 @@ static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
   trilha_fields_error(&fields, why);
   if (trilha_relay_outage_is_told(&w->outage, why->code))
     trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
-                "the outbox's database is unavailable; the relay keeps retrying", &fields);
+                strcmp(why->code, "ERASURE_NOT_APPLIED") == 0
+                    ? "the erasure ledger is not applied yet; the relay keeps retrying"
+                    : "the outbox's database is unavailable; the relay keeps retrying",
+                &fields);
   const trilha_deadline until = trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS);
   while (!trilha_relay_stops(w->relay) && !trilha_deadline_passed(until)) sleep_until(w, until);
   look_now(w);

@@ -10,8 +10,9 @@ typedef struct trilha_config_destination {
   const char *name;
   const char *const *types; /* patterns of its routes; none: the file does not manage its routes */
   size_t type_count;
-  const char *credential;              /* for service grants; may be NULL */
-  int64_t max_in_flight;               /* 0: no limit */
+  const char *credential;   /* for service grants; may be NULL */
+  bool inherits_credential; /* a subcommand took it from the file, and may have another login than the service */
+  int64_t max_in_flight;    /* 0: no limit */
   const trilha_config_node *transport; /* the entry's one object; its name is the kind, such as "webhook" */
   const trilha_config_node *node;      /* the whole entry */
 } trilha_config_destination;

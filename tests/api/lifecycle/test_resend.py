@@ -92,7 +92,7 @@ def test_what_a_restored_inbox_lost_is_listed_and_sent_again_in_order():
         deliver(app, *receiver.worker, "--attempts", "1")
         assert sorted(receiver.names()) == ["x1", "y1"]
         assert "restore reconcile" in app.run("outbox", "status", *BILLING).err
-        assert all(advice in doctor(app) for advice in ("restore reconcile", "outbox resend --since 36500d"))
+        assert all(advice in doctor(app) for advice in ("restore reconcile", "outbox resend --since 36500d --abandon-purged --destination erp", "would repeat"))
 
         refused = app.run("restore", "reconcile", *receiver.inbox, status=1)
         assert "RECONCILE_START_UNKNOWN" in refused.err and "--since" in refused.err and refused.out == ""

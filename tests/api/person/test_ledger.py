@@ -83,6 +83,63 @@ def test_only_a_changed_outbox_waits_for_an_unreachable_log() -> None:
         assert BIA["text"] in log.folder.run(*worker, "same", **log.env).out
 
 
+@contextlib.contextmanager
+def unreachable_log(log: Log, **settings: str) -> Iterator[tuple[str, ...]]:
+    """Yields the command line of a worker."""
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        log.folder.write("far.yaml", json.dumps({"store": f"postgresql://app@127.0.0.1:{closed.getsockname()[1]}/log", **settings,
+                                                 "sources": [{"name": "billing", "store": log.db.url, "schema": "billing"}]}))
+        yield ("worker", "run", "--config", "far.yaml", "--source", "billing", "--stdout", "--destination")
+
+
+def test_a_keyring_without_an_erasure_waits_for_no_log() -> None:
+    with Scene() as scene:
+        log = with_messages(scene)
+        log.db = scene.backup()
+        with unreachable_log(log) as worker:
+            assert BIA["text"] in log.folder.run(*worker, "erp", "--once", **log.env).out
+            (log.folder.path / "keys.erasures").unlink()
+            assert BIA["text"] in log.folder.run(*worker, "crm", "--once", **log.env).out
+
+
+def test_a_missing_or_outdated_log_holds_nothing() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        with unreachable_log(log, store="sqlite:absent.db") as worker:
+            done = log.folder.run(*worker, "crm", "--once", **log.env)
+            assert BIA["text"] in done.out and "subject reapply" in done.err, done
+            done = log.folder.run(*worker, "crm", "--once", **log.env, TRILHA_ERASURE_LEDGER="absent")
+            assert done.status == 0 and "subject reapply" not in done.err, done
+        log.db.sql("DELETE FROM {core}trilha_migration WHERE name > '2027'")
+        assert "STORE_OUTDATED" in log.run(*SEND).err and BIA["text"] in text_of(log, "erp")
+
+
+def test_doctor_names_a_wait_for_the_ledger_and_its_advice_ends_it() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        (log.folder.path / "keys.erasures").rename(log.folder.path / "ledger")
+        with unreachable_log(log, erasure_ledger="ledger") as worker:
+            process = log.folder.start(*worker, "erp", stderr="worker.log", **log.env)
+            try:
+                wait_until(lambda: "wait for the erasure ledger" in log.run("doctor", status=1).out, "doctor names the hold")
+                log.run("subject", "reapply", TRILHA_ERASURE_LEDGER="ledger")
+                log.run("restore", "acknowledge", "--reason", "test", TRILHA_ERASURE_LEDGER="ledger")
+                wait_until(lambda: not log.run("outbox", "lanes", *BILLING, "--destination", "erp", "--json").out, "the lanes drain")
+            finally:
+                process.terminate()
+                sent = process.communicate()[0].decode()
+        assert BIA["text"] in sent and SECRET not in sent
+
+
+def test_the_lease_of_a_dead_worker_holds_the_others_only_until_it_expires() -> None:
+    with Scene() as scene:
+        log = after_a_lost_erasure(scene)
+        log.db.run(*WORKER, "crm", "--timeout", "1", "--lease", "7", "--exec", "sh", "-c", "kill -9 $PPID", status=-9)
+        log.run(*SEND)
+        await_erased_delivery(log, "erp")
+
+
 def test_a_consumer_destroys_the_key_again_and_appends_the_tombstone() -> None:
     with Scene() as scene:
         log = after_a_lost_erasure(scene)

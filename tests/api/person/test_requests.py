@@ -62,7 +62,7 @@ def test_a_request_for_one_person_refuses_a_damaged_id_unless_it_was_published()
         log = Log(scene, DIGITS)
         log.publish(*({"who": who} for who in ("175", "1711", "28.5", "39.5")))
         for verb, *words in (("report",), ("export", "--reason", "request"), ("erase", "--reason", "request", "--yes")):
-            for damaged in ("17.5", " 17.5", "-175", "17.11"):
+            for damaged in ("17.5", "17,5", " 17.5", "-175", "17.11"):
                 assert "SUBJECT_AMBIGUOUS" in log.run("subject", verb, *words, "--", damaged, status=3).err
             log.run("subject", verb, *words, "28.5")
         log.erase("28.5")

@@ -60,5 +60,21 @@ def test_an_operator_reports_exports_and_erases_within_the_tenants_of_the_token(
         assert "subject-erase" in logged and WHO not in logged
 
 
+def test_a_damaged_id_is_refused_and_a_real_one_with_a_point_is_not() -> None:
+    digits = {"type": "object", "properties": {"who": {"x-redacao": {"selar": {"titular": "/who", "forma": "digitos"}}}}}
+    with Checked() as server:
+        server.succeed("keyring", "add", "keys", "--kid", "one")
+        server.store.write("trilha.yaml", (server.store.path / "trilha.yaml").read_text() + "keyring: file:keys\n")
+        assert server.reload()
+        server.succeed("registry", "apply", server.store.write("a.json", json.dumps({**TYPE, "schema": digits})))
+        for who in ("175", "28.5", WHO):
+            assert server.store.run("publish", "--type", "a", "--origin", "app", stdin=json.dumps({"who": who})).status == 0
+        for verb in ("report", "export", "erase"):
+            for damaged in ("17.5", "17,5", "-175"):
+                assert server.ask(ROUTE + verb, {"subject": damaged, "reason": "ticket"}, status=400)["code"] == "SUBJECT_AMBIGUOUS"
+            for real in ("28.5", "529.982.247-25"):
+                assert server.ask(ROUTE + verb, {"subject": real, "reason": "ticket"})["records"]
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -1,10 +1,15 @@
 # serve: what trilha.yaml declares also reaches `worker run`, `consume`, `dlq reprocess` and `doctor`, below their flags.
+import contextlib
 import json
+import sqlite3
+import ssl
+import time
 from typing import Any
 
 from outboxes import SECRET
 from server import program, tap
 from service import Handler, Site
+from test_tls import make_certificate
 
 WORKER = ("worker", "run", "--destination", "erp", "--once")
 SOURCE, CONSUME = ("--source", "billing"), ("consume", "--colony", "mail", "--once")
@@ -82,10 +87,13 @@ def test_credentials_reach_only_the_declared_url_and_a_flag_keeps_its_format() -
         assert shop.deliver(*SOURCE, TRILHA_WEBHOOK_AUTHORIZATION="of another receiver")["authorization"] == "Bearer file"
         got = shop.deliver(*SOURCE, "--webhook", shop.hook + "x", "--allow-network", "127.0.0.1/32")
         assert not {"authorization", "x-key", "webhook-signature"} & set(got) and "another URL" in shop.said
-        assert shop.folder.run(*WORKER, "--store", "sqlite:copy.db", "--schema", "billing").status == 2, "a copy must not reach the receiver"
+        copy = shop.folder.run(*WORKER, "--store", "sqlite:copy.db", "--schema", "billing")
+        assert copy.status == 2 and "--source billing" in copy.err, "a copy must not reach the receiver"
+        assert shop.deliver("--store", "sqlite:./app.db", "--schema", "billing", "--webhook", shop.hook)["webhook-signature"]
+        assert "spells it differently" in shop.said
 
 
-def test_statuses_certificates_and_the_proxy_reach_a_worker() -> None:
+def test_statuses_reach_a_worker() -> None:
     with Shop() as shop:
         shop.answer = 409
         for words in (SOURCE, (*SOURCE, "--webhook", shop.hook)):
@@ -95,11 +103,36 @@ def test_statuses_certificates_and_the_proxy_reach_a_worker() -> None:
             assert first["ce-id"] in shop.said and "WEBHOOK_REFUSED" in shop.said
             shop.run(*WORKER, *words)
             assert (shop.requests.pop()["webhook-id"] == first["webhook-id"]) == ("--webhook" in words)
-            mistakes: list[Settings] = [{"client_certificate": "absent"}, {"client_key": "absent"}, {"proxy": "ftp://127.0.0.1:1"},
-                                        {"proxy_resolves": True}, {"proxy_ca_file": "absent"}]
-            for mistake in mistakes:
-                shop.webhook(**mistake)
-                assert shop.folder.run(*WORKER, *words).status != 0, mistake
+
+
+def test_no_declared_setting_stops_a_worker_that_names_its_webhook() -> None:
+    with Shop() as shop:
+        flags = (*SOURCE, "--webhook", shop.hook)
+        shop.folder.write("shared", SECRET)
+        (shop.folder.path / "shared").chmod(0o644)
+        mistakes: list[Settings] = [{"secret_file": "absent"}, {"secret_file": "shared"}, {"secrets": "placeholder"}, {"headers": ["X-Key: "]},
+                                    {"client_certificate": "absent", "client_key": "absent"}, {"client_key": "absent"},
+                                    {"proxy": "ftp://127.0.0.1:1"}, {"proxy_resolves": True}, {"proxy_ca_file": "absent"}]
+        for mistake in mistakes:
+            shop.webhook(**mistake, authorization="file")
+            assert shop.folder.run(*WORKER, *SOURCE).status != 0, mistake
+            assert shop.deliver(*flags)["authorization"] == "file"
+            assert all(f"without the {name}" in shop.said for name in mistake if "proxy" not in name), shop.said
+        assert shop.deliver(*flags, "--header", "Authorization: own")["authorization"] == "own"
+        shop.webhook(headers=["Authorization: file"], ca_file="absent")
+        assert shop.deliver(*flags, TRILHA_WEBHOOK_AUTHORIZATION="own")["authorization"] == "own" and "without the ca_file" in shop.said
+
+
+def test_both_certificates_reach_a_worker() -> None:
+    with Shop() as shop:
+        make_certificate(shop.folder.path, "both")
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=shop.folder.path / "both.crt")
+        context.load_cert_chain(shop.folder.path / "both.crt", shop.folder.path / "both.key")
+        context.verify_mode = ssl.CERT_REQUIRED
+        shop.receiver.socket = context.wrap_socket(shop.receiver.socket, server_side=True)
+        shop.hook = shop.hook.replace("http:", "https:")
+        shop.webhook(ca_file="both.crt", client_certificate="both.crt", client_key="both.key")
+        assert shop.deliver(*SOURCE) and shop.deliver(*SOURCE, "--webhook", shop.hook)
 
 
 def test_an_entry_that_cannot_be_read_stops_only_a_command_that_needs_it() -> None:
@@ -136,17 +169,32 @@ def test_require_full_keeps_a_partial_event_from_every_handler() -> None:
         assert [row["status"] for row in shop.rows("dlq", "list")] == ["pendente"] * 2 and not shop.lines("got")
 
 
-def test_time_limit_and_retries_reach_each_handler_below_its_flags() -> None:
-    slow = "cat >> calls; exec sleep 25"
+def test_retries_reach_each_handler_and_a_short_time_limit_only_the_declared_one() -> None:
     with Shop() as shop:
-        shop.consumer(command=["sh", "-c", slow], name="declared", timeout_ms=1000, retry_attempts=2, retry_delay_ms=1, retry_max_delay_ms=1)
-        for words, calls in (((), 2), (("--type", "invoice.issued", "--each", "--shell", slow), 2), (("--retry-attempts", "1"), 1)):
+        shop.consumer(command=["sh", "-c", "cat >> calls; exec sleep 25"], name="declared", timeout_ms=1000, retry_attempts=2, retry_delay_ms=1)
+        for words, calls in (((), 2), (("--type", "invoice.issued", "--each", "--shell", "cat >> calls; exit 1"), 2), (("--retry-attempts", "1"), 1)):
             shop.publish()
             shop.run(*CONSUME, *words)
             numbers = [event["sequence_number"] for event in shop.lines("calls")]
             assert numbers.count(numbers[-1]) == calls, words
             assert shop.rows("dlq", "list")[-1]["handler_nome"] == ("sh" if "--shell" in words else "declared")
-        assert shop.rows("dlq", "reprocess", "--colony", "mail", "--id", "1", "--each", "--shell", slow)[0]["failed"] == 1
+        assert shop.rows("dlq", "reprocess", "--colony", "mail", "--id", "1", "--each", "--shell", "sleep 1.5")[0]["reprocessados"] == 1
+
+
+def test_the_lease_and_a_long_time_limit_reach_each_handler() -> None:
+    waits = "until [ -e done ]; do sleep 0.05; done"
+    for words in ((), ("--type", "invoice.issued", "--from", "start", "--each", "--shell", waits)):
+        with Shop() as shop, contextlib.closing(sqlite3.connect(shop.folder.path / "app.db")) as database:
+            shop.consumer(command=["sh", "-c", waits], lease_ms=4000, timeout_ms=90_000)
+            shop.publish()
+            process, deadline = shop.folder.start(*CONSUME, *words), time.monotonic() + program.TIMEOUT_S
+            shop.callback(process.communicate)
+            shop.callback(shop.folder.write, "done", "")
+            while not (leases := database.execute("SELECT boot_us, limit_ms FROM core_consumer_lease WHERE limit_ms > 0").fetchall()):
+                assert time.monotonic() < deadline
+                time.sleep(0.05)
+            [(ends_us, limit_ms)] = leases
+            assert ends_us / 1e6 <= time.clock_gettime(time.CLOCK_BOOTTIME) + 4 and limit_ms == 90_000
 
 
 def test_order_and_start_come_from_the_file_only_without_a_handler_flag() -> None:

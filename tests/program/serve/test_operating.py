@@ -104,6 +104,18 @@ def test_a_reprocessing_counts_the_work_of_a_consumer_that_stopped_meanwhile() -
         assert result["reprocessados"] == 3, result
 
 
+def test_a_stop_does_not_cut_a_batch_that_would_outlast_the_grace_period() -> None:
+    with Shop() as shop:
+        shop.publish(60)
+        entry = {"colony": "mail", "types": ["invoice.issued"], "command": ["sh", "-c", "cat >> got; sleep 0.5"], "each": True, "from": "start"}
+        shop.configure(consumers=json.dumps({**entry, "batch": 60, "timeout_ms": 10000}))
+        service = shop.start()
+        service.until(lambda: len(shop.lines("got")) > 1)
+        assert service.stop() == 0 and not service.log("serve.stop_forced")
+        shop.run("consume", "--once", "--colony", "mail", "--type", "invoice.issued", "--each", "--shell", "cat >> got")
+        assert len(shop.lines("got")) == 60
+
+
 @tap.only_if(KIND == "postgresql")
 def test_the_service_exits_after_its_grace_period_while_the_database_holds_it() -> None:
     with Shop() as shop:

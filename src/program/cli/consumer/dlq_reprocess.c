@@ -271,7 +271,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
                 "é o programa indicado, como em 'trilha consume'. O cursor não se move, e execuções "
                 "simultâneas nunca pegam a mesma dead letter. O código de saída é 1 se uma entrega falhou de "
                 "novo, se não havia consumidor ou se a espera expirou."},
-   .manual = "A handler that is given here keeps the require_full and timeout_ms that trilha.yaml declares for the colony. "
+   .manual = "A handler that is given here keeps the require_full and any longer timeout_ms that trilha.yaml declares for the colony. "
              "--timeout may be at most 100 seconds. With --json it prints one object with reprocessados, failed and "
              "reason, which explains why nothing was tried.",
    .operands = "",

@@ -31,8 +31,9 @@ static const trilha_config_consumer *find_declared(const trilha_cli_consumer_ent
   return found;
 }
 
+/* A shorter time limit was chosen for the declared program, and could fail every call of this one. */
 static void inherit_limits(trilha_config_consumer *c, const trilha_config_consumer *declared) {
-  c->timeout_ms = declared->timeout_ms;
+  if (declared->timeout_ms > c->timeout_ms) c->timeout_ms = declared->timeout_ms;
   c->lease_ms = declared->lease_ms;
   c->retry_attempts = declared->retry_attempts;
   c->retry_delay_ms = declared->retry_delay_ms;

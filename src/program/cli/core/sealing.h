@@ -12,4 +12,8 @@ trilha_status trilha_cli_use_sealing(trilha *handle, const trilha_config *config
  * falling back to the default would put keys or an erasure in the wrong place. */
 trilha_status trilha_cli_load_sealing(const trilha_cli *cli, trilha *handle, trilha_error *error) TRILHA_MUST_USE;
 
+/* Appends the path or URL of the ledger that a handle would get, if any. `service` is NULL in a subcommand. */
+void trilha_cli_find_ledger(const trilha_cli *cli, const trilha_config *service, const char *keyring,
+                            trilha_buffer *out);
+
 #endif

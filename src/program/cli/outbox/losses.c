@@ -14,8 +14,8 @@
                      "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por entregues: em cada produtor, execute " \
                      "`trilha restore reconcile` e depois `trilha outbox resend --lost`"
 #define SAY_NEWLY_ORDERED \
-  "if its inbox has just become ordered: `trilha outbox resend --destination %s --since 36500d --abandon-purged`", \
-  "se o inbox dele acabou de se tornar ordenado: `trilha outbox resend --destination %s --since 36500d --abandon-purged`"
+  "if its inbox has just become ordered, and has purged none of these ids: `trilha outbox resend --destination %s --since 36500d --abandon-purged`", \
+  "se o inbox dele acabou de se tornar ordenado e não removeu nenhum desses ids: `trilha outbox resend --destination %s --since 36500d --abandon-purged`"
 /* clang-format on */
 
 static trilha_status hint_loss(void *user, const trilha_outbox_loss *loss) {

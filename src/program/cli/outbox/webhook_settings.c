@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
+#include "cli/service/transport.h"
 #include "trilha/webhook.h"
 
 #define SAY_STATUS_LIST                                                                          \
@@ -18,6 +19,8 @@
   "other users can read the command line: put a proxy URL with credentials in TRILHA_WEBHOOK_PROXY, not in --proxy",  \
       "outros usuários podem ler a linha de comando: ponha a URL do proxy com credenciais em TRILHA_WEBHOOK_PROXY, " \
       "não em --proxy"
+#define SAY_UNUSABLE \
+  "warning: continuing without the %s that %s declares: %s", "aviso: continuando sem o %s que %s declara: %s"
 
 enum { STATUS_COUNT = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1, MEMBERS_MAX = 32 };
 
@@ -128,36 +131,59 @@ static trilha_config_node *find_member(trilha_cli_webhook_settings *out, const c
 static void inherit_headers(trilha_cli_webhook_settings *out, const trilha_config_node *declared) {
   trilha_config_node *list = find_member(out, "headers");
   const size_t given = list->count;
-  for (const char *const *header = trilha_node_words(declared, "headers", NULL); *header != NULL; header++)
+  const bool has_authorization = trilha_node_text(&out->node, "authorization") != NULL;
+  for (const char *const *header = trilha_node_words(declared, "headers", NULL); *header != NULL; header++) {
+    if (has_authorization && has_header(header, 1, "Authorization:")) continue;
     if (list->count <= TRILHA_WEBHOOK_EXTRA_HEADERS_MAX && !has_header(out->headers, given, *header))
       out->headers[list->count++] = *header;
+  }
 }
 
 static bool is_replaced(const trilha_cli_webhook_settings *given, const char *setting) {
-  /* A command line with --webhook keeps its wire format. The others only make sense with the setting they go with. */
+  /* A command line with --webhook keeps its wire format and its route. The others only make sense with the setting they
+   * go with. */
   static const struct {
     const char *setting, *by;
-  } pairs[] = {{"structured", "url"},
-               {"id_per_revision", "url"},
-               {"secrets", "secret_file"},
-               {"secret_file", "secrets"},
-               {"proxy_resolves", "proxy"},
-               {"proxy_ca_file", "proxy"},
-               {"client_key", "client_certificate"}};
+  } pairs[] = {{"structured", "url"},      {"id_per_revision", "url"},
+               {"proxy", "url"},           {"proxy_resolves", "url"},
+               {"proxy_ca_file", "url"},   {"secrets", "secret_file"},
+               {"secret_file", "secrets"}, {"proxy_resolves", "proxy"},
+               {"proxy_ca_file", "proxy"}, {"client_key", "client_certificate"}};
   for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
     if (strcmp(pairs[i].setting, setting) == 0 && trilha_node_text(&given->node, pairs[i].by) != NULL) return true;
+  const size_t headers = trilha_node_member(&given->node, "headers")->count;
+  if (strcmp(setting, "authorization") == 0 && has_header(given->headers, headers, "Authorization:")) return true;
   const trilha_config_node *own = trilha_node_member(&given->node, setting);
   if (own == NULL) return false;
   return own->words == given->networks ? own->count > 0 : own->text != NULL || own->words != NULL;
 }
 
-static void inherit(trilha_cli_webhook_settings *out, const trilha_config_node *declared) {
-  bool replaced[MEMBERS_MAX];
+/* A command line with --webhook is complete, and its user may not be able to read the service's files. */
+static bool is_usable(trilha_cli *cli, const trilha_config_node *declared, const trilha_config_node *setting) {
+  trilha_config_node members[3] = {*trilha_node_member(declared, "url"), *setting};
+  trilha_config_node alone = {.name = "webhook", .children = members, .count = 2};
+  if (strncmp(setting->name, "client_", strlen("client_")) == 0) {
+    const char *other = strcmp(setting->name, "client_key") == 0 ? "client_certificate" : "client_key";
+    members[alone.count++] = (trilha_config_node){.name = other, .text = trilha_node_text(declared, other)};
+  }
+  trilha_error error = {0};
+  if (trilha_transport_check_webhook(&alone, &error) == TRILHA_OK) return true;
+  trilha_cli_say(cli, SAY_UNUSABLE, setting->name, cli->config_path, error.text);
+  return false;
+}
+
+static void inherit(trilha_cli *cli, trilha_cli_webhook_settings *out, const trilha_config_node *declared) {
+  const bool has_flag = trilha_node_text(&out->node, "url") != NULL;
+  const trilha_config_node *headers = trilha_node_member(declared, "headers");
+  bool taken[MEMBERS_MAX];
   TRILHA_ASSERT(out->node.count + declared->count <= MEMBERS_MAX);
-  for (size_t i = 0; i < declared->count; i++) replaced[i] = is_replaced(out, declared->children[i].name);
+  if (headers != NULL && has_flag && !is_usable(cli, declared, headers)) headers = NULL;
   for (size_t i = 0; i < declared->count; i++)
-    if (!replaced[i]) *find_member(out, declared->children[i].name) = declared->children[i];
-  inherit_headers(out, declared);
+    taken[i] = !is_replaced(out, declared->children[i].name) &&
+               (!has_flag || is_usable(cli, declared, &declared->children[i]));
+  if (headers != NULL) inherit_headers(out, declared);
+  for (size_t i = 0; i < declared->count; i++)
+    if (taken[i]) *find_member(out, declared->children[i].name) = declared->children[i];
 }
 
 int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_node *declared,
@@ -181,7 +207,7 @@ int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *arg
   add_list(out, "allow_networks", out->networks, TRILHA_WEBHOOK_NETWORKS_MAX, args, "allow-network");
   if (statuses != NULL && !read_statuses(statuses, out)) return trilha_cli_usage(cli, SAY_STATUS_LIST, statuses);
   if (!read_headers(args, out)) return trilha_cli_usage(cli, SAY_NO_MEMORY);
-  if (declared != NULL) inherit(out, declared);
+  if (declared != NULL) inherit(cli, out, declared);
   return TRILHA_EXIT_OK;
 }
 

@@ -10,6 +10,9 @@
 #define SAY_OTHER_URL                                                                      \
   "%s declares another URL for %s, so its secrets, headers and certificates are not used", \
       "%s declara outra URL para %s, então seus segredos, cabeçalhos e certificados não são usados"
+#define SAY_OTHER_STORE                                                                            \
+  "%s declares %s for another store, or spells it differently: use --source %s to run that entry", \
+      "%s declara %s para outro banco, ou o escreve de outro modo: use --source %s para executar essa entrada"
 
 enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000 };
 
@@ -29,7 +32,8 @@ int trilha_cli_transport_flags(const trilha_cli_args *args, const char **ret_kin
 typedef struct declaration {
   const trilha_config_source *source;
   const trilha_config_destination *destination;
-  const trilha_config_node *webhook; /* whose credentials may be used */
+  const trilha_config_node *webhook;   /* whose credentials may be used */
+  const trilha_config_source *similar; /* without `source`: one that differs only in its store */
 } declaration;
 
 /* --store often names the source's database with another login. Only the webhook's URL can match then. */
@@ -46,7 +50,8 @@ static declaration find_declaration(const trilha_config *config, const trilha_co
     const bool same_url = declared_url != NULL && (url == NULL || strcmp(url, declared_url) == 0);
     if (!trilha_config_destination_serves(d, s) || !trilha_text_equal(s->schema, given->schema)) continue;
     if (given->name.data != NULL ? trilha_text_equal(s->name, given->name) : trilha_text_equal(s->store, given->store))
-      return (declaration){s, d, same_url ? d->transport : NULL};
+      return (declaration){s, d, same_url ? d->transport : NULL, NULL};
+    if (given->name.data == NULL) found.similar = s;
     if (given->name.data == NULL && url != NULL && same_url) found.webhook = d->transport;
   }
   return found;
@@ -96,8 +101,10 @@ int trilha_cli_worker_entry_init(trilha_cli_worker_entry *entry, trilha_cli *cli
   if (found.destination != NULL) *d = *found.destination;
   d->name = trilha_cli_value(args, "destination");
   if (trilha_cli_has(args, "service")) d->credential = trilha_cli_value(args, "service");
+  d->inherits_credential = d->credential != NULL && !trilha_cli_has(args, "service");
   if (url != NULL && found.webhook == NULL && trilha_node_text(d->transport, "url") != NULL)
     trilha_cli_say(cli, SAY_OTHER_URL, cli->config_path, d->name);
+  if (found.similar != NULL) trilha_cli_say(cli, SAY_OTHER_STORE, cli->config_path, d->name, found.similar->name.data);
   int status = take_numbers(entry, cli, args);
   if (status != TRILHA_EXIT_OK) return status;
   if (has_flag && url == NULL) return take_transport(entry, cli, args, kind);

@@ -22,4 +22,7 @@ typedef struct trilha_transport_kind {
 /* NULL: there is none of this name. */
 const trilha_transport_kind *trilha_transport_kind_find(const char *name);
 
+/* Whether this process can use a `webhook` object. Reads its files, and does not connect. */
+trilha_status trilha_transport_check_webhook(const trilha_config_node *node, trilha_error *error) TRILHA_MUST_USE;
+
 #endif

@@ -1,5 +1,7 @@
 /* cli/service/transports: the transports webhook, exec, log and stdout, from a destination's entry. */
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "access/signature.h"
 #include "base/diagnostics.h"
@@ -15,7 +17,7 @@ enum { STATUSES_MAX = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1 };
 
 /* --- webhook ---------------------------------------------------------------------------------------------------- */
 
-static trilha_status read_secrets(const trilha_part *part, const trilha_config_node *node, trilha_buffer *text,
+static trilha_status read_secrets(bool of_flags, const trilha_config_node *node, trilha_buffer *text,
                                   const char **words, size_t *ret_count, trilha_error *error) {
   const char *path = trilha_node_text(node, "secret_file"), *given = trilha_node_text(node, "secrets");
   if (path == NULL && given == NULL) return TRILHA_OK;
@@ -28,9 +30,9 @@ static trilha_status read_secrets(const trilha_part *part, const trilha_config_n
   if (status != TRILHA_OK) return status;
   *ret_count = trilha_signer_words(text->data, words);
   if (*ret_count > 0) return TRILHA_OK;
-  return trilha_error_set(error, part->foreground != NULL ? TRILHA_USAGE : TRILHA_INVALID, "CONFIG_INVALID",
+  return trilha_error_set(error, of_flags ? TRILHA_USAGE : TRILHA_INVALID, "CONFIG_INVALID",
                           "%s holds no secret: add one, or remove %s", path == NULL ? "secrets" : path,
-                          part->foreground != NULL ? "--secret-file" : "the setting");
+                          of_flags ? "--secret-file" : "the setting");
 }
 
 static trilha_webhook_settings settings_of(const trilha_config_node *node, unsigned statuses[STATUSES_MAX]) {
@@ -48,6 +50,16 @@ static trilha_webhook_settings settings_of(const trilha_config_node *node, unsig
   for (; *words != NULL && settings.permanent_status_count < STATUSES_MAX; words++)
     statuses[settings.permanent_status_count++] = (unsigned)strtoul(*words, NULL, 10);
   return settings;
+}
+
+static trilha_webhook_options options_of(const trilha_config_node *node, const char **secrets) {
+  trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
+                                    .secrets = secrets,
+                                    .authorization = trilha_node_text(node, "authorization"),
+                                    .ca_file = trilha_node_text(node, "ca_file")};
+  options.allow_networks = trilha_node_words(node, "allow_networks", &options.allow_network_count);
+  if (trilha_node_flag(node, "structured")) options.mapper.map = trilha_map_cloudevents_structured;
+  return options;
 }
 
 /* `worker run --webhook` reads these variables. The service does not: it has many receivers, and one's credentials must
@@ -82,22 +94,33 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
     settings.proxy = proxy.url;
     if (settings.proxy_ca_file == NULL) settings.proxy_ca_file = proxy.ca_file;
   }
-  trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
-                                    .secrets = secrets,
-                                    .authorization = trilha_node_text(node, "authorization"),
-                                    .ca_file = trilha_node_text(node, "ca_file"),
-                                    .diagnostics = part->diagnostics};
-  options.allow_networks = trilha_node_words(node, "allow_networks", &options.allow_network_count);
-  if (trilha_node_flag(node, "structured")) options.mapper.map = trilha_map_cloudevents_structured;
+  trilha_webhook_options options = options_of(node, secrets);
+  options.diagnostics = part->diagnostics;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_webhook *webhook = NULL;
   warn_of_ignored_variables(part, node);
-  trilha_status status = read_secrets(part, node, &text, secrets, &options.secret_count, error);
+  trilha_status status = read_secrets(part->foreground != NULL, node, &text, secrets, &options.secret_count, error);
   if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   if (status == TRILHA_OK && part->foreground == NULL) status = trilha_webhook_check_address(webhook, error);
   if (status == TRILHA_OK) *transport = trilha_webhook_transport(webhook, transport->destination);
   *ret_state = webhook;
+  return status;
+}
+
+trilha_status trilha_transport_check_webhook(const trilha_config_node *node, trilha_error *error) {
+  const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1], *ca_file = trilha_node_text(node, "ca_file");
+  unsigned statuses[STATUSES_MAX];
+  const trilha_webhook_settings settings = settings_of(node, statuses);
+  trilha_webhook_options options = options_of(node, secrets);
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_webhook *webhook = NULL;
+  if (ca_file != NULL && access(ca_file, R_OK) != 0)
+    return trilha_error_set_errno(error, TRILHA_IO, "FILE_OPEN", errno, "cannot read %s", ca_file);
+  trilha_status status = read_secrets(false, node, &text, secrets, &options.secret_count, error);
+  if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
+  if (text.data != NULL) explicit_bzero(text.data, text.size);
+  trilha_webhook_free(webhook);
   return status;
 }
 

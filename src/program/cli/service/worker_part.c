@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/core/sealing.h"
 #include "cli/outbox/destination.h"
 #include "cli/restore/notice.h"
 #include "cli/service/transport.h"
@@ -15,6 +16,7 @@ typedef struct worker {
   void *transport_state;
   trilha_transport transport;
   _Atomic(trilha_relay *) relay; /* NULL until the transport is connected */
+  trilha_buffer ledger;          /* its path or URL */
 } worker;
 
 static trilha_status plan_workers(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
@@ -108,12 +110,19 @@ static trilha_status open_for_ledger(void *part, trilha **ret_log, trilha_error 
 
 /* Erasing a message takes the keyring. The log is opened only when it is needed, so delivery does not depend on it. */
 static trilha_status use_ledger(trilha_part *part, trilha_relay *relay, trilha_error *error) {
-  const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = part->log, .open = open_for_ledger, .user = part};
-  const bool has_ledger = part->foreground != NULL
-                              ? part->cli->keyring != NULL || getenv("TRILHA_ERASURE_LEDGER") != NULL
-                              : trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data != NULL ||
-                                    trilha_config_text(part->config, TRILHA_SETTING_ERASURE_LEDGER).data != NULL;
-  return has_ledger ? trilha_relay_use_ledger(relay, &ledger, error) : TRILHA_OK;
+  worker *w = part->state;
+  const trilha_config *service = part->foreground == NULL ? part->config : NULL;
+  const char *keyring = service == NULL ? part->cli->keyring : trilha_config_text(service, TRILHA_SETTING_KEYRING).data;
+  trilha_cli_find_ledger(part->cli, service, keyring, &w->ledger);
+  const trilha_status status = trilha_buffer_check(&w->ledger, error);
+  if (status != TRILHA_OK || (keyring == NULL && w->ledger.size == 0)) return status;
+  /* Without the keyring it can only warn, so it has no reason to wait. */
+  const trilha_relay_ledger ledger = {.size = sizeof ledger,
+                                      .log = part->log,
+                                      .open = open_for_ledger,
+                                      .user = part,
+                                      .erasure_ledger = keyring == NULL ? NULL : w->ledger.data};
+  return trilha_relay_use_ledger(relay, &ledger, error);
 }
 
 static trilha_status run_worker(trilha_part *part, trilha_error *error) {
@@ -131,6 +140,7 @@ static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
   if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
+  if (destination->inherits_credential) trilha_relay_fall_back_to_login(relay);
   status = trilha_relay_set_max_in_flight(relay, w->transport.destination, (unsigned)destination->max_in_flight, error);
   if (status == TRILHA_OK) status = use_ledger(part, relay, error);
   if (status != TRILHA_OK) return status;
@@ -151,6 +161,7 @@ static void close_worker(trilha_part *part) {
   worker *w = part->state;
   trilha_relay_free(atomic_load(&w->relay));
   if (w->transport_state != NULL) w->kind->close(w->transport_state);
+  trilha_buffer_done(&w->ledger);
   free(w);
 }
 
