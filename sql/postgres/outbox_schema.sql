@@ -794,155 +794,16 @@ $$;
 CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET enable_sort TO 'off'
-    SET enable_hashjoin TO 'off'
-    SET enable_mergejoin TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     SET jit TO 'off'
     AS $$
-#variable_conflict use_column
-DECLARE
-    slack constant interval := interval '250 ms'; -- between an enqueue and its commit, mostly
-    t text COLLATE "C" := p_after;
-    known integer := 1; -- the place in p_tenants of the next one
-    known_count integer := coalesce(cardinality(p_tenants), 0);
-    next_known text COLLATE "C";
-    found_tenant text COLLATE "C";
-    wrapped boolean := p_after = '';
-    left_over bigint := p_limit;
-    visits bigint := 0;
-    lowest timestamptz;       -- from where on this tenant is looked at
-    lowest_leased timestamptz;
-    begun timestamptz;
-    lease_end timestamptz;
-    in_flight bigint;
-    oldest_lease timestamptz;
-    share bigint;
-    rows_at tid[];            -- where the lanes lie that it gives
-    last_due timestamptz;
-    gate bigint;              -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
-    failing boolean;
-    held boolean;
-    next_probe timestamptz;
-    open_since timestamptz;
-    probe_end timestamptz;
-    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
-    watched boolean := false; -- this one has a breaker
-    passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
-    INTO held, failing, next_probe, open_since FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
-    IF held OR next_probe IS NOT NULL THEN
-        gate := "billing".outbox_claim_gate(p_destination, p_started);
-        left_over := least(left_over, gate);
-        IF gate = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
-            left_over := 1;
-            p_quota := 0;
-        END IF;
-    END IF;
-    IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
-        left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, false));
-    END IF;
-    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
-        -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
-        next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
-        found_tenant := NULL;
-        IF next_known IS NOT NULL THEN
-            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
-            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
-        ELSIF wrapped AND p_after <> '' THEN
-            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
-            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
-        ELSE
-            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
-            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
-        END IF;
-        lowest := '-infinity';
-        lowest_leased := '-infinity';
-        IF found_tenant IS NOT NULL THEN
-            t := found_tenant;
-        ELSIF next_known IS NOT NULL THEN
-            t := next_known;
-            lowest := coalesce(p_since[known], lowest);
-            lowest_leased := coalesce(p_leased_since[known], lowest_leased);
-            known := known + 1;
-        ELSE
-            t := '';
-            EXIT WHEN wrapped;
-            wrapped := true;
-            CONTINUE;
-        END IF;
-        visits := visits + 1;
-        begun := clock_timestamp();
-        lease_end := begun + p_lease_ms * interval '1 ms';
-        IF any_state IS NULL THEN
-            any_state := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination)
-                OR EXISTS (SELECT FROM "billing".outbox_tenant_pause p WHERE p.destination = p_destination);
-        END IF;
-        IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
-            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
-                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
-            INTO watched, passed_by FROM (SELECT) one LEFT JOIN "billing".outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
-            LEFT JOIN "billing".outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
-            IF passed_by THEN
-                tenant_id := t;
-                taken := 0;
-                more := false;
-                since := NULL;
-                leased_since := NULL;
-                RETURN NEXT;
-                CONTINUE;
-            END IF;
-        END IF;
-        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
-        IF p_quota IS NOT NULL THEN
-            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM "billing".outbox_lane l
-            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
-            share := least(share, greatest(p_quota - in_flight, 0));
-        END IF;
-        -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM "billing".outbox_lane l
-            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
-                AND (l.failed_at >= p_failed_before) IS NOT TRUE
-            ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
-        taken := coalesce(cardinality(rows_at), 0);
-        IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
-            RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
-                attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
-                    ELSE l.attempts END,
-                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
-                lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
-            WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
-                l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
-                l.failing_since, l.expired_leases::bigint, watched, NULL::timestamptz, NULL::boolean, l.error_code;
-            probe_end := lease_end;
-        END IF;
-        left_over := left_over - taken;
-        -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
-        tenant_id := t;
-        more := taken = share;
-        since := nullif(CASE WHEN share = 0 THEN lowest WHEN more THEN greatest(lowest, least(last_due, begun - slack))
-            ELSE greatest(lowest, begun - slack) END, '-infinity');
-        leased_since := greatest(lowest_leased, least(oldest_lease, lease_end));
-        RETURN NEXT;
-    END LOOP;
-    IF gate = 1 AND probe_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, probe_end); END IF;
-    IF any_state OR (visits = 0 AND left_over = 0) THEN
-        begun := clock_timestamp();
-        any_throttled := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
-            AND EXISTS (SELECT FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
-    END IF;
-    tenant_id := t;
-    due_at := pg_postmaster_start_time();
-    since := NULL;
-    leased_since := NULL;
-    taken := gate;
-    more := failing;
-    outage_since := open_since;
-    RETURN NEXT;
+    RETURN QUERY SELECT c.aggregate_id, coalesce(c.tenant_id, c.next_after), c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token,
+        coalesce(c.lease_until, c.server_started_at), coalesce(c.failed_at, c.due_from), c.leased_from,
+        CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
+        c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+    FROM "billing".outbox_claim_lanes(p_destination, p_owner, p_after, p_limit, p_quota, p_lease_ms, p_tenants, p_since, p_leased_since, p_failed_before,
+        p_started, p_max_in_flight, p_share, p_share_tenants, p_shares) c;
 END
 $$;
 CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started timestamp with time zone) RETURNS bigint
@@ -961,28 +822,7 @@ BEGIN
     RETURN FOUND::int;
 END
 $$;
-CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
-    LANGUAGE sql
-    AS $$
-    UPDATE "billing".outbox_breaker b SET probe_at = p_lease_end, requested = false, version = b.version + 1 WHERE b.destination = p_destination;
-    UPDATE "billing".outbox_breaker_hold h SET probed_at = clock_timestamp() WHERE h.destination = p_destination
-$$;
-CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    begun timestamptz;
-BEGIN
-    PERFORM pg_advisory_xact_lock('"billing".outbox_lane'::regclass::oid::int, p_destination::int);
-    IF p_max_in_flight IS NULL THEN RETURN NULL; END IF;
-    begun := clock_timestamp();
-    RETURN (SELECT greatest(0, least(p_max_in_flight - count(*), CASE WHEN p_throttled THEN (p_max_in_flight + 1) / 2 - count(b.tenant_id) END))
-        FROM "billing".outbox_lane l LEFT JOIN "billing".outbox_tenant_breaker b
-            ON p_throttled AND b.destination = l.destination AND b.tenant_id = l.tenant_id AND b.throttled_until > begun
-        WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at > begun);
-END
-$$;
-CREATE FUNCTION billing.outbox_claim_throttled(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
+CREATE FUNCTION billing.outbox_claim_granted(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
@@ -995,8 +835,8 @@ CREATE FUNCTION billing.outbox_claim_throttled(p_destination smallint, p_owner t
     AS $$
 #variable_conflict use_column
 DECLARE
-    gate constant bigint := "billing".outbox_claim_gate(p_destination, p_started);
-    left_over bigint := gate; -- NULL: no limit
+    allowed constant bigint := "billing".outbox_claim_gate(p_destination, p_started);
+    left_over bigint := allowed; -- NULL: no limit
     g record;
     breaker text;
     begun timestamptz;
@@ -1053,19 +893,216 @@ BEGIN
                 ELSE l.attempts END,
             expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
             lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
-        WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
-            l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
-            l.failing_since, l.expired_leases::bigint, true, NULL::timestamptz, NULL::boolean, l.error_code;
+        WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+            l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, true,
+            NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+            NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
         left_over := left_over - cardinality(rows_at);
     END LOOP;
-    IF gate = 1 AND lease_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, lease_end); END IF;
-    SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO more, outage_since
+    IF allowed = 1 AND lease_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, lease_end); END IF;
+    SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO destination_failing, outage_since
     FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
-    tenant_id := '';
-    due_at := pg_postmaster_start_time();
-    taken := gate;
+    kind := 'summary';
+    next_after := '';
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
     any_throttled := true;
     RETURN NEXT;
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_lanes(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[], p_since timestamp with time zone[], p_leased_since timestamp with time zone[], p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_share bigint, p_share_tenants text[], p_shares bigint[]) RETURNS TABLE(kind text, tenant_id text, aggregate_id bigint, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, lease_until timestamp with time zone, place tid, failed_at timestamp with time zone, failing_since timestamp with time zone, expired_leases bigint, error_code text, has_breaker boolean, due_from timestamp with time zone, leased_from timestamp with time zone, taken bigint, more_due boolean, next_after text, gate text, destination_failing boolean, outage_since timestamp with time zone, any_throttled boolean, server_started_at timestamp with time zone)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET enable_hashjoin TO 'off'
+    SET enable_mergejoin TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    slack constant interval := interval '250 ms'; -- between an enqueue and its commit, mostly
+    t text COLLATE "C" := p_after;
+    known integer := 1; -- the place in p_tenants of the next one
+    known_count integer := coalesce(cardinality(p_tenants), 0);
+    next_known text COLLATE "C";
+    found_tenant text COLLATE "C";
+    wrapped boolean := p_after = '';
+    left_over bigint := p_limit;
+    visits bigint := 0;
+    lowest timestamptz;       -- from where on this tenant is looked at
+    lowest_leased timestamptz;
+    begun timestamptz;
+    lease_end timestamptz;
+    in_flight bigint;
+    oldest_lease timestamptz;
+    share bigint;
+    rows_at tid[];            -- where the lanes lie that it gives
+    last_due timestamptz;
+    allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
+    failing boolean;
+    held boolean;
+    next_probe timestamptz;
+    open_since timestamptz;
+    probe_end timestamptz;
+    any_state boolean;        -- some tenant has a breaker or is paused; NULL: not read yet
+    watched boolean := false; -- this one has a breaker
+    passed_by boolean := false;
+BEGIN
+    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    INTO held, failing, next_probe, open_since FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
+    IF held OR next_probe IS NOT NULL THEN
+        allowed := "billing".outbox_claim_gate(p_destination, p_started);
+        left_over := least(left_over, allowed);
+        IF allowed = 0 AND p_started IS NULL THEN -- a worker of version 0.1.0 expects a row for each tenant that it named
+            left_over := 1;
+            p_quota := 0;
+        END IF;
+    END IF;
+    IF p_started IS NOT NULL AND (p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL) THEN
+        left_over := least(left_over, "billing".outbox_claim_room(p_destination, p_max_in_flight, false));
+    END IF;
+    kind := 'tenant';
+    WHILE left_over > 0 AND visits < greatest(2 * p_limit, CASE WHEN any_state THEN 256 END) LOOP
+        -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
+        next_known := CASE WHEN known <= known_count AND (wrapped OR p_tenants[known] COLLATE "C" > p_after) THEN p_tenants[known] END;
+        found_tenant := NULL;
+        IF next_known IS NOT NULL THEN
+            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id < next_known ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSIF wrapped AND p_after <> '' THEN
+            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t AND l.tenant_id <= p_after ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        ELSE
+            SELECT l.tenant_id INTO found_tenant FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.state <> 'X' AND l.tenant_id > t ORDER BY l.tenant_id, l.due_at LIMIT 1;
+        END IF;
+        lowest := '-infinity';
+        lowest_leased := '-infinity';
+        IF found_tenant IS NOT NULL THEN
+            t := found_tenant;
+        ELSIF next_known IS NOT NULL THEN
+            t := next_known;
+            lowest := coalesce(p_since[known], lowest);
+            lowest_leased := coalesce(p_leased_since[known], lowest_leased);
+            known := known + 1;
+        ELSE
+            t := '';
+            EXIT WHEN wrapped;
+            wrapped := true;
+            CONTINUE;
+        END IF;
+        visits := visits + 1;
+        begun := clock_timestamp();
+        lease_end := begun + p_lease_ms * interval '1 ms';
+        IF any_state IS NULL THEN
+            any_state := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination)
+                OR EXISTS (SELECT FROM "billing".outbox_tenant_pause p WHERE p.destination = p_destination);
+        END IF;
+        IF any_state THEN -- older workers leave a throttled tenant alone while a newer worker attends to it
+            SELECT b.tenant_id IS NOT NULL, p.tenant_id IS NOT NULL
+                OR (b.throttled_until > begun AND (p_started IS NOT NULL OR b.retry_at > begun OR b.served_at > begun - interval '15 s'))
+            INTO watched, passed_by FROM (SELECT) one LEFT JOIN "billing".outbox_tenant_breaker b ON b.destination = p_destination AND b.tenant_id = t
+            LEFT JOIN "billing".outbox_tenant_pause p ON p.destination = p_destination AND p.tenant_id = t;
+            IF passed_by THEN
+                tenant_id := t;
+                taken := 0;
+                more_due := false;
+                due_from := NULL;
+                leased_from := NULL;
+                RETURN NEXT;
+                CONTINUE;
+            END IF;
+        END IF;
+        share := least(left_over, coalesce(p_shares[array_position(p_share_tenants, t)], p_share));
+        IF p_quota IS NOT NULL THEN
+            SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
+            share := least(share, greatest(p_quota - in_flight, 0));
+        END IF;
+        -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
+        SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM "billing".outbox_lane l
+            WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE
+            ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
+        taken := coalesce(cardinality(rows_at), 0);
+        IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
+            RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
+                attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
+                    ELSE l.attempts END,
+                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
+                lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
+            WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
+                l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,
+                NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean,
+                NULL::text, NULL::text, NULL::boolean, NULL::timestamptz, NULL::boolean, NULL::timestamptz;
+            probe_end := lease_end;
+        END IF;
+        left_over := left_over - taken;
+        -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
+        tenant_id := t;
+        more_due := taken = share;
+        due_from := nullif(CASE WHEN share = 0 THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+            ELSE greatest(lowest, begun - slack) END, '-infinity');
+        leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
+        RETURN NEXT;
+    END LOOP;
+    IF allowed = 1 AND probe_end IS NOT NULL THEN PERFORM "billing".outbox_claim_probed(p_destination, probe_end); END IF;
+    IF any_state OR (visits = 0 AND left_over = 0) THEN
+        begun := clock_timestamp();
+        any_throttled := EXISTS (SELECT FROM "billing".outbox_tenant_breaker b WHERE b.destination = p_destination AND b.throttled_until > begun
+            AND EXISTS (SELECT FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = b.tenant_id AND l.state <> 'X' OFFSET 0));
+    END IF;
+    kind := 'summary';
+    tenant_id := NULL;
+    due_from := NULL;
+    leased_from := NULL;
+    taken := NULL;
+    more_due := NULL;
+    next_after := t;
+    gate := CASE allowed WHEN 0 THEN 'shut' WHEN 1 THEN 'probe' ELSE 'free' END;
+    server_started_at := pg_postmaster_start_time();
+    destination_failing := failing;
+    outage_since := open_since;
+    RETURN NEXT;
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_probed(p_destination smallint, p_lease_end timestamp with time zone) RETURNS void
+    LANGUAGE sql
+    AS $$
+    UPDATE "billing".outbox_breaker b SET probe_at = p_lease_end, requested = false, version = b.version + 1 WHERE b.destination = p_destination;
+    UPDATE "billing".outbox_breaker_hold h SET probed_at = clock_timestamp() WHERE h.destination = p_destination
+$$;
+CREATE FUNCTION billing.outbox_claim_room(p_destination smallint, p_max_in_flight bigint, p_throttled boolean) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    begun timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock('"billing".outbox_lane'::regclass::oid::int, p_destination::int);
+    IF p_max_in_flight IS NULL THEN RETURN NULL; END IF;
+    begun := clock_timestamp();
+    RETURN (SELECT greatest(0, least(p_max_in_flight - count(*), CASE WHEN p_throttled THEN (p_max_in_flight + 1) / 2 - count(b.tenant_id) END))
+        FROM "billing".outbox_lane l LEFT JOIN "billing".outbox_tenant_breaker b
+            ON p_throttled AND b.destination = l.destination AND b.tenant_id = l.tenant_id AND b.throttled_until > begun
+        WHERE l.destination = p_destination AND l.state = 'L' AND l.due_at > begun);
+END
+$$;
+CREATE FUNCTION billing.outbox_claim_throttled(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint, p_failed_before timestamp with time zone, p_started timestamp with time zone, p_max_in_flight bigint, p_probe_ms bigint) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid, failing_since timestamp with time zone, expired_leases bigint, has_breaker boolean, outage_since timestamp with time zone, any_throttled boolean, error_code text)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    RETURN QUERY SELECT c.aggregate_id, coalesce(c.tenant_id, c.next_after), c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token,
+        coalesce(c.lease_until, c.server_started_at), coalesce(c.failed_at, c.due_from), c.leased_from,
+        CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
+        c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+    FROM "billing".outbox_claim_granted(p_destination, p_owner, p_grants, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_probe_ms) c;
 END
 $$;
 CREATE FUNCTION billing.outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_revision bigint, p_payload text, p_small bigint, p_bytes bigint) RETURNS text
@@ -3749,6 +3786,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_gate(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_claim_probed(smallint, timestamptz)', '', 'EXECUTE', ''),
     ('function', 'outbox_claim_room(smallint, bigint, boolean)', '', 'EXECUTE', ''),
+    ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_throttled(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),

@@ -1,86 +1,15 @@
--- Leases lanes of throttled tenants, as far as the worker's budget has granted them. p_grants is an array of objects with the members read below.
--- A tenant first gives lanes that were never tried, then up to `retries` others in the order of their due times. A probe reserves one lane for those, and
--- takes a lane out of its backoff if the breaker is open and nothing is due. The other parameters and the result are outbox_claim's, without the tenants' rows.
--- Locks: the tenants' breakers in order, then lanes, skipping locked ones. Index: outbox_lane_due, at most 1,024 entries from each end of a tenant's due lanes.
+-- outbox_claim_granted for the workers of 0.4.0, which expect the kinds of row to share columns.
 CREATE OR REPLACE FUNCTION {{p}}outbox_claim_throttled(p_destination smallint, p_owner text, p_grants jsonb, p_quota bigint, p_lease_ms bigint,
     p_failed_before timestamptz, p_started timestamptz, p_max_in_flight bigint, p_probe_ms bigint)
     RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
         lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid,
         failing_since timestamptz, expired_leases bigint, has_breaker boolean, outage_since timestamptz, any_throttled boolean, error_code text)
-    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
-    SET enable_sort = off SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan SET jit = off AS $$
-#variable_conflict use_column
-DECLARE
-    gate constant bigint := {{p}}outbox_claim_gate(p_destination, p_started);
-    left_over bigint := gate; -- NULL: no limit
-    g record;
-    breaker text;
-    begun timestamptz;
-    lease_end timestamptz;
-    share bigint;
-    untried bigint;
-    rows_at tid[];
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off AS $$
 BEGIN
-    IF p_quota IS NOT NULL OR p_max_in_flight IS NOT NULL THEN
-        left_over := least(left_over, {{p}}outbox_claim_room(p_destination, p_max_in_flight, true));
-    END IF;
-    -- One lookup each: a plan for the whole list, made while the table was empty, would read every breaker.
-    PERFORM FROM (SELECT (e ->> 'tenant') COLLATE "C" AS tenant FROM jsonb_array_elements(p_grants) e WHERE left_over IS DISTINCT FROM 0 ORDER BY 1) x
-    CROSS JOIN LATERAL (SELECT FROM {{p}}outbox_tenant_breaker b WHERE b.destination = p_destination AND b.tenant_id = x.tenant FOR UPDATE) locked;
-    FOR g IN SELECT * FROM jsonb_to_recordset(p_grants) x (tenant text, version bigint, lanes bigint, retries bigint, newest_first boolean, probe boolean) LOOP
-        EXIT WHEN left_over = 0;
-        begun := clock_timestamp();
-        UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun, probe_at = begun + p_probe_ms * interval '1 ms', changed_at = greatest(begun, b.changed_at + interval '1 us')
-        WHERE g.probe AND b.destination = p_destination AND b.tenant_id = g.tenant AND {{p}}outbox_to_us(b.changed_at) = g.version RETURNING b.state INTO breaker;
-        g.probe := FOUND; -- unless another worker came first
-        IF NOT g.probe THEN
-            UPDATE {{p}}outbox_tenant_breaker b SET served_at = begun WHERE b.destination = p_destination AND b.tenant_id = g.tenant AND b.state <> 'held';
-        END IF;
-        CONTINUE WHEN NOT FOUND OR EXISTS (SELECT FROM {{p}}outbox_tenant_pause p WHERE p.destination = p_destination AND p.tenant_id = g.tenant);
-        share := least(g.lanes, left_over, p_quota - (SELECT count(*) FROM {{p}}outbox_lane l
-            WHERE p_quota IS NOT NULL AND l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'L' AND l.due_at > begun));
-        CONTINUE WHEN share <= 0;
-        untried := share - (g.probe AND share > 1)::int;
-        rows_at := '{}';
-        IF NOT g.newest_first THEN
-            rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
-                    WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at LIMIT 1024) o
-                WHERE o.failed_at IS NULL LIMIT untried);
-        END IF;
-        rows_at := rows_at || ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.failed_at FROM {{p}}outbox_lane l
-                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun ORDER BY l.due_at DESC LIMIT 1024) o
-            WHERE o.failed_at IS NULL AND o.row_at <> ALL (rows_at) LIMIT untried - cardinality(rows_at));
-        rows_at := rows_at || ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
-            WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state <> 'X' AND l.due_at <= begun AND l.ctid <> ALL (rows_at)
-                AND (l.failed_at >= p_failed_before) IS NOT TRUE ORDER BY l.due_at LIMIT least(share - cardinality(rows_at), g.retries));
-        -- A place can have been reused since it was read, so each row is checked again under its lock.
-        rows_at := ARRAY(SELECT o.row_at FROM (SELECT l.ctid AS row_at, l.destination, l.tenant_id, l.state, l.due_at FROM {{p}}outbox_lane l
-                WHERE l.ctid = ANY (rows_at) FOR UPDATE SKIP LOCKED OFFSET 0) o
-            WHERE o.destination = p_destination AND o.tenant_id = g.tenant AND o.state <> 'X' AND o.due_at <= begun);
-        IF rows_at = '{}' AND breaker IN ('open', 'held') THEN
-            rows_at := ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
-                WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
-                    AND l.failed_at < coalesce(p_failed_before, 'infinity') ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
-        END IF;
-        CONTINUE WHEN rows_at = '{}';
-        lease_end := begun + p_lease_ms * interval '1 ms';
-        RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
-            attempts = CASE WHEN l.state = 'L' THEN {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
-                ELSE l.attempts END,
-            expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
-            lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
-        WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
-            l.lease_token, l.due_at, l.failed_at, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid,
-            l.failing_since, l.expired_leases::bigint, true, NULL::timestamptz, NULL::boolean, l.error_code;
-        left_over := left_over - cardinality(rows_at);
-    END LOOP;
-    IF gate = 1 AND lease_end IS NOT NULL THEN PERFORM {{p}}outbox_claim_probed(p_destination, lease_end); END IF;
-    SELECT b.failing_since IS NOT NULL, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END INTO more, outage_since
-    FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
-    tenant_id := '';
-    due_at := pg_postmaster_start_time();
-    taken := gate;
-    any_throttled := true;
-    RETURN NEXT;
+    RETURN QUERY SELECT c.aggregate_id, coalesce(c.tenant_id, c.next_after), c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token,
+        coalesce(c.lease_until, c.server_started_at), coalesce(c.failed_at, c.due_from), c.leased_from,
+        CASE c.gate WHEN 'shut' THEN 0 WHEN 'probe' THEN 1 ELSE c.taken END, coalesce(c.more_due, c.destination_failing), c.place,
+        c.failing_since, c.expired_leases, c.has_breaker, c.outage_since, c.any_throttled, c.error_code
+    FROM {{p}}outbox_claim_granted(p_destination, p_owner, p_grants, p_quota, p_lease_ms, p_failed_before, p_started, p_max_in_flight, p_probe_ms) c;
 END
 $$;

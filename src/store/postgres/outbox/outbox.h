@@ -56,7 +56,7 @@ void trilha_pg_write_grants(trilha_buffer *json, const trilha_claim *claim);
 int64_t trilha_pg_time_or_zero(const PGresult *r, int row, int column);
 void trilha_pg_add_time_or_null(trilha_pg_parameters *p, int64_t us);
 
-/* outbox_relay.c */
+/* claim.c, relay.c */
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                      trilha_error *err);

@@ -152,7 +152,7 @@ static trilha_status take_turn(claiming *k, const trilha_throttled_tenant *g, bo
   return status;
 }
 
-/* As outbox_claim_throttled on PostgreSQL. */
+/* As outbox_claim_granted on PostgreSQL. */
 static trilha_status claim_granted(claiming *k, const trilha_throttled_tenant *g, trilha_error *err) {
   bool probe = false, served = false;
   int64_t share = g->lanes;
@@ -172,7 +172,7 @@ static trilha_status claim_granted(claiming *k, const trilha_throttled_tenant *g
   return status;
 }
 
-/* Tenants take turns, as on PostgreSQL: see outbox_claim in sql/postgres/outbox. */
+/* Tenants take turns, as on PostgreSQL: see outbox_claim_lanes in sql/postgres/routines. */
 static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_error *err) {
   const int64_t visits_max = k->any_state && k->claim->lanes < 128 ? 256 : 2 * k->claim->lanes;
   bool wrapped = k->claim->after.size == 0;
