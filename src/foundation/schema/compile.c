@@ -1,5 +1,6 @@
 /* The compiler's frame: a list of work, blocks, names, and the order of keywords. */
 #include "schema/compile.h"
+#include "schema/outline.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -499,6 +500,7 @@ trilha_status trilha_schema_compile(const trilha_json_document *document, const 
 
 void trilha_schema_free(trilha_schema *schema) {
   if (schema == NULL) return;
+  trilha_schema_cache_put(schema, NULL);
   for (uint32_t i = 0; i < schema->pattern_count; i++) trilha_pattern_free(schema->patterns[i]);
   free(schema->patterns);
   trilha_json_keys_free(schema->keys);

@@ -1,6 +1,7 @@
 /* The table of a compiled schema's subschemas, and read access to it. */
 #include "schema/outline.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "schema/compile.h"
@@ -38,6 +39,17 @@ void trilha_schema_outline_finish(schema_compiler *c) {
   }
   c->schema->outlines = rows;
   c->schema->outline_count = count;
+  c->schema->cache = trilha_schema_alloc(c, 1, sizeof *c->schema->cache);
+  if (c->schema->cache != NULL) atomic_init(c->schema->cache, NULL);
+}
+
+trilha_schema_cache *trilha_schema_cache_take(const trilha_schema *schema) {
+  return schema->cache == NULL ? NULL : atomic_exchange(schema->cache, NULL);
+}
+
+void trilha_schema_cache_put(const trilha_schema *schema, trilha_schema_cache *take_cache) {
+  trilha_schema_cache *old = schema->cache == NULL ? take_cache : atomic_exchange(schema->cache, take_cache);
+  if (old != NULL) old->release(old);
 }
 
 const trilha_json_value *trilha_outline_root(const trilha_schema *schema) {

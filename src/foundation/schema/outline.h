@@ -43,4 +43,14 @@ bool trilha_outline_nullable_branches(const trilha_schema *schema);
 trilha_verdict trilha_outline_validate(const trilha_schema *schema, const trilha_json_value *node,
                                        const trilha_json_document *document, trilha_schema_scratch *scratch);
 
+/* The first member of analysis results that a schema keeps between uses. It keeps one, which one thread has at a time.
+ */
+typedef struct trilha_schema_cache {
+  void (*release)(struct trilha_schema_cache *cache);
+} trilha_schema_cache;
+/* NULL if there is none, or another thread has it. Never blocks. */
+trilha_schema_cache *trilha_schema_cache_take(const trilha_schema *schema);
+/* Releases the one that it replaces. */
+void trilha_schema_cache_put(const trilha_schema *schema, trilha_schema_cache *take_cache);
+
 #endif

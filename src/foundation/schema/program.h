@@ -291,6 +291,7 @@ struct trilha_schema {
   const trilha_json_value *root;
   const schema_outline *outlines; /* sorted by address of the subschema */
   size_t outline_count;
+  struct trilha_schema_cache *_Atomic *cache; /* the one part that changes; NULL without outlines */
 };
 
 /* The plain program that applies to a document. */

@@ -1,10 +1,13 @@
 /* Places of a payload as sets of subschemas, built on demand and remembered. */
 #include "redaction/position.h"
 
+#include <stdlib.h>
+
 #include "base/hash.h"
 #include "redaction/redaction_internal.h"
 
 enum { SCANS_MAX = 16 };
+enum { POSITIONS_KEPT = 1024 }; /* the payloads of a recursive schema can reach any number */
 
 struct trilha_position {
   trilha_position *children, *next;
@@ -31,6 +34,28 @@ typedef struct listing {
   const trilha_json_value *node;
   trilha_position *child;
 } listing;
+
+static void release(trilha_schema_cache *cache) {
+  trilha_positions *p = (trilha_positions *)cache;
+  trilha_analysis_done(&p->analysis);
+  free(p);
+}
+
+trilha_positions *trilha_positions_borrow(const trilha_schema *schema) {
+  trilha_positions *p = (trilha_positions *)trilha_schema_cache_take(schema);
+  if (p != NULL) return p;
+  p = malloc(sizeof *p);
+  if (p != NULL) *p = (trilha_positions){.cache = {release}, .analysis = {.schema = schema}};
+  return p;
+}
+
+void trilha_positions_return(trilha_positions *take_positions) {
+  trilha_positions *p = take_positions;
+  if (p->analysis.no_memory || p->made > POSITIONS_KEPT || p->round > UINT32_MAX / 2)
+    release(&p->cache);
+  else
+    trilha_schema_cache_put(p->analysis.schema, &p->cache);
+}
 
 static bool begin(trilha_positions *p) {
   size_t count = trilha_outline_count(p->analysis.schema);
@@ -74,6 +99,7 @@ static trilha_position *from_queue(trilha_positions *p) {
       p->queued == 0 ? NULL
                      : trilha_analysis_alloc(&p->analysis, 1, sizeof *at + p->queued * sizeof(const trilha_outline *));
   if (at == NULL) return NULL;
+  p->made++;
   for (; at->count < p->queued; at->count++) {
     at->outlines[at->count] = p->queue[at->count];
     const trilha_json_value *prefix = p->queue[at->count]->kw[KW_PREFIX_ITEMS];
@@ -83,9 +109,10 @@ static trilha_position *from_queue(trilha_positions *p) {
 }
 
 trilha_position *trilha_position_root(trilha_positions *p) {
-  if (!begin(p)) return NULL;
+  if (p->root != NULL || !begin(p)) return p->root;
   add(p, trilha_outline_root(p->analysis.schema));
-  return from_queue(p);
+  p->root = from_queue(p);
+  return p->root;
 }
 
 static void add_item(trilha_positions *p, const trilha_outline *o, size_t index) {
@@ -135,7 +162,11 @@ trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from
   if (from->scans == SCANS_MAX) return step_by_index(p, from, name);
   for (trilha_position *child = from->children; child != NULL; child = child->next)
     if (trilha_text_compare(child->name, name) == 0) return child;
-  for (size_t i = 0; i < from->count; i++) add(p, trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name));
+  for (size_t i = 0; i < from->count; i++) {
+    const trilha_json_value *member = trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name);
+    if (member != NULL) name = trilha_json_text(member - 1); /* the schema's copy outlives the payload */
+    add(p, member);
+  }
   if (++from->scans == SCANS_MAX) index_members(p, from);
   trilha_position *child = from_queue(p);
   if (child == NULL) return NULL;

@@ -10,12 +10,18 @@ typedef struct trilha_position trilha_position;
 
 /* Initialise it with analysis.schema alone; free it with trilha_analysis_done(). Positions are made on demand. */
 typedef struct trilha_positions {
+  trilha_schema_cache cache;
   trilha_analysis analysis;
+  trilha_position *root;
   struct trilha_position_note *notes; /* by subschema */
   const trilha_outline **queue;
-  size_t queued;
+  size_t queued, made;
   uint32_t round;
 } trilha_positions;
+
+/* The positions that earlier payloads of this schema needed, or new ones. NULL: out of memory. Thread-safe. */
+trilha_positions *trilha_positions_borrow(const trilha_schema *schema);
+void trilha_positions_return(trilha_positions *take_positions);
 
 trilha_position *trilha_position_root(trilha_positions *p);
 /* The member of that name or, for an absent name, the item at `index`. */

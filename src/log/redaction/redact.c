@@ -40,8 +40,9 @@ typedef struct redaction {
   const trilha_json_value *salt_rule; /* names the kind and form of salt_subject, once it was looked up */
   bool salt_rule_known;
   const trilha_redaction_request *request;
-  trilha_positions positions;
-  bool root_keeps; /* the root says "manter" */
+  trilha_positions *positions; /* borrowed when the first is needed */
+  bool no_positions;           /* for lack of memory */
+  bool root_keeps;             /* the root says "manter" */
   trilha_token_work work;
   trilha_buffer pointer;
   trilha_buffer *out;
@@ -91,6 +92,9 @@ static uint8_t rule_at(const redaction *r, size_t at) {
 /* The schema's place for an open container or, at r->depth, for the current value under `key`. */
 static trilha_position *position_at(redaction *r, size_t depth, size_t key) {
   trilha_position *at = NULL;
+  if (r->positions == NULL) r->positions = trilha_positions_borrow(r->request->schema);
+  r->no_positions |= r->positions == NULL;
+  if (r->positions == NULL) return NULL;
   for (size_t i = 0; i <= depth; i++) {
     frame *f = i < r->depth ? &r->frames[i] : NULL;
     size_t step = f == NULL ? key : f->key;
@@ -98,13 +102,18 @@ static trilha_position *position_at(redaction *r, size_t depth, size_t key) {
     if (f != NULL && f->positioned)
       at = f->position;
     else
-      at = i == 0 ? trilha_position_root(&r->positions)
-                  : trilha_position_step(&r->positions, at, name, r->frames[i - 1].index);
+      at = i == 0 ? trilha_position_root(r->positions)
+                  : trilha_position_step(r->positions, at, name, r->frames[i - 1].index);
     if (f == NULL) break;
     f->position = at;
     f->positioned = true;
   }
   return at;
+}
+
+static bool schema_stores(redaction *r, size_t key, bool itself) {
+  trilha_position *at = position_at(r, r->depth, key);
+  return trilha_position_stores(r->positions, at, itself);
 }
 
 static bool can_round(const trilha_json_value *leaf) {
@@ -346,8 +355,7 @@ static uint8_t leaf_rule(redaction *r, size_t at, size_t key, bool sealed) {
   if (leaf->type == TRILHA_JSON_NULL) {
     if (sealed && (rule == TRILHA_RULE_SEAL || (rule == TRILHA_RULE_NONE && outer_subject(r).value == NULL)))
       return TRILHA_RULE_REMOVE;
-    if (rule == TRILHA_RULE_NONE && !trilha_position_stores(&r->positions, position_at(r, r->depth, key), true))
-      return TRILHA_RULE_REMOVE;
+    if (rule == TRILHA_RULE_NONE && !schema_stores(r, key, true)) return TRILHA_RULE_REMOVE;
     return rule == TRILHA_RULE_REMOVE ? TRILHA_RULE_REMOVE : TRILHA_RULE_KEEP;
   }
   if (rule == TRILHA_RULE_NONE || rule == TRILHA_RULE_SEAL || rule == TRILHA_RULE_REMOVE) return TRILHA_RULE_REMOVE;
@@ -398,8 +406,7 @@ static trilha_status open_container(redaction *r, size_t at, size_t key, trilha_
 
 static void close_container(redaction *r) {
   const frame *f = &r->frames[--r->depth];
-  bool stored = f->any || f->keeps || r->depth == 0 ||
-                trilha_position_stores(&r->positions, position_at(r, r->depth, f->key), false);
+  bool stored = f->any || f->keeps || r->depth == 0 || schema_stores(r, f->key, false);
   if (stored) {
     trilha_buffer_add_char(r->out, r->values[f->at].type == TRILHA_JSON_OBJECT ? '}' : ']');
   } else if (r->out->failed == TRILHA_OK) {
@@ -468,8 +475,11 @@ static trilha_status run(redaction *r, trilha_error *err) {
       trilha_schema_annotate(request->schema, request->document, request->keys, request->scratch, mark, r, err);
   if (status == TRILHA_NO_MEMORY) status = trilha_error_no_memory(err);
   if (status == TRILHA_OK) status = write_redacted(r, err);
-  if (status == TRILHA_OK && r->positions.analysis.no_memory) status = trilha_error_no_memory(err);
-  trilha_analysis_done(&r->positions.analysis);
+  if (r->positions != NULL) {
+    r->no_positions |= r->positions->analysis.no_memory;
+    trilha_positions_return(r->positions);
+  }
+  if (status == TRILHA_OK && r->no_positions) status = trilha_error_no_memory(err);
   free((void *)r->seals);
   free(memory);
   return status;
@@ -481,11 +491,8 @@ trilha_status trilha_redact_request(const trilha_redaction_request *request, tri
   TRILHA_ASSERT(document->count != 0);
   if (document->values[0].type < TRILHA_JSON_ARRAY)
     return trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_NOT_OBJECT", "only an object or array can be redacted");
-  redaction r = {.values = document->values,
-                 .schema_keys = trilha_schema_keys(request->schema),
-                 .request = request,
-                 .positions = {.analysis = {.schema = request->schema}},
-                 .out = out};
+  redaction r = {
+      .values = document->values, .schema_keys = trilha_schema_keys(request->schema), .request = request, .out = out};
   r.keys_are_schemas = request->keys != NULL && request->keys == r.schema_keys;
   trilha_token_work_init(&r.work, request->tipo);
   size_t before = out->size, bound = out->max, ceiling = before + TRILHA_REDACTED_BYTES_MAX;

@@ -410,6 +410,31 @@ static void output_is_appended_and_a_payload_that_is_invalid_is_refused(void **s
   trilha_schema_free(schema);
 }
 
+/* Each payload takes another way through a recursive schema, so the cache also overflows. */
+static void cached_positions_give_the_result_of_a_fresh_schema(void **state) {
+  const char *text =
+      "{\"properties\":{\"a\":{\"$ref\":\"#\"},\"b\":{\"$ref\":\"#\"},"
+      "\"k\":{\"anyOf\":[{\"type\":\"null\"},{\"type\":\"string\",\"x-redacao\":\"manter\"}]}}}";
+  trilha_schema *schema = schema_of(text);
+  trilha_schema_scratch *scratch = NULL;
+  assert_int_equal(trilha_schema_scratch_new(&scratch, NULL), TRILHA_OK);
+  for (int way = 0; way < 600; way++) {
+    TRILHA_BUFFER_SCOPED payload = {0};
+    TRILHA_BUFFER_SCOPED out = {0};
+    for (int depth = 1; depth <= 10; depth++) trilha_buffer_add_format(&payload, "{\"%c\":", "ab"[way >> depth & 1]);
+    trilha_buffer_add_format(&payload, "{\"%c\":null}}}}}}}}}}}", "kx"[way & 1]);
+    trilha_json_document *document = document_of(payload.data);
+    assert_int_equal(
+        trilha_redact(schema, document, NULL, scratch, TRILHA_TEXT("t"), NULL, &out, NULL, NULL, NULL, NULL),
+        TRILHA_OK);
+    trilha_json_document_free(document);
+    assert_int_equal(strstr(out.data, "null") == NULL, way & 1);
+    expect(text, payload.data, out.data);
+  }
+  trilha_schema_scratch_free(scratch);
+  trilha_schema_free(schema);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(markers_at_any_depth_are_gone_or_hashed),
@@ -426,6 +451,7 @@ int main(void) {
       cmocka_unit_test(rotation_writes_with_the_newest_key_and_keeps_old_tokens),
       cmocka_unit_test(what_only_resembles_a_token_is_hashed),
       cmocka_unit_test(hash_rule_without_a_key_is_refused),
+      cmocka_unit_test(cached_positions_give_the_result_of_a_fresh_schema),
       cmocka_unit_test(redacting_twice_changes_nothing),
       cmocka_unit_test(deep_payloads_are_walked_without_recursion),
       cmocka_unit_test(result_larger_than_its_limit_is_refused),
