@@ -292,6 +292,7 @@ static size_t room_in(trilha_relay_round *round) {
   int64_t again_ms = 0;
   size_t most = transport->capacity(transport->user, &again_ms);
   round->wide = most >= TRILHA_RELAY_WIDE_CAPACITY && most != SIZE_MAX; /* which only means "not held" */
+  round->in_process = round->worker->relay->hosted && most != SIZE_MAX; /* its webhooks report no limit */
   most = most > round->waiting.count ? most - round->waiting.count : 0;
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;

@@ -112,6 +112,7 @@ struct trilha_relay_group {
   bool fresh;       /* a head was enqueued just now */
   bool overtakes;   /* and that head is much younger than others */
   size_t bytes;     /* of payload */
+  int64_t claim_ns; /* how long its claim and the read of its messages took */
 
   int64_t youngest_ms, oldest_ms; /* the ages of its youngest fresh head, and of its oldest head that is no retry */
   uint64_t closed_before;         /* the round's `closed`, when it was claimed */
@@ -196,6 +197,7 @@ struct trilha_relay_round {
   bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
   trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
   bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
+  bool in_process;        /* the transport is a hosted relay's handlers */
   bool extends;           /* the transport takes several messages of a lane in one sending */
   unsigned max_in_flight; /* of all workers; 0: no limit */
   trilha_budget budget;

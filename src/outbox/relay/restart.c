@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "relay/relay_internal.h"
+#include "relay/sending.h"
 
 enum {
   FIRST_PAUSE_MS = 50, /* an application often migrates right after it starts */
@@ -13,6 +14,7 @@ enum {
 
 void trilha_relay_host(trilha_relay *relay, bool restarts) {
   relay->hosted = true;
+  if (relay->lanes_grow) relay->options.lanes = TRILHA_RELAY_HANDLER_LANES;
   relay->restarts = restarts;
 }
 

@@ -35,4 +35,7 @@ void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */
 void trilha_sending_hold_only_tenant(trilha_sending *sending);
 
+/* The capacity that the handlers of a hosted relay report, and the most lanes that a worker takes for them. */
+enum { TRILHA_RELAY_HANDLER_LANES = 1024 };
+
 #endif

@@ -44,6 +44,7 @@ void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_grou
   /* The previous claim counts too: a tenant with a backlog is missing from this one if its share is in flight. */
   const int64_t backlog_ms = group->oldest_ms > round->oldest_ms ? group->oldest_ms : round->oldest_ms;
   group->overtakes = group->fresh && backlog_ms - group->youngest_ms >= TRILHA_RELAY_FRESH_MS;
+  group->claim_ns = took_ns;
   group->window = round->window;
   group->closed_before = round->closed;
   round->oldest_ms = group->oldest_ms;
@@ -62,7 +63,15 @@ static pace pace_of(const trilha_relay_round *round, const trilha_relay_group *g
   const int64_t quick_ns = distant_ns > usual_ns ? distant_ns : usual_ns;
   if (took_ns > usual_ns * TRILHA_RELAY_WIDE_PATIENCE) return SLOW;
   if (took_ns <= quick_ns || round->wide) return QUICK;
-  return took_ns <= 2 * quick_ns ? STEADY : SLOW;
+  return took_ns <= 2 * quick_ns && round->window <= TRILHA_RELAY_LANES_MAX ? STEADY : SLOW;
+}
+
+/* Only handlers that are about as quick as the database get more lanes than any receiver does. */
+static bool may_double(const trilha_relay_round *round, const trilha_relay_group *group) {
+  enum { CLAIM_TIMES = 4 };
+  if (round->window < TRILHA_RELAY_LANES_MAX) return true;
+  return round->in_process && round->window < round->worker->relay->options.lanes &&
+         trilha_clock_monotonic_ns() - group->begun_ns <= CLAIM_TIMES * group->claim_ns;
 }
 
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {
@@ -77,7 +86,6 @@ void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_gro
   } else if (oversized || batch == SLOW || group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM) {
     round->window = round->window / 2 > TRILHA_RELAY_LANES_FIRST ? round->window / 2 : TRILHA_RELAY_LANES_FIRST;
   } else if (batch == QUICK && 2 * used >= round->window && trilha_deadline_passed(round->small_until)) {
-    size_t more = 2 * round->window; /* else there was no more to take: one tenant alone gives half */
-    round->window = more < round->worker->relay->options.lanes ? more : round->worker->relay->options.lanes;
+    if (may_double(round, group)) round->window *= 2;
   }
 }

@@ -62,6 +62,24 @@ static void it_grows_while_a_backlog_is_settled_at_once(void **state) {
   assert_int_equal(settle(&p, 256, 0, false, 1000), TRILHA_RELAY_LANES_MAX);
 }
 
+static size_t settle_ten(paced *p, int64_t claim_ms, int64_t took_ms) {
+  for (int i = 0; i < 10; i++)
+    finish(p, claim(p, (trilha_relay_group){.count = p->round.window / 2, .oldest_ms = OLD_MS}, claim_ms), took_ms);
+  return p->round.window;
+}
+
+static void only_handlers_as_quick_as_the_database_get_more_than_256_lanes(void **state) {
+  paced p;
+  begin(&p, 0, 0);
+  trilha_relay_host(&p.relay, false);
+  assert_int_equal(settle_ten(&p, 40, 80), 256);
+  p.round.in_process = true;
+  assert_int_equal(settle_ten(&p, 40, 280), 256);
+  assert_int_equal(settle_ten(&p, 40, 80), 1024);
+  assert_int_equal(trilha_relay_quota(&p.round), 512);
+  assert_int_equal(settle_ten(&p, 40, 400), 256);
+}
+
 static void it_is_halved_when_lanes_wait_or_weigh_too_much(void **state) {
   (void)state;
   paced p;
@@ -284,6 +302,7 @@ int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_grows_while_a_backlog_is_settled_at_once),
+      cmocka_unit_test(only_handlers_as_quick_as_the_database_get_more_than_256_lanes),
       cmocka_unit_test(it_is_halved_when_lanes_wait_or_weigh_too_much),
       cmocka_unit_test(it_is_small_at_once_when_a_message_is_new),
       cmocka_unit_test(a_fresh_burst_of_one_tenant_takes_few_claims),
