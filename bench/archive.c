@@ -329,5 +329,5 @@ int main(int argc, char **argv) {
     run(&b);
   }
   nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
-  return b.missed;
+  return b.missed ? TRILHA_JUDGE_MISSED : 0;
 }

@@ -167,5 +167,5 @@ int main(int argc, char **argv) {
     return 2;
   }
   register_type(&options);
-  return measure(&options, seconds, samples) ? 1 : 0;
+  return measure(&options, seconds, samples) ? TRILHA_JUDGE_MISSED : 0;
 }

@@ -9,7 +9,7 @@
  * turns, each in a store, or with a payload, that is there already. sizes: payload, schema, types and callers, in logs
  * of 100,000 events. rows: the log, up to --largest (1,000,000) events. A curve that should be flat has a bar: its
  * dearest point against its first. Logs of a million rows and more that an earlier run left in PLACE are used again.
- * Status 1: a bar was missed. */
+ * Status 3: a bar was missed. */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libpq-fe.h>
@@ -755,5 +755,5 @@ int main(int argc, char **argv) {
     by_rows(largest);
   else
     by_sizes();
-  return bench.missed ? 1 : 0;
+  return bench.missed ? TRILHA_JUDGE_MISSED : 0;
 }

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+enum { TRILHA_JUDGE_MISSED = 3 }; /* the exit status if all results are right, but a target was missed */
+
 /* Sorts; part 0.5 is the median. */
 double trilha_judge_at_part(double *values, size_t count, double part);
 double trilha_judge_seconds_since(int64_t begin_ns);

@@ -7,7 +7,7 @@
  * buffers of the outbox's own tables, or of the server's log, so nobody else may use the server meanwhile:
  * `tools/private-postgres run DIR -- …`. Whatever is timed is a ratio of sides that took turns, or a latency. --largest
  * (1,000,000) is the largest backlog whose claims are counted; --webhook is a receiver for the measure of that name.
- * Status 1: a bar was missed. */
+ * Status 3: a bar was missed. */
 #include "outbox.h"
 
 #include <getopt.h>
@@ -152,5 +152,5 @@ int main(int argc, char **argv) {
   for (size_t i = 0; i < sizeof measures / sizeof measures[0]; i++)
     if (wanted(measures[i].name, argv + optind, argc - optind)) measures[i].measure(&b);
   drop_database(&b, server);
-  return b.missed ? 1 : 0;
+  return b.missed ? TRILHA_JUDGE_MISSED : 0;
 }

@@ -186,5 +186,5 @@ int main(int argc, char **argv) {
     on_database(server, "DROP", &logs[i]);
   }
   PQfinish(server);
-  return missed;
+  return missed ? TRILHA_JUDGE_MISSED : 0;
 }

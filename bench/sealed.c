@@ -299,5 +299,5 @@ int main(int argc, char **argv) {
   if (optind == argc && server != NULL) missed = run(server, subjects, events, erasures) || missed;
   for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) unlink(files[i]);
   if (chdir("..") == 0) rmdir(folder);
-  return missed ? 1 : 0;
+  return missed ? TRILHA_JUDGE_MISSED : 0;
 }

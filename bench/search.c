@@ -110,5 +110,5 @@ int main(int argc, char **argv) {
   }
   measure_publishes(logs);
   for (int i = 0; i < LOGS; i++) trilha_close(logs[i]);
-  return missed;
+  return missed ? TRILHA_JUDGE_MISSED : 0;
 }

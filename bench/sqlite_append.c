@@ -5,7 +5,7 @@
  * Both run in turns on files of their own in FOLDER (default: the working directory), so that a noisy disk hurts both;
  * what counts is the median of the rounds' ratios, adapter / plain loop. Durable, the bar is 0.8. Without waiting for
  * the disk there is no bar: it shows what the adapter's own work costs. The plain loop binds and inserts and does
- * nothing else: no look-up of ids, no lock between processes, no copy of the row back. Status 1: the bar was missed. */
+ * nothing else: no look-up of ids, no lock between processes, no copy of the row back. Status 3: the bar was missed. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -189,5 +189,5 @@ int main(int count, char **arguments) {
   bool missed = false;
   compare(folder, false, rounds, &missed);
   compare(folder, true, rounds, &missed);
-  return missed ? 1 : 0;
+  return missed ? TRILHA_JUDGE_MISSED : 0;
 }

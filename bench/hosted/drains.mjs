@@ -8,7 +8,8 @@ import { median, report } from './report.mjs';
 import { ENQUEUE, open, range, withDatabase } from './server.mjs';
 
 const POOL = 8;
-const BATCH = 128; // the most messages of one tenant that a default relay leases
+const BATCH = 128;
+const LARGE_BATCH = 512; // the most messages of one tenant that a default relay leases
 const INBOX_PER_S = 1000, RELAY_PER_S = 5000; // the backlog for each second of a turn
 const ENQUEUED_AT_ONCE = 500;
 const EFFECT = 'INSERT INTO effect VALUES ($1)', DIGEST = 'a'.repeat(64);
@@ -127,15 +128,17 @@ export async function inbox({ stretch, rounds, seconds }) {
     return turn;
   }));
   compare('inbox, beside graphile-worker', results, ['graphile-worker'], ['>=', 1.5]);
-  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker'], undefined);
+  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker'], ['>=', 1.1]);
 }
 
 /** @type {import('./report.mjs').Part} */
 export async function relay({ stretch, rounds, seconds }) {
   const plain = { 'graphile-worker': graphile(), 'pg-boss': pgBoss(POOL) };
   const batched = { 'batched graphile-worker': graphile(BATCHED), 'batched pg-boss': pgBoss(BATCH) };
-  const results = await takeTurns(rounds, { Trilha: trilha, ...plain, ...batched },
+  const large = { [`graphile-worker fetching ${LARGE_BATCH}`]: graphile({ ...BATCHED, localQueue: { size: LARGE_BATCH } }) };
+  const results = await takeTurns(rounds, { Trilha: trilha, ...plain, ...batched, ...large },
     (side) => withDatabase(stretch, (db) => drain(db, side, Math.ceil(RELAY_PER_S * seconds / stretch), seconds, async () => {})));
   compare('relay, beside the better queue', results, Object.keys(plain), ['>=', 2]);
-  compare('relay, beside the better batched queue', results, Object.keys(batched), undefined);
+  compare('relay, beside the better batched queue', results, Object.keys(batched), ['>=', 1]);
+  compare('relay, beside a queue with equal batches', results, Object.keys(large), undefined);
 }

@@ -13,5 +13,5 @@ export function report(measure, samples, target, detail) {
   const verdict = target ? `bar ${target.join(' ')}  ${met ? 'met' : 'MISSED'}` : 'no bar';
   const spread = samples.length > 1 ? `; ${Math.min(...samples).toFixed(2)} to ${Math.max(...samples).toFixed(2)} in ${samples.length} samples` : '';
   console.log(`${measure.padEnd(46)} ${figure.toFixed(2).padStart(8)}  ${verdict}  ${detail}${spread}`);
-  if (!met) process.exitCode = 1;
+  if (!met) process.exitCode = 3;
 }

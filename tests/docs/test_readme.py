@@ -4,6 +4,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 
 sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "support")]
 import pages  # pylint: disable=wrong-import-position
@@ -66,6 +67,16 @@ def test_the_page_on_performance_shows_the_stored_results():
 def test_the_plots_of_the_benchmarks_show_the_stored_results():
     done = subprocess.run([ROOT / "bench/plots", "--check"], stderr=subprocess.PIPE, text=True, check=False)
     assert done.returncode == 0, done.stderr
+
+
+def test_a_benchmark_fails_for_an_error_or_a_clear_regression_but_not_for_a_missed_target():
+    with tempfile.TemporaryDirectory() as folder:
+        results = pathlib.Path(folder) / "results.json"
+        for rate, time, status, expected in ((0.9, 2, 3, 0), (0.8, 2.5, 3, 0), (0.5, 2.5, 3, 1), (0.8, 4, 3, 1), (0.7, 2, 2, 2)):
+            before = results.exists() and results.read_text()
+            script = f"echo 'rate {rate} bar >= 1 MISSED x'; echo 'time {time} bar <= 1 MISSED x'; exit {status}"
+            done = subprocess.run([ROOT / "bench/record", results, "sh", "-c", script], capture_output=True, check=False)
+            assert (done.returncode, results.read_text() == before) == (expected, expected != 0), done
 
 
 def test_every_link_of_the_documents_leads_somewhere():
