@@ -9,7 +9,7 @@ import { ENQUEUE, open, range, withDatabase } from './server.mjs';
 
 const POOL = 8;
 const BATCH = 128;
-const LARGE_BATCH = 512; // the most messages of one tenant that a default relay leases
+const LARGE_BATCH = 512; // the largest claim of a default relay
 const INBOX_PER_S = 1000, RELAY_PER_S = 5000; // the backlog for each second of a turn
 const ENQUEUED_AT_ONCE = 500;
 const EFFECT = 'INSERT INTO effect VALUES ($1)', DIGEST = 'a'.repeat(64);

@@ -141,7 +141,7 @@ static size_t capacity(void *user, int64_t *ret_again_ms) {
   const bool full = async->closing || trilha_async_backlog_full(async, 1);
   pthread_mutex_unlock(&async->mutex);
   *ret_again_ms = full ? ASK_AGAIN_MS : 0;
-  return full ? 0 : TRILHA_RELAY_HANDLER_LANES;
+  return full ? 0 : TRILHA_RELAY_HANDLER_CLAIM;
 }
 
 trilha_status trilha_async_transport(trilha_async *async, uint64_t token, trilha_transport *transport,

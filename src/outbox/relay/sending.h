@@ -35,7 +35,8 @@ void trilha_sending_set_unreachable(trilha_sending *sending);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */
 void trilha_sending_hold_only_tenant(trilha_sending *sending);
 
-/* The capacity that the handlers of a hosted relay report, and the most lanes that a worker takes for them. */
-enum { TRILHA_RELAY_HANDLER_LANES = 1024 };
+/* The most lanes that a worker takes for the handlers of a hosted relay. One claim takes half of a tenant's share, so
+ * the handlers work on that half while the database settles and claims the other. */
+enum { TRILHA_RELAY_HANDLER_LANES = 2048, TRILHA_RELAY_HANDLER_CLAIM = TRILHA_RELAY_HANDLER_LANES / 4 };
 
 #endif

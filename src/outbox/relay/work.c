@@ -33,7 +33,7 @@ static void collect(trilha_relay_worker *w) {
 static bool is_time_to_settle(const trilha_relay_round *round) {
   return round->finished.count > 0 &&
          (round->finished.count == round->open || 2 * round->finished.count >= round->window ||
-          trilha_deadline_passed(round->settle_by));
+          round->finished.count >= TRILHA_RELAY_LANES_MAX || trilha_deadline_passed(round->settle_by));
 }
 
 static trilha_status settle(trilha_relay_round *round, trilha_error *err) {

@@ -75,8 +75,8 @@ static void only_handlers_as_quick_as_the_database_get_more_than_256_lanes(void 
   assert_int_equal(settle_ten(&p, 40, 80), 256);
   p.round.in_process = true;
   assert_int_equal(settle_ten(&p, 40, 280), 256);
-  assert_int_equal(settle_ten(&p, 40, 80), 1024);
-  assert_int_equal(trilha_relay_quota(&p.round), 512);
+  assert_int_equal(settle_ten(&p, 40, 80), 2048);
+  assert_int_equal(trilha_relay_quota(&p.round), 1024);
   assert_int_equal(settle_ten(&p, 40, 400), 256);
 }
 
