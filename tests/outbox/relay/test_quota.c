@@ -354,6 +354,8 @@ static void who_had_a_duty_before_quotas_has_it_after(void **state) {
   CHECKED(trilha_outbox_grant(outbox, trilha_text_of(sql), TRILHA_TEXT("operator"), error));
   snprintf(sql, sizeof sql, "%s_r", role);
   CHECKED(trilha_outbox_grant(outbox, trilha_text_of(sql), TRILHA_TEXT("relay"), error));
+  /* Its text lists the functions that the last installation knew, and the earlier version knew neither. */
+  trilha_producer_run(&p, "DROP FUNCTION {p}outbox_rights_differences(text)");
   CHECKED(trilha_outbox_install(outbox, false, NULL, NULL, error));
   static const char may[] =
       "SELECT count(*) FROM pg_proc p WHERE p.pronamespace = 'billing'::regnamespace AND (p.proname = 'outbox_quotas' "
