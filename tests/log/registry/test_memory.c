@@ -2,6 +2,7 @@
  * redacted: every N answers NO_MEMORY and nothing leaks. */
 #include "redaction/redaction.h"
 #include "registry_test.h"
+#include "schema/outline.h"
 #include "support/failing_heap.h"
 
 #define SCHEMA                                                                                                \
@@ -126,6 +127,7 @@ static trilha_status redact_once(void *user, trilha_error *err) {
   trilha_buffer_done(&out);
   trilha_schema_scratch_free(scratch);
   trilha_keyring_free(keyring);
+  trilha_schema_cache_put(b->schema, NULL); /* the schema outlives this call, and would keep its positions */
   return want_of_memory(status, err);
 }
 
