@@ -1,7 +1,8 @@
 // The guide's recipes for nestjs-cls and typeorm-transactional, and the mistakes beside them.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { ClsPluginTransactional, TransactionHost, Transactional } from '@nestjs-cls/transactional';
+import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } from '@nestjs-cls/transactional';
 import { TransactionalAdapterPrisma } from '@nestjs-cls/transactional-adapter-prisma';
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { NestFactory } from '@nestjs/core';
@@ -118,6 +119,23 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
       await assert.rejects(transaction(runner, ignore, { isolationLevel: 'serializable' }), /runner begins/);
     });
 
+  for (const store of STORES)
+    test(`${store}: a joined transaction that fails cannot be committed by ${name}`, async (t) => {
+      const shop = await Shop.open(t, store);
+      const { runner, save, transactional } = await open(shop);
+      const caught = () =>
+        assert.rejects(
+          transaction(runner, () => save('half').then(undo)),
+          /undone/,
+        );
+      const aborted = { code: 'TRANSACTION_ABORTED', message: /had joined/ };
+      await assert.rejects(transactional(caught), aborted);
+      await assert.rejects(transaction(runner, caught), aborted);
+      await transactional(() => save('next'));
+      await shop.has('half', 0, 0);
+      await shop.has('next', 1, 0);
+    });
+
   test(`a transaction that bypasses ${name} goes on, and shows in the log and in health`, async (t) => {
     const shop = await Shop.open(t, 'postgresql');
     const { db, transactional } = await open(shop);
@@ -155,3 +173,60 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
     }
   });
 }
+
+test("a message follows its row in each of nestjs-cls's propagation modes", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const { runner, save, transactional } = await LIBRARIES['nestjs-cls with TypeORM'](shop);
+  const place = (mode: Propagation, key: string, end: () => void) =>
+    runner.withTransaction(mode, () =>
+      transaction(runner, (tx) =>
+        save(key)
+          .then(() => shop.outbox.enqueue(tx, message(key)))
+          .then(end),
+      ),
+    );
+  for (const mode of Object.values(Propagation).filter((each) => each !== Propagation.Never)) {
+    const separate = mode === Propagation.RequiresNew || mode === Propagation.NotSupported;
+    await assert.rejects(
+      transactional(() => place(mode, mode, ignore).then(undo)),
+      /undone/,
+    );
+    await shop.has(mode, Number(separate), Number(separate));
+    const caught = transactional(() => place(mode, 'failed', undo).catch(ignore));
+    await (separate || mode === Propagation.Nested ? caught : assert.rejects(caught, { code: 'TRANSACTION_ABORTED' }));
+    await shop.has('failed', 0, 0);
+  }
+});
+
+test(
+  'ambient transactions that fill the pool and await a second one fail, and free it',
+  { timeout: 90_000 },
+  async (t) => {
+    const run = async (
+      library: string,
+      second: (db: object, work: (tx: object) => unknown) => Promise<unknown>,
+      shop: Shop,
+    ) => {
+      const { db, transactional } = await LIBRARIES[library](shop);
+      const enqueue = (key: string) => second(db, (tx) => shop.outbox.enqueue(tx, message(key)));
+      const twelve = (work: () => Promise<unknown>) =>
+        Promise.allSettled(Array.from({ length: 12 }, () => transactional(work)));
+      const failures = (await twelve(() => enqueue('awaited'))).flatMap(({ reason }) => reason?.code ?? []);
+      assert.deepEqual(failures, Array(10).fill('TRANSACTION_DEADLOCK'));
+      const detached: Promise<unknown>[] = [];
+      await twelve(async () => detached.push(enqueue('detached')));
+      await Promise.all(detached);
+      await shop.has('awaited', 0, 2);
+      await shop.has('detached', 0, 12);
+    };
+    const shops = [await Shop.open(t, 'postgresql'), await Shop.open(t, 'postgresql')];
+    await Promise.all([
+      run('typeorm-transactional', transaction, shops[0]),
+      run(
+        'nestjs-cls with TypeORM',
+        (db, work) => new Inbox(db, INBOX).handler(work)(received(randomUUID())),
+        shops[1],
+      ),
+    ]);
+  },
+);

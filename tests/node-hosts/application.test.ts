@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DynamicModule } from '@nestjs/common';
-import { LazyModuleLoader, NestFactory } from '@nestjs/core';
+import { type DynamicModule, Scope } from '@nestjs/common';
+import { LazyModuleLoader, NestFactory, REQUEST } from '@nestjs/core';
 import { Consume, EventBusModule, EventBusOperatorModule, EventBusService, Subscribe } from 'trilha/nestjs';
 import { Inbox, OnOutboxMessage, Outbox, OutboxModule, transaction } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
@@ -54,7 +54,7 @@ test('handlers and relays that startAllMicroservices() leaves unstarted show in 
   assert.deepEqual(await faultsOf(bus), [['handler.not_started'], []]);
   await until(() => shop.logged.includes('handler.not_started'));
   const health = await bus.health(60_000);
-  assert.match(`${health.status} ${health.message}`, /^down .*Billing.bill, Billing.count, the relay of shop/);
+  assert.match(`${health.status} ${health.message}`, /^up .*Billing.bill, Billing.count, the relay of shop/);
 
   await app.init();
   await transaction(shop.pool, (tx) => app.get(Outbox).enqueue(tx, message('k')));
@@ -65,6 +65,26 @@ test('handlers and relays that startAllMicroservices() leaves unstarted show in 
   await app.get(LazyModuleLoader).load(() => OutboxModule.register({ schema: 'lazy', busDestination: 'bus' }));
   const { status, warnings } = await bus.health(60_000);
   assert.match(`${status} ${warnings.at(-1).text}`, /^up the relay of lazy never starts/);
+});
+
+test('the handlers of a request-scoped or transient factory are named', async (t) => {
+  const shop = await Shop.open(t, 'sqlite');
+  const module = application(shop, []);
+  const [Billing] = module.providers;
+  const create = (): object => new Billing();
+  for (const [provider, named] of [
+    [{ provide: Billing, useFactory: () => create(), scope: Scope.REQUEST }, true],
+    [{ provide: 'billing', useFactory: create, inject: [REQUEST] }, true],
+    [{ provide: 'billing', useFactory: create, scope: Scope.TRANSIENT }, true],
+    [{ provide: 'billing', useFactory: create }, false],
+    [{ provide: 'billing', useClass: Billing, scope: Scope.REQUEST }, false],
+    [{ provide: 'other', useFactory: () => new Map(), scope: Scope.REQUEST }, false],
+  ]) {
+    const app = await NestFactory.createApplicationContext({ ...module, providers: [provider] }, QUIET);
+    const health = await app.get(EventBusService).health(60_000);
+    await app.close();
+    assert.equal(JSON.stringify(health).includes('Billing.bill is never called'), named);
+  }
 });
 
 // NestJS 10 has no instrumentation.

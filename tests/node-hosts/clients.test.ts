@@ -1,5 +1,6 @@
 // The database clients, as applications configure and extend them.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Database from 'better-sqlite3';
@@ -139,6 +140,10 @@ const rowSecurity = (db: PrismaClient, applies = (): boolean => true) => ({
   },
 });
 
+const behindFunction = (extension: ReturnType<typeof rowSecurity>) => ({
+  $allOperations: (call: never): Promise<unknown> => extension.$allOperations(call),
+});
+
 test('the inbox refuses an extension that splits transactions before it writes, and an enqueue reports it', async (t) => {
   const shop = await Shop.open(t, 'postgresql');
   const plain = shop.prisma();
@@ -159,7 +164,7 @@ test('the inbox refuses an extension that splits transactions before it writes, 
 test('an extension that begins to split transactions later does not turn a failed effect into a duplicate', async (t) => {
   const plain = (await Shop.open(t, 'postgresql')).prisma();
   let hasTenant = false;
-  const inbox = new Inbox(plain.$extends({ query: rowSecurity(plain, () => hasTenant) }), INBOX);
+  const inbox = new Inbox(plain.$extends({ query: behindFunction(rowSecurity(plain, () => hasTenant)) }), INBOX);
   await inbox.process(received('first'), ignore);
   hasTenant = true;
   await assert.rejects(inbox.process(received('m'), undo), /set_config/);
@@ -172,6 +177,9 @@ test('a harmless extension is tested once, and one of all models that begins tra
   let statements = 0;
   const counted = plain.$extends({ query: { $allOperations: ({ args, query }) => (statements++, query(args)) } });
   await keepsWorkTogether(shop, counted, create);
+  if (process.env.TRILHA_TEST_HOSTS === 'newest')
+    await transaction(counted, (tx) => tx.$transaction((nested) => create(nested, 'savepoint')));
+  assert.deepEqual(shop.logged, []);
   statements = 0;
   await counted.$transaction((tx) => shop.outbox.enqueue(tx, message('k')));
   assert.equal(statements, 1);
@@ -180,3 +188,36 @@ test('a harmless extension is tested once, and one of all models that begins tra
   );
   assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.split']]);
 });
+
+test('an extension of one model gets a warning when it first moves a row out of the transaction', async (t) => {
+  for (const run of [
+    (db: PrismaClient) => transaction(db, (tx) => create(tx, 'row')),
+    (db: PrismaClient) =>
+      db.$transaction((tx) => new Inbox(db, INBOX).accept(tx, received(randomUUID()), () => create(tx, 'row'))),
+  ]) {
+    const shop = await Shop.open(t, 'postgresql');
+    const plain = shop.prisma();
+    let hasTenant = false;
+    const db = plain.$extends({ query: { effect: behindFunction(rowSecurity(plain, () => hasTenant)) } });
+    await Promise.all(Array.from({ length: 30 }, (_, i) => (i % 2 ? run(db) : db.$transaction([create(db, 'other')]))));
+    assert.deepEqual(shop.logged, []);
+    hasTenant = true;
+    await run(db);
+    assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.split']]);
+  }
+});
+
+for (const store of STORES)
+  test(`${store}: a cancel without a tenant warns only if another tenant has its key`, async (t) => {
+    const shop = await Shop.open(t, store);
+    const db = shop.prisma();
+    const cancel = (key: string, tenant_id?: string) =>
+      transaction(db, (tx) => shop.outbox.cancelDelayed(tx, key, { tenant_id }));
+    await transaction(db, (tx) =>
+      shop.outbox.enqueueDelayed(tx, { ...message('k'), tenant_id: 'acme' }, { delayMs: 1e6, key: 'k' }),
+    );
+    assert.deepEqual([await cancel('absent'), shop.logged], [false, []]);
+    assert.deepEqual([await cancel('k'), shop.logged], [false, ['outbox.tenant_implicit']]);
+    await shop.pool?.query('DROP FUNCTION shop.outbox_cancel_delayed_outcome'); // as before the upgrade
+    assert.deepEqual([await cancel('k'), await cancel('k', 'acme')], [false, true]);
+  });

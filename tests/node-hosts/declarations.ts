@@ -2,7 +2,15 @@
 import type { TransactionHost } from '@nestjs-cls/transactional';
 import type { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { EventBusModule, EventBusOperatorModule } from 'trilha/nestjs';
-import { Inbox, OutboxModule, type TransactionRunner, transaction } from 'trilha/outbox/nestjs';
+import {
+  type Delivery,
+  Inbox,
+  type OutboxEnvelope,
+  type OutboxHandler,
+  OutboxModule,
+  type TransactionRunner,
+  transaction,
+} from 'trilha/outbox/nestjs';
 import { testBusOptions } from 'trilha/testing';
 import type { DataSource, EntityManager } from 'typeorm';
 import { runInTransaction } from 'typeorm-transactional';
@@ -16,7 +24,8 @@ const runner = {
 };
 export const runners: TransactionRunner<EntityManager>[] = [host, runner];
 export const count: Promise<number> = transaction(host, (tx) => tx.count('effect'));
-new Inbox(runner, { schema: 'shop', consumer: 'c' }).handler((tx) => tx.count('effect'));
+const handler: OutboxHandler = new Inbox(runner, { schema: 'shop', consumer: 'c' }).handler((tx) => tx.count('effect'));
+export const reserve = (envelope: OutboxEnvelope, delivery: Delivery): unknown => handler(envelope, delivery);
 
 EventBusModule.forRoot(testBusOptions({ inheritContext: false }));
 OutboxModule.register({ schema: 'shop', isGlobal: true });

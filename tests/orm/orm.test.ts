@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect, promisify } from 'node:util';
+import { MikroORM } from '@mikro-orm/postgresql';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Client, type Pool } from 'pg';
@@ -577,6 +578,15 @@ test('a pg Client outside a transaction is refused, and a missing outbox is name
     /already in a transaction/,
   );
   assert.deepEqual(await stored('alone'), [0, 0]);
+});
+
+test("MikroORM's schema update drops Trilha's tables, unless it ignores their schemas", async (t) => {
+  for (const ignoreSchema of [[], ['core', 'shop']]) {
+    const discovery = { warnWhenNoEntities: false };
+    const orm = await MikroORM.init({ clientUrl: url, entities: [], discovery, schemaGenerator: { ignoreSchema } });
+    t.after(() => orm.close());
+    assert.equal(/drop .*"(core|shop)"/.test(await orm.schema.getUpdateSchemaSQL()), ignoreSchema.length === 0);
+  }
 });
 
 test('the example prints what its README says, and its colonies run as separate services', async (t) => {

@@ -15,13 +15,14 @@ import {
   classOf,
   handlersOfClasses,
   handlersOfEnhancers,
+  handlersOfScopedFactories,
   handlersOfValues,
   ofKind,
   providersOf,
 } from './discovery.js';
 
 const LAZY_MODULES_POLL_MS = 500;
-/** How long after the bus has opened the application may still be starting, before that counts as a fault. */
+/** How long after the bus has opened the application may still be starting, before that is logged. */
 const START_WAIT_MS = 10_000;
 
 /** A colony's types have one lease and one order, so all methods of a colony and group share a consumer. */
@@ -88,7 +89,6 @@ export class DeclaredHandlers {
   readonly outboxSchemas = new Set<string>();
   /** The schemas whose OutboxModule has yet to start its relay. */
   readonly unstartedRelays = new Set<string>();
-  startIsOverdue = false;
   readonly #startTimer: NodeJS.Timeout;
   readonly all: DeclaredHandler[] = [];
   readonly #bus: EventBus;
@@ -113,7 +113,6 @@ export class DeclaredHandlers {
   #logOverdueStart(): void {
     const { session } = this.#bus;
     const fault = session.closing ? undefined : this.notStarted();
-    this.startIsOverdue = true;
     if (fault !== undefined) session.warnOnce(fault.name, fault.message);
     if (fault !== undefined || session.closing || this.#starting === undefined) clearInterval(this.#startTimer);
   }
@@ -244,6 +243,12 @@ export class DeclaredHandlers {
     for (const { declaration, handler } of handlersOfEnhancers(this.#modules)) {
       if (handlersOf.has(declaration)) continue;
       this.#reportUnreachable(`${handler.name} is never called: list its class in a module's providers`);
+    }
+    for (const { declaration, handler } of handlersOfScopedFactories(this.#modules)) {
+      if (handlersOf.has(declaration)) continue;
+      this.#reportUnreachable(
+        `${handler.name} is never called: its factory is request-scoped or transient, so provide it with useClass`,
+      );
     }
     for (const provider of providersOf(this.#modules)) {
       const type = classOf(provider);

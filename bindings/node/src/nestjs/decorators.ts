@@ -37,6 +37,9 @@ export type Declaration =
 const byName = new WeakMap<object, Map<string | symbol, Declaration[]>>();
 const byFunction = new WeakMap<object, Declaration[]>();
 
+/** @internal The prototypes that have a decorated method, by their class's name. */
+export const decoratedClasses = new Map<string, object>();
+
 /** @internal */
 export function declarationsOf(prototype: object, name: string | symbol): Declaration[] {
   const method: unknown = Object.getOwnPropertyDescriptor(prototype, name)?.value;
@@ -54,6 +57,7 @@ export function declaring(decorator: string, declaration: Declaration): MethodDe
     const all = [...(methods.get(name) ?? []), declaration];
     byName.set(target, methods.set(name, all));
     byFunction.set(method, all);
+    decoratedClasses.set(target.constructor.name, target);
   };
 }
 

@@ -3,7 +3,7 @@ import { type ContextId, ContextIdFactory, ModuleRef, type ModulesContainer } fr
 import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
 import type { Delivery } from '../delivery.js';
 import type { Handler } from '../running-delivery.js';
-import { type Declaration, declarationsOf } from './decorators.js';
+import { type Declaration, declarationsOf, decoratedClasses } from './decorators.js';
 
 /** @internal */
 export interface DeclaredHandler<Kind = Declaration['kind']> {
@@ -73,6 +73,18 @@ export function handlersOfEnhancers(modules: ModulesContainer): DeclaredHandler[
   return [...modules.values()]
     .flatMap((module) => [...module.injectables.values(), ...module.middlewares.values()])
     .flatMap((enhancer) => handlersOf(enhancer, classOf(enhancer)?.prototype as object | undefined));
+}
+
+/** @internal Such a factory has no result at the start, so its class is taken from its token, or from a `new` in its source. */
+export function handlersOfScopedFactories(modules: ModulesContainer): DeclaredHandler[] {
+  return providersOf(modules)
+    .filter((each) => each.inject && !each.isAlias && (each.isTransient || !each.isDependencyTreeStatic()))
+    .flatMap((provider) => {
+      const constructed = [...String(provider.metatype).matchAll(/\bnew (?:[\w$]+\.)*([\w$]+)/g)];
+      const ofToken = (provider.token as { prototype?: object }).prototype;
+      const prototypes = [ofToken, ...constructed.map(([, name]) => decoratedClasses.get(name))];
+      return prototypes.flatMap((prototype) => handlersOf(provider, prototype));
+    });
 }
 
 const IDENTITY = Symbol('trilha.identity');

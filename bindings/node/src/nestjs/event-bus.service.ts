@@ -88,13 +88,12 @@ export class EventBusService
     };
   }
 
-  /** It also names declared handlers and relays that have not started, and is 'down' for them 10 s after the bus opened. */
+  /** It also names declared handlers and relays that have not started. They leave the status 'up'. */
   override async health(timeoutMs?: number): Promise<Health> {
     const health = await super.health(timeoutMs);
     const fault = this.declared.notStarted();
     if (fault === undefined || health.status === 'down') return health;
-    const status = this.declared.startIsOverdue ? 'down' : 'up';
-    return { ...withHostFaults(health, [fault]), status, message: fault.message };
+    return { ...withHostFaults(health, [fault]), message: fault.message };
   }
 
   override async waitForDeliveries(timeoutMs?: number): Promise<void> {

@@ -2,13 +2,14 @@
 import { type HostFault, reportToAll } from '../host-faults.js';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
 
-const PASS_RUNNER =
+/** @internal */
+export const PASS_RUNNER =
   'pass the TransactionHost of nestjs-cls in place of the client, or for typeorm-transactional { get tx() { return dataSource.manager; }, withTransaction: runInTransaction }';
 
 const NOT_JOINED: HostFault = {
   level: 'error',
   name: 'transaction.not_joined',
-  message: `a second transaction was begun inside an ambient one. It commits even if that one rolls back, and can wait for ever for a connection: ${PASS_RUNNER}`,
+  message: `a second transaction was begun inside an ambient one. It commits even if that one rolls back, and can exhaust the pool: ${PASS_RUNNER}`,
 };
 const NOT_AMBIENT: HostFault = {
   level: 'warn',
@@ -64,6 +65,12 @@ const rootOf = (db: Shapes): unknown => dataSourceOf(db)?.driver ?? db._engine ?
 /** @internal */
 export function inAmbientTransaction(): boolean {
   return findSource(isActive) !== undefined;
+}
+
+/** @internal The open ambient transaction on the client `db`. */
+export function ambientTransactionOn(db: Shapes): object | undefined {
+  const source = findSource((each) => isActive(each) && rootOf(clientOf(each)) === rootOf(db));
+  return source && clientOf(source);
 }
 
 /** @internal Call it before a transaction begins on the client itself. Joining instead would change what released programs commit. */

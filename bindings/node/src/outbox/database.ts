@@ -83,7 +83,11 @@ export interface NoticeSource {
 
 /** @internal The private object through which a PrismaClient begins and ends transactions and savepoints. */
 export interface PrismaEngine {
-  transaction(action: 'start' | 'commit' | 'rollback', headers: unknown, info?: { id?: string }): Promise<unknown>;
+  transaction(
+    action: 'start' | 'commit' | 'rollback',
+    headers: unknown,
+    info?: { id?: string; newTxId?: string },
+  ): Promise<unknown>;
 }
 
 /** @internal */

@@ -17,10 +17,17 @@ import {
 } from './database.js';
 import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
+import { unlessDeadlocked } from './pool-deadlock.js';
 import { withinPoolShare } from './pool-share.js';
-import { checkExtensionsAgain } from './prisma-extensions.js';
 import { inboxStatements } from './statements.js';
-import { type WatchedTransactionOptions, expectCommit, runTransaction, statement, withoutData } from './transaction.js';
+import {
+  type WatchedTransactionOptions,
+  expectCommit,
+  observeExtensions,
+  runTransaction,
+  statement,
+  withoutData,
+} from './transaction.js';
 import { warnIgnored, warnProcess } from './warnings.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -160,13 +167,7 @@ export class Inbox<D extends object> {
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    let result: R;
-    try {
-      result = await effect();
-    } catch (error) {
-      checkExtensionsAgain(connection, this.#sql.accept);
-      throw error;
-    }
+    const result = await observeExtensions(connection, effect);
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
@@ -181,11 +182,14 @@ export class Inbox<D extends object> {
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     return async (envelope, delivery) => {
-      const { outcome } = await withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
-        // Reading the signal of a running delivery would discard its late result.
-        if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-        return withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
-      });
+      const { outcome } = await unlessDeadlocked(this.#db, (endWait) =>
+        withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
+          endWait();
+          // Reading the signal of a running delivery would discard its late result.
+          if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
+          return withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
+        }),
+      );
       if (outcome === 'held') {
         throw new TrilhaError({
           code: 'INBOX_HELD',

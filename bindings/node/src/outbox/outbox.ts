@@ -21,7 +21,7 @@ import {
 import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
 import type { Call } from './dialects.js';
 import { type EnqueuedEvent, EventChecker, type OutboxEvent, messageOf } from './publish.js';
-import { type Statement, UUIDS, outboxStatements } from './statements.js';
+import { type Statement, UUIDS, outboxStatements, withOtherTenants } from './statements.js';
 import { refuseSharedTransaction, statement, wakeAfterCommit } from './transaction.js';
 import { type Warn, warnIgnored, warnProcess } from './warnings.js';
 
@@ -123,6 +123,7 @@ export class Outbox {
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
   readonly #warn: Warn = (name, message) =>
     this.#events === undefined ? warnProcess(name, message) : this.#events.session.warnOnce(name, message);
+  readonly #cancelWithoutTenant: Statement;
   #events: EventChecker | undefined;
   /** @internal OutboxModule's: the time of a test's clock. */
   testNow: (() => Date | undefined) | undefined;
@@ -138,6 +139,7 @@ export class Outbox {
     refuseUnknownOptions('Outbox', options, OPTIONS);
     this.#options = { ...options };
     this.#sql = outboxStatements(options.schema, NAMES);
+    this.#cancelWithoutTenant = withOtherTenants(options.schema, this.#sql.cancelDelayed);
   }
 
   /**
@@ -240,8 +242,9 @@ export class Outbox {
       const message = `cancelDelayed failed: tenant_id and delay_key must have 1 to ${KEY_CHARACTERS_MAX} characters`;
       throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message });
     };
-    return this.#run('cancelDelayed', tx, this.#sql.cancelDelayed, 2, values, ({ cancelled }) => {
-      if (cancelled !== 'true' && !(options.tenant_id ?? this.#options.tenant_id)) {
+    const sql = (options?.tenant_id ?? this.#options.tenant_id) ? this.#sql.cancelDelayed : this.#cancelWithoutTenant;
+    return this.#run('cancelDelayed', tx, sql, 2, values, ({ cancelled, elsewhere }) => {
+      if (elsewhere === 'true') {
         const problem =
           "cancelDelayed() named no tenant and found nothing, so another tenant's message with that key is still sent";
         this.#warn('outbox.tenant_implicit', `${problem}: pass { tenant_id }, or set the outbox's tenant_id`);

@@ -33,8 +33,8 @@ interface Share {
 const PG_DEFAULT_SIZE = 10;
 const shares = new WeakMap<object, Share>();
 
-/** Undefined unless `db` runs on a pool of `pg`. */
-function poolOf(db: PoolOwner): { key: object; size: number } | undefined {
+/** @internal Undefined unless `db` runs on a pool of `pg`. */
+export function poolOf(db: PoolOwner): { key: object; size: number } | undefined {
   const adapter = db._engineConfig?.adapter;
   const candidates = [db, db.$client, (db.dataSource ?? db.connection ?? db).driver?.master, adapter?.externalPool];
   const pool = candidates.find((each) => typeof each?.totalCount === 'number');

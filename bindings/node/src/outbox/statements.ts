@@ -3,17 +3,21 @@
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
 import { invalidArgument } from '../errors.js';
+import type { Queries, Row, Values } from './database.js';
 import type { StandbyFunction } from './standby.js';
 
 /** @internal */
 export interface Statement {
   /** A SELECT without WHERE that returns one row. */
   postgres: string;
-  standby: StandbyFunction;
+  /** Absent if it writes nothing. */
+  standby?: StandbyFunction;
   /** Returns at most one row. Absent: only PostgreSQL can do it. */
   sqlite?: string;
   /** Runs after `sqlite`. */
   sqliteCleanup?: string;
+  /** Completes the row with a further query, before the transaction's next statement of Trilha. */
+  complete?(row: Row, queries: Queries, values: Values): Promise<Row>;
   /** If it committed on its own, a message would be lost. */
   mustRollBack?: boolean;
   /** Set once a query function has turned out to run on SQLite. */
@@ -95,6 +99,29 @@ export function inboxStatements(schema: string, ordered: boolean): Record<'accep
       // Prisma cannot read a column of type void.
       postgres: `SELECT 'done' AS done FROM "${schema}".inbox_finish(${key})`,
       sqlite: `INSERT INTO ${schema}_inbox_finish VALUES (?, ?, ?, ?) RETURNING 'done' AS done`,
+    },
+  };
+}
+
+/**
+ * @internal A cancel whose row, after a miss, has `elsewhere: 'true'` if another tenant has the key.
+ * An outbox that is not yet upgraded cannot tell, and gives that for every miss.
+ */
+export function withOtherTenants(schema: string, cancel: Statement): Statement {
+  const outcome = `"${schema}".outbox_cancel_delayed_outcome`;
+  // No tenant has this name, so the call cancels nothing.
+  const postgres = `SELECT (${outcome}(pg_catalog.gen_random_uuid()::text, $1::text) = 'other_tenant')::text AS elsewhere`;
+  const first = `SELECT min(tenant_id) FROM ${schema}_outbox_delayed WHERE delay_key IS NOT NULL`;
+  const sqlite = `WITH RECURSIVE tenant(id) AS (${first} UNION ALL SELECT (${first} AND tenant_id > tenant.id) FROM tenant WHERE tenant.id IS NOT NULL)
+    SELECT 'true' AS elsewhere FROM tenant CROSS JOIN ${schema}_outbox_delayed d ON d.tenant_id = tenant.id AND d.delay_key = ? LIMIT 1`;
+  return {
+    ...cancel,
+    postgres: `${cancel.postgres}, pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('${outcome}(text, text)'), 'EXECUTE')::text AS upgraded`,
+    async complete(row, { query }, [, key]) {
+      if (row.cancelled === 'true') return row;
+      const onPostgres = 'upgraded' in row;
+      if (onPostgres && row.upgraded !== 'true') return { ...row, elsewhere: 'true' };
+      return { ...row, ...(await query(onPostgres ? postgres : sqlite, [key]))[0] };
     },
   };
 }

@@ -12,6 +12,7 @@ import {
   type Row,
   type TransactionOf,
   type TransactionOptions,
+  type Work,
   begin,
   checkBegin,
   connectionOf,
@@ -24,7 +25,8 @@ import {
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
 import type { PgPipeline } from './pg-pipeline.js';
-import { checkExtensions } from './prisma-extensions.js';
+import { unlessDeadlocked } from './pool-deadlock.js';
+import { checkExtensions, noteBegin, warnOfBegins } from './prisma-extensions.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
@@ -70,6 +72,15 @@ const COMMIT_UNGUARDED: HostFault = {
   message:
     "Trilha cannot check the commit of this client's own transaction, so an enqueue that is caught or not awaited can lose writes: use transaction(), or a supported version",
 };
+const JOIN_UNGUARDED: HostFault = {
+  level: 'warn',
+  name: 'client.unprotected',
+  message:
+    'a transaction() failed inside an ambient transaction whose commit Trilha cannot prevent. If you catch its error, its writes so far commit: begin the outermost transaction with transaction()',
+};
+
+/** It fails, with this text in the server's log. */
+const ABORT: Statement = { postgres: "SELECT 'a joined transaction() of Trilha failed'::integer" };
 
 const watches = new WeakMap<object, Watch>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
@@ -112,11 +123,22 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
   }
   engine.transaction = (action, headers, info) => {
     const found = watched.get(info?.id);
+    if (action === 'start' && info?.newTxId === undefined) noteBegin(engine); // a savepoint has that id
     if (action === 'start' || found === undefined) return original(action, headers, info);
     return settle(action, info?.id, found.watch, found.connection).then(() => original(action, headers, info));
   };
   prismaWatches.set(engine, watched);
   return watched;
+}
+
+/** @internal Runs a part of a transaction, and warns if a Prisma extension moves its queries to another. */
+export function observeExtensions<R>(
+  { prisma, extensions }: Connection,
+  work: () => R | PromiseLike<R>,
+): R | PromiseLike<R> {
+  if (prisma === undefined || extensions === undefined) return work();
+  if (!prismaWatches.has(prisma.engine)) guardCommits(prisma.engine);
+  return warnOfBegins(prisma.engine, extensions, work);
 }
 
 function enlistInPrisma<T>(
@@ -165,12 +187,15 @@ function guardTypeOrmCommits(tx: object): void {
 export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
-  if (watch?.standby) watch.standby.function = sql.standby;
+  if (watch?.standby && sql.standby) watch.standby.function = sql.standby;
   const run = (current: Connection, ready: Call): Promise<Row> =>
     inDialect(what, current, async (dialect) => {
       if (current.extensions !== undefined) await checkExtensions(current, sql);
       const open = current.knownOpen || watch !== undefined;
-      return await dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready);
+      const row = await observeExtensions(current, () =>
+        dialect.run(watch?.pipeline?.next(current) ?? current, open, sql, ready),
+      );
+      return sql.complete ? await sql.complete(row, current, ready.values) : row;
     }).catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (ready.refusal ?? error)));
   const step = (): Promise<Row> =>
     'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
@@ -282,6 +307,7 @@ function warn(error: unknown): void {
  * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database,
  * or of a database of better-sqlite3, libsql or node:sqlite. On SQLite, the transactions of one file run one at a time.
  * With a TransactionRunner in place of the client, it joins the ambient transaction, or begins one.
+ * If it joins and fails, the ambient transaction cannot commit.
  *
  * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
@@ -295,18 +321,32 @@ export function transaction<D extends object, R>(
   return runTransaction(db, work, options);
 }
 
+/**
+ * Keeps a caller that catches the error from committing half of the work. A savepoint would also undo, without an error,
+ * what the caller wrote concurrently.
+ */
+async function abortJoined(tx: object, cause: unknown): Promise<void> {
+  const { key, prisma, library } = connectionOf(tx);
+  if (!watches.has(key) && prisma === undefined && library !== 'typeorm') return reportToAll(JOIN_UNGUARDED);
+  const message = 'a transaction() that had joined this one failed';
+  const refusal = new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }, { cause });
+  await statement('the transaction', tx, ABORT, { values: [], refusal });
+}
+
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
 async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   const connection = connectionOf(tx);
-  if (watches.has(connection.key)) return await work();
-  let result: R;
   try {
-    result = await work();
-  } finally {
+    const result = await observeExtensions(connection, work);
+    if (watches.has(connection.key)) return result;
     await queues.get(connection.key)?.pending;
+    await checkBeforeCommit(connection, newWatch());
+    return result;
+  } catch (error) {
+    await queues.get(connection.key)?.pending;
+    await abortJoined(tx, error).catch(ignore);
+    throw error;
   }
-  await checkBeforeCommit(connection, newWatch());
-  return result;
 }
 
 /** @internal With a `pipeline`, `work` must begin with statement(). */
@@ -325,27 +365,29 @@ export async function runTransaction<D extends object, R>(
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
   let lastCallback = 0;
-  const committed = await (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(
-    db,
-    async (tx) => {
-      const connection = connectionOf(tx);
-      let result: R;
-      watches.set(connection.key, watch);
-      try {
-        result = await work(tx as TransactionOf<D>);
-      } finally {
-        // Also before a rollback: a statement that ran after it would commit on its own.
-        while (watch.pending !== undefined) await watch.pending;
-        watches.delete(connection.key);
-      }
-      lastCallback = await (pipeline?.canCommit
-        ? checkAndCommit(connection, watch, pipeline)
-        : checkBeforeCommit(connection, watch));
-      return result;
-    },
-    options,
-    pipeline,
-  ).finally(() => standby.stop());
+  const watchedWork: Work = async (tx) => {
+    const connection = connectionOf(tx);
+    let result: R;
+    watches.set(connection.key, watch);
+    try {
+      result = await observeExtensions(connection, () => work(tx as TransactionOf<D>));
+    } finally {
+      // Also before a rollback: a statement that ran after it would commit on its own.
+      while (watch.pending !== undefined) await watch.pending;
+      watches.delete(connection.key);
+    }
+    lastCallback = await (pipeline?.canCommit
+      ? checkAndCommit(connection, watch, pipeline)
+      : checkBeforeCommit(connection, watch));
+    return result;
+  };
+  const committed = await unlessDeadlocked(db, (endWait) => {
+    const begun: Work = (tx) => {
+      endWait();
+      return watchedWork(tx);
+    };
+    return (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(db, begun, options, pipeline);
+  }).finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
   for (const callback of survivingCallbacks(watch, lastCallback)) {
