@@ -21,6 +21,12 @@ def test_both_readmes_lead_through_the_same_steps():
     assert verbs[0] == verbs[1], verbs
 
 
+def test_both_readmes_print_the_tested_first_use_of_the_dotnet_packages():
+    tested = pages.blocks_of("bindings/dotnet/README.md")[:4]
+    for page in ("README.md", "LEIA-ME.md"):
+        assert pages.blocks_of(page)[1:5] == tested, f"{page} differs from bindings/dotnet/README.md"
+
+
 def test_every_printed_c_sample_compiles_without_a_warning():
     """A sample that defines no function is compiled as the body of one. Only the installed headers are available."""
     compiler = shutil.which("cc")

@@ -131,11 +131,6 @@ def test_each_package_has_documentation_symbols_and_a_readme():
             assert name == "Trilha" or f'id="Trilha" version="[{version}]"' in package.read(f"{name}.nuspec").decode()
 
 
-def test_the_front_pages_quote_the_tested_program():
-    for page in ("README.md", "LEIA-ME.md"):
-        assert re.search(r"(?s)```csharp\n(.*?)```", (ROOT / page).read_text())[1] in PROGRAM
-
-
 @on_both_stores
 def test_the_first_use_handles_a_message(shop):
     assert shop.calls("Initial") == ["InstallTrilha", "AddTrilhaRoute", "CreateTable", "CreateTable", "RemoveTrilhaRoute", "DropTable", "DropTable"]
