@@ -26,8 +26,13 @@ internal sealed class RelayPlan
         {
             throw new InvalidOperationException($"\"{both}\" is a webhook, and also has handlers or a transport in this process. Keep one of them.");
         }
+        var unsourced = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema)).ToList();
+        if (unsourced.Find(module => module.Routes.Count == 0 && options.Of(host, module.Schema).SetsDelivery) is { } consumer)
+        {
+            throw new InvalidOperationException($"Outboxes:{consumer.Name} can only have Retention, because that module sends nothing. Move its other settings to the module that produces the messages.");
+        }
         AssignSlots();
-        var own = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema) && (RetentionOf(module.Schema) is not null || RoutedHere(module).Any()));
+        var own = unsourced.Where(module => RetentionOf(module.Schema) is not null || RoutedHere(module).Any());
         Relays = [.. own.Select(SourceOf).Concat(options.Sources).Select(Describe).DistinctBy(relay => (relay.Url, relay.Schema))
             .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null)];
         var served = Relays.SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination))).Concat(host.WebhookInboxes);

@@ -9,7 +9,6 @@ namespace Trilha;
 /// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
 internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedLifecycleService, IRelay, IDisposable
 {
-    private const string NetworkAdvice = ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.";
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource stopping = new();
@@ -43,7 +42,7 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         catch (Exception error)
         {
             handle.Dispose();
-            if (error is TrilhaException { Code: "WEBHOOK_ADDRESS" }) throw new InvalidOperationException(error.Message + NetworkAdvice, error);
+            if (SettingAdvice((error as TrilhaException)?.Code) is { } advice) throw new InvalidOperationException(error.Message + advice, error);
             throw;
         }
         _ = passwords?.RunAsync(stopping.Token);
@@ -165,8 +164,14 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         "STORE_UNAVAILABLE" when relay.Passwords is null && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
             ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
         "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" => $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
-        "WEBHOOK_ADDRESS" => NetworkAdvice,
-        _ => "",
+        _ => SettingAdvice(code) ?? "",
+    };
+
+    private static string? SettingAdvice(string? code) => code switch
+    {
+        "WEBHOOK_ADDRESS" => ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.",
+        "WINDOW_INVALID" => ". In .NET, the lease is LeaseDuration, the send timeout is HandlerTimeout, and Retention has Messages, Inbox, Receipts, RetryWindow and RestoreWindow.",
+        _ => null,
     };
 
     private sealed record Started(RelayHandle Handle, Dictionary<long, RelayArguments> Relays, Dispatcher Dispatcher, PasswordRefresh? Passwords);

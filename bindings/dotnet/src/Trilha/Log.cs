@@ -64,4 +64,13 @@ internal static partial class Log
 
     [LoggerMessage(19, LogLevel.Error, "A request failed with {Code}.")]
     public static partial void RequestFailed(this ILogger logger, Exception exception, string code);
+
+    [LoggerMessage(20, LogLevel.Warning, "A webhook brought {MessageName} to {Destination}, which has no handler for it in this process. Add one with Handle. The sender retries until its attempts run out.")]
+    public static partial void NoWebhookHandler(this ILogger logger, string messageName, string destination);
+
+    [LoggerMessage(21, LogLevel.Warning, "{Route} refused a request. {Cause} This is logged at most once a minute.")]
+    public static partial void WebhookRefused(this ILogger logger, string route, string cause);
+
+    [LoggerMessage(22, LogLevel.Warning, "Retention is set, but only a relay deletes rows, and this process has none. Call AddTrilhaRelay(), unless another process does.")]
+    public static partial void RetentionWithoutRelay(this ILogger logger);
 }

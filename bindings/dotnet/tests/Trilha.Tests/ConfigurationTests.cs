@@ -14,10 +14,11 @@ public class ConfigurationTests
     [InlineData("{'Relay': {'MaxAttempts': 'many'}}", "Trilha:Relay:MaxAttempts")]
     [InlineData("{'Relay': {'MaxAttempts': 0}}", "MaxAttempts to more than 0")]
     [InlineData("{'Relay': {'ShutdownTimeout': null}}", "has no value")]
-    [InlineData("{'Relay': {'LeaseDuration': '00:00:31'}}", "lease")]
+    [InlineData("{'Relay': {'LeaseDuration': '00:00:31'}}", "LeaseDuration")]
+    [InlineData("{'Relay': {'Outboxes': {'silent': {'MaxAttempts': 1}}}}", "module sends nothing")]
     [InlineData("{'Relay': {'Retention': true}}", "must be an object")]
     [InlineData("{'Relay': {'Retention': {}}}", "is empty")]
-    [InlineData("{'Relay': {'Retention': {'Inbox': '43.00:00:00'}}}", "restore window")]
+    [InlineData("{'Relay': {'Retention': {'Inbox': '43.00:00:00'}}}", "RestoreWindow")]
     [InlineData("{'Relay': {'Sources': [{'Schema': 'a'}]}}", "ConnectionString")]
     [InlineData("{'Relay': {'Webhooks': {'crm': {'Url': 'http://127.0.0.1:1'}}}}", "needs a Url and a Secret")]
     [InlineData("{'Relay': {'Webhooks': {'crm': {'Url': 'http://127.0.0.1:1', 'Secret': 'hunter2'}}}}", "whsec_")]
@@ -28,6 +29,7 @@ public class ConfigurationTests
     public async Task A_wrong_setting_stops_the_start(string settings, string advice)
     {
         await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Unrouted>("a", to: "crm"), Register = services => services.AddSettings(settings.Replace("SECRET", Web.Secret)) };
+        app.Register += services => services.AddTrilha("silent", _ => app.Database.Connect(), _ => { });
         var error = (await Assert.ThrowsAnyAsync<Exception>(() => app.StartRelayAsync())).ToString();
         Assert.Contains(advice, error);
         Assert.DoesNotContain("hunter2", error);
@@ -49,6 +51,14 @@ public class ConfigurationTests
         await app.UntilAsync(() => app.Statuses is ["DeadLettered"] && app.Database.Query("SELECT status FROM outbox_budget.producer_outbox") is ["DeadLettered"]);
         Assert.Equal("aaabb", string.Concat(app.Calls.Select(call => call.Note).Order()));
         Assert.True(app.Get<IOptions<RelayOptions>>().Value.Retention is { Messages.Days: 20, Inbox.Days: 90 });
+    }
+
+    [Theory, EveryCase]
+    public async Task Retention_without_a_relay_is_reported(bool relay)
+    {
+        await using App app = new(Store.Sqlite) { Register = services => services.AddTrilhaOperator(options => options.Purge()) };
+        await (relay ? app.StartRelayAsync() : app.Host.StartAsync());
+        Assert.Equal(!relay, app.Logged("only a relay deletes"));
     }
 
     [Fact]

@@ -75,7 +75,7 @@ public class OperatorTests
         var body = $$"""{"message_id": "{{ids[0]}}", "fact": "Applied", "revision": 1, "operation_id": "PO-7", "stated_at": "2026-09-01T08:00:00-03:00"}""";
         Assert.Equal(HttpStatusCode.Unauthorized, (await app.Client.PostSigned("/erp", body, Web.OtherSecret)).Status);
         Assert.Equal(HttpStatusCode.NotFound, (await app.Client.PostSigned("/erp", body.Replace(ids[0], ids[1]))).Status);
-        foreach (var wrong in new[] { "", "null", "{}", body.Replace("Applied", "Refused"), body.Replace("revision", "rev"), body.Replace("PO-7", new string('x', 300)), body.Replace("PO-7", @"\u0000") })
+        foreach (var wrong in new[] { "", "null", "{}", body.Replace("-03:00", ""), body.Replace("Applied", "Refused"), body.Replace("revision", "rev"), body.Replace("PO-7", new string('x', 300)), body.Replace("PO-7", @"\u0000") })
         {
             var (status, answer) = await app.Client.PostSigned("/erp", wrong);
             Assert.True(status == HttpStatusCode.BadRequest, answer);

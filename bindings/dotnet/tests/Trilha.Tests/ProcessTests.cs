@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Npgsql;
 
 namespace Trilha.Tests;
@@ -107,11 +108,18 @@ public class ProcessTests
             REVOKE ALL ON FUNCTION pg_stat_get_bgwriter_stat_reset_time FROM PUBLIC;
             SELECT outbox_purchasing.outbox_grant('app', duty)::text, outbox_budget.outbox_grant('app', duty)::text FROM unnest(ARRAY['producer', 'consumer', 'relay']) duty
             """);
-        await using App app = new(server.Database) { Settings = ";Username=app;Password=app" };
+        await using App app = new(server.Database) { Settings = ";Username=app;Password=app", Register = services => services.AddHealthChecks().AddTrilha() };
         await app.StartRelayAsync();
         await app.Db().Save(Order.Approved("a"));
         await app.DeliveredAsync();
         app.AssertSaved("a");
+        Assert.Equal(HealthStatus.Healthy, (await ReadyAsync()).Status);
+
+        server.Database.Query("SELECT outbox_purchasing.outbox_revoke('app', 'producer')::text");
+        Assert.Contains("--duty producer", (await Assert.ThrowsAsync<TrilhaException>(() => app.Db().Save(Order.Approved("b")))).Message);
+        await app.UntilAsync(async () => (await ReadyAsync()).Status == HealthStatus.Unhealthy);
+
+        Task<HealthReport> ReadyAsync() => app.Get<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
     }
 
     [Fact]

@@ -9,6 +9,19 @@ public class TransactionTests
     private const string Undelivered = "Events of type Approved are not delivered to AfterCommit";
 
     [Theory, EveryCase]
+    public async Task A_commit_is_refused_until_what_was_enqueued_in_it_is_saved(Store store)
+    {
+        await using App app = new(store);
+        var db = app.Db();
+        await using var transaction = await db.Database.BeginTransactionAsync();
+        db.Enqueue(new Approved("late"), new AggregateKey("order", "1"));
+        Assert.Contains("SaveChanges again", (await Assert.ThrowsAsync<InvalidOperationException>(() => transaction.CommitAsync())).Message);
+        await db.SaveChangesAsync();
+        await transaction.CommitAsync();
+        Assert.Equal(["late"], app.Messages);
+    }
+
+    [Theory, EveryCase]
     public async Task A_commit_after_a_caught_error_fails(bool async, bool withEvent)
     {
         await using App app = new(Store.Postgres);

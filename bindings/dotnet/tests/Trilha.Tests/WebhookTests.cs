@@ -58,6 +58,7 @@ public class WebhookTests
         foreach (var age in new[] { 7, -7 }) Assert.Equal(HttpStatusCode.Unauthorized, (await app.Client.PostSigned("/inbox", Event, ageMinutes: age)).Status);
         Assert.Equal(HttpStatusCode.UnsupportedMediaType, (await app.Client.PostSigned("/inbox", Event, type: "application/json")).Status);
         Assert.Empty(app.Calls);
+        Assert.True(app.Logged("Warning: /inbox refused a request"));
 
         var largest = new string('x', (1 << 20) - """{"note":""}""".Length);
         (string Old, string New, int Status)[] cases =
@@ -82,6 +83,31 @@ public class WebhookTests
         var rest = chunked ? $"Transfer-Encoding: chunked\r\n\r\nA00000\r\n{new string('x', 1089 * 1024)}" : "Content-Length: 10000000\r\n\r\n";
         await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"POST /inbox HTTP/1.1\r\nHost: a\r\nwebhook-timestamp: {DateTimeOffset.UtcNow.ToUnixTimeSeconds()}\r\n{rest}"));
         Assert.StartsWith("HTTP/1.1 413", await new StreamReader(client.GetStream()).ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1)));
+    }
+
+    [Fact]
+    public async Task A_busy_inbox_asks_the_sender_to_come_back()
+    {
+        await using var app = await StartReceiverAsync(Store.Sqlite);
+        TaskCompletionSource finish = new();
+        app.Handle = _ => finish.Task;
+        var first = app.Client.PostSigned("/inbox", Event);
+        await app.UntilAsync(() => !app.Calls.IsEmpty);
+        Assert.Equal(HttpStatusCode.TooManyRequests, (await app.Client.PostSigned("/inbox", Event)).Status);
+        finish.SetResult();
+        Assert.Equal(HttpStatusCode.NoContent, (await first).Status);
+        Assert.Equal(HttpStatusCode.NoContent, (await app.Client.PostSigned("/inbox", Event)).Status);
+    }
+
+    [Fact]
+    public async Task The_tester_reports_a_failing_webhook()
+    {
+        await using var receiver = await StartReceiverAsync(Store.Sqlite);
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Unrouted>("a", to: "crm"), Register = services => services.AddTrilhaTesting(keepRelay: true) };
+        await app.StartRelayAsync(options => options.Webhooks["crm"] = new() { Url = $"{receiver.Client.BaseAddress}inbox", Secret = Web.OtherSecret, AllowedNetworks = { "127.0.0.0/8" } });
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        await app.SendAsync(new Unrouted("a"));
+        Assert.Contains("\"crm\" failed", (await Assert.ThrowsAsync<InvalidOperationException>(() => app.Tester.DeliverAsync())).Message);
     }
 
     private static async Task<App> StartReceiverAsync(Store store)

@@ -10,8 +10,12 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
 
     private const int Concurrency = 16;
 
+    // The wait counts towards the sender's time limit. Without a bound, a long queue would let every handler start just before it is cancelled.
+    private static readonly TimeSpan SlotTimeout = TimeSpan.FromSeconds(3);
+
     // A sender has more requests under way than the application's pool should lend to handlers.
-    private readonly Lazy<Task<SemaphoreSlim>> slots = new(async () => new((await host.AddressesAsync().ConfigureAwait(false))[destination.Module].Dialect == Dialect.Sqlite ? 1 : Concurrency));
+    private readonly Lazy<Task<HandlerSlots>> slots = new(async () =>
+        (await host.AddressesAsync().ConfigureAwait(false))[destination.Module].Dialect == Dialect.Sqlite ? new(1, holdsWriteLock: true) : new(Concurrency));
 
     public async Task<IResult> HandleAsync(HttpContext http, byte[] body)
     {
@@ -29,17 +33,23 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
         {
             return ErrorCodeResult.Problem(StatusCodes.Status400BadRequest, "WEBHOOK_INVALID", error.Message);
         }
-        if (destination.Takes(message)) return await DeliverAsync(message, http.RequestAborted).ConfigureAwait(false);
+        if (destination.Takes(message)) return await DeliverAsync(message, http.Response, http.RequestAborted).ConfigureAwait(false);
 
         // During a rolling deployment another replica may have it.
-        if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
+        if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoWebhookHandler($"{message.Name} {message.Version}", destination.Name);
         return ErrorCodeResult.Problem(StatusCodes.Status503ServiceUnavailable, "NO_HANDLER", "This process has no handler for the message's type and version.");
     }
 
-    private async Task<IResult> DeliverAsync(MessageContext message, CancellationToken aborted)
+    private async Task<IResult> DeliverAsync(MessageContext message, HttpResponse response, CancellationToken aborted)
     {
         var slot = await slots.Value.ConfigureAwait(false);
-        await slot.WaitAsync(aborted).ConfigureAwait(false);
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(aborted);
+        waiting.CancelAfter(SlotTimeout);
+        if (!await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
+        {
+            response.Headers.RetryAfter = "1";
+            return ErrorCodeResult.Problem(StatusCodes.Status429TooManyRequests, "INBOX_BUSY", "The handlers are busy. Send the message again later.");
+        }
         try
         {
             // Its own source, because Kestrel reuses the request's, and a handler can outlive the request.
@@ -61,7 +71,7 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
         }
         finally
         {
-            slot.Release();
+            await slot.LeaveAsync(message.TenantId).ConfigureAwait(false);
         }
     }
 }

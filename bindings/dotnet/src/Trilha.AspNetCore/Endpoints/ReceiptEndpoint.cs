@@ -15,7 +15,7 @@ internal sealed class ReceiptEndpoint(Func<Receipt, CancellationToken, Task<bool
         PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
         RespectRequiredConstructorParameters = true,
         UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
-        Converters = { new JsonStringEnumConverter<ReceiptFact>(allowIntegerValues: false) },
+        Converters = { new JsonStringEnumConverter<ReceiptFact>(allowIntegerValues: false), new TimeWithOffset() },
     };
 
     public async Task<IResult> HandleAsync(HttpContext http, byte[] body)
@@ -25,7 +25,7 @@ internal sealed class ReceiptEndpoint(Func<Receipt, CancellationToken, Task<bool
             || $"{receipt.OperationId}{receipt.Note}".Contains('\0', StringComparison.Ordinal))
         {
             return ErrorCodeResult.Problem(StatusCodes.Status400BadRequest, "WEBHOOK_INVALID",
-                "Send a JSON object with message_id and the fact Received or Applied, and optionally revision, operation_id (up to 255 characters), stated_at and note.");
+                "Send a JSON object with message_id and the fact Received or Applied, and optionally revision, operation_id (up to 255 characters), stated_at (with Z or an offset) and note.");
         }
         try
         {
@@ -52,5 +52,14 @@ internal sealed class ReceiptEndpoint(Func<Receipt, CancellationToken, Task<bool
         {
             return null;
         }
+    }
+
+    // The default converter would assume this server's time zone.
+    private sealed class TimeWithOffset : JsonConverter<DateTimeOffset>
+    {
+        public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            reader.GetDateTime().Kind == DateTimeKind.Unspecified ? throw new JsonException() : reader.GetDateTimeOffset();
+
+        public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) => writer.WriteStringValue(value);
     }
 }

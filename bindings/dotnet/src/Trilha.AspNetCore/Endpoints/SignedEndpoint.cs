@@ -7,12 +7,13 @@ using Microsoft.AspNetCore.Http;
 namespace Trilha;
 
 /// <summary>Passes on only a request that is signed as in Standard Webhooks, recent, and within a size.</summary>
-internal sealed class SignedEndpoint(string? secret, int bodyBytesMax, Func<HttpContext, byte[], Task<IResult>> handle)
+internal sealed class SignedEndpoint(string? secret, int bodyBytesMax, Func<HttpContext, byte[], Task<IResult>> handle, Action<string> reportRefusal)
 {
     private const string Prefix = "whsec_";
-    private const int KeyBytesMin = 24, KeyBytesMax = 64, ToleranceSeconds = 300;
+    private const int KeyBytesMin = 24, KeyBytesMax = 64, ToleranceSeconds = 300, ReportIntervalMs = 60_000;
 
     private readonly List<byte[]> keys = KeysOf(secret);
+    private long nextReportAt;
 
     public async Task ReceiveAsync(HttpContext http) => await (await AnswerAsync(http).ConfigureAwait(false)).ExecuteAsync(http).ConfigureAwait(false);
 
@@ -26,7 +27,12 @@ internal sealed class SignedEndpoint(string? secret, int bodyBytesMax, Func<Http
     })];
 
     // 401 makes Trilha's sender retry, so a wrong secret causes no dead letters.
-    private static IResult Unsigned(string detail) => ErrorCodeResult.Problem(StatusCodes.Status401Unauthorized, "WEBHOOK_UNAUTHORIZED", detail);
+    private IResult Unsigned(string detail)
+    {
+        var (now, due) = (Environment.TickCount64, Interlocked.Read(ref nextReportAt));
+        if (now >= due && Interlocked.CompareExchange(ref nextReportAt, now + ReportIntervalMs, due) == due) reportRefusal(detail);
+        return ErrorCodeResult.Problem(StatusCodes.Status401Unauthorized, "WEBHOOK_UNAUTHORIZED", detail);
+    }
 
     private async Task<IResult> AnswerAsync(HttpContext http)
     {

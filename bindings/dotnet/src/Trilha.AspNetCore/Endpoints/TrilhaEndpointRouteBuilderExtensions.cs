@@ -73,7 +73,8 @@ public static class TrilhaEndpointRouteBuilderExtensions
     // The signature authenticates the request, so a fallback policy must not ask for a user. A build that writes the OpenAPI document has no secrets, and serves nothing.
     private static IEndpointConventionBuilder MapSigned(IEndpointRouteBuilder endpoints, string pattern, string? secret, int bodyBytesMax, Func<HttpContext, byte[], Task<IResult>> handle)
     {
-        RequestDelegate receive = TrilhaHost.IsBuildTool ? TypedResults.NotFound().ExecuteAsync : new SignedEndpoint(secret, bodyBytesMax, handle).ReceiveAsync;
+        var logger = HostOf(endpoints).Logger;
+        RequestDelegate receive = TrilhaHost.IsBuildTool ? TypedResults.NotFound().ExecuteAsync : new SignedEndpoint(secret, bodyBytesMax, handle, cause => logger.WebhookRefused(pattern, cause)).ReceiveAsync;
         return endpoints.MapPost(pattern, receive).AllowAnonymous().ExcludeFromDescription();
     }
 }

@@ -24,7 +24,7 @@ internal static class Availability
             {
                 [] => $"the database lacks its outbox{(module.InstallsAudit ? " or the audit trail" : "")}. {DatabaseErrors.Migrate}",
                 [[false, _]] => "the database is read-only. Connect to its primary.",
-                [[_, false]] => "the login may not use the outbox. Grant it the duty producer or consumer.",
+                [[_, false]] => $"the login may not use the outbox. Grant it the duty {(module.Routes.Count > 0 ? "producer" : "consumer")}.",
                 _ => null,
             };
         }

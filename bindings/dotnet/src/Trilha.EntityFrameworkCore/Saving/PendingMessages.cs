@@ -89,6 +89,14 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
 
     public bool HasWork() => enqueued.Count > 0 || cleared.ExpectsAny || Repeated() is not null || WithEvents().Any();
 
+    /// <summary>Refuses a commit that would leave behind what was enqueued in its transaction. A message whose row is also unsaved stays with that row.</summary>
+    public void RequireSaved()
+    {
+        if (enqueued.Skip(attempted).FirstOrDefault(each => each.RolledBack?.Invoke() == false && !each.HadRow) is not { } unsaved) return;
+        throw new InvalidOperationException($"{unsaved.Value.GetType().Name} was added after the transaction's last save, so its rows would commit without it. "
+            + "Call SaveChanges again before Commit, or ChangeTracker.Clear() to drop it.");
+    }
+
     /// <summary>Notes the durable events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
     public void Expect()
     {

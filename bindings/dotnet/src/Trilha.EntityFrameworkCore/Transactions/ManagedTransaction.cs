@@ -43,9 +43,7 @@ internal static class ManagedTransaction
         {
             await work(transaction.Record).ConfigureAwait(false);
             outbox.IsFinalSave = true;
-            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
-            // A dispatcher that runs after the save may have enqueued.
-            if (outbox.Pending.HasWork()) await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            await SaveAsync(outbox, cancellationToken).ConfigureAwait(false);
             checkpoint?.CheckAttempt();
             return await transaction.CommitAndReleaseAsync(async: true, cancellationToken).ConfigureAwait(false);
         }
@@ -70,7 +68,7 @@ internal static class ManagedTransaction
         try
         {
             await work(record).ConfigureAwait(false);
-            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            await SaveAsync(outbox, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -82,6 +80,13 @@ internal static class ManagedTransaction
         {
             record?.IsManaged = wasManaged;
         }
+    }
+
+    private static async Task SaveAsync(ContextOutbox outbox, CancellationToken cancellationToken)
+    {
+        await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+        // A dispatcher that runs after the save may have enqueued.
+        if (outbox.Pending.HasWork()) await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>While it runs, EF Core suspends the context's own strategy, which would refuse a transaction that it did not begin.</summary>

@@ -3,6 +3,7 @@ using System.Data.Common;
 using System.Diagnostics;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha;
@@ -47,6 +48,7 @@ internal sealed class OutboxTransaction : RelationalTransaction
             var interception = async
                 ? await Logger.TransactionCommittingAsync(Connection, transaction, TransactionId, began, cancellationToken).ConfigureAwait(false)
                 : Logger.TransactionCommitting(Connection, transaction, TransactionId, began);
+            Connection.Context.GetService<ContextLink>().UsedOutbox?.Pending.RequireSaved();
             if (!interception.IsSuppressed) due = await Record.CommitAsync(async, cancellationToken).ConfigureAwait(false);
             else if (Record.IsManaged) throw new InvalidOperationException("An interceptor suppressed the commit, so Trilha cannot tell whether the work is stored.");
             else Record.EndUnseen();

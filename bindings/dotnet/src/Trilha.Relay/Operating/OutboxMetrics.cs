@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 namespace Trilha;
 
 /// <summary>Publishes the outboxes' metrics under the names that <c>trilha serve</c> uses. It samples only while something listens, and a collection reads from memory.</summary>
-internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs) : BackgroundService
+internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? relay = null) : BackgroundService
 {
     private const string Up = "trilha_outbox_up";
     private static readonly TimeSpan ListenerPoll = TimeSpan.FromSeconds(1), SampleTimeout = TimeSpan.FromSeconds(10);
@@ -19,6 +19,7 @@ internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs) : Backgrou
     {
         if (TrilhaHost.IsBuildTool) return Task.CompletedTask;
         interval = TimeSpan.FromMilliseconds(RelayOptions.Milliseconds(jobs.Options.MetricsInterval, nameof(RelayOptions.MetricsInterval))!.Value);
+        if (relay is null && jobs.Options.Outboxes.Values.Append(jobs.Options).Any(each => each.Retention is not null)) host.Logger.RetentionWithoutRelay();
         return host.Recorder is { KeepsRelay: false } ? Task.CompletedTask : base.StartAsync(cancellationToken);
     }
 

@@ -42,7 +42,7 @@ public sealed class MessageContext
     /// <summary>When it was enqueued, or when a delayed message was due.</summary>
     public DateTimeOffset OccurredAt { get; init; }
 
-    /// <summary>The attempt's number, from 1.</summary>
+    /// <summary>The attempt's number, from 1. A webhook does not carry it, so it is always 1 there.</summary>
     public int Attempt { get; init; } = 1;
 
     /// <summary>The payload's revision, which grows when an operator corrects it.</summary>

@@ -33,6 +33,8 @@ internal static partial class DatabaseErrors
             if (!matches) continue;
             return code switch
             {
+                "DATABASE_ERROR" when error.SqlState == "42501" => new(code, $"The login lacks a right ({text}). As the owner, run `trilha outbox grant LOGIN --schema SCHEMA --duty producer` for enqueues, "
+                    + "the same with consumer for handlers, or `trilha grant LOGIN --duty operator` for the audit query.", error),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,
                 "NO_ROUTE" => new(code, $"The database has no route for a message ({text}). {Migrate}", error),
                 "TRANSACTION_ABORTED" => new(code, "An earlier statement of the transaction failed and its error was caught, so nothing is committed. "

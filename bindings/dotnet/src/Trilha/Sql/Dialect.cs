@@ -57,7 +57,7 @@ internal abstract class Dialect
     /// <summary>Selects the schema and the name of each table of the outbox, the inbox and the log.</summary>
     public abstract string TablesSql(string schema);
 
-    /// <summary>Selects a row if the outbox exists, and with it any audit trail that the module installs. On PostgreSQL it says whether the server is writable, and whether the login has a duty.</summary>
+    /// <summary>Selects a row if the outbox exists, and with it any audit trail that the module installs. On PostgreSQL it says whether the server is writable, and whether the login has the duty that the module needs.</summary>
     public abstract string AvailabilitySql(ModuleDefinition module);
 
     /// <summary>Enqueues and audits in list order, and sets the mark if one is given. The result has the mark from before.</summary>

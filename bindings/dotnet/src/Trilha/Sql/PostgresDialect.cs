@@ -25,6 +25,7 @@ internal sealed class PostgresDialect : Dialect
 
     public override string AvailabilitySql(ModuleDefinition module) =>
         "SELECT pg_catalog.current_setting('transaction_read_only') = 'off', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE') "
+        + (module.Routes.Count > 0 ? "AND EXISTS (SELECT FROM pg_catalog.pg_proc e WHERE e.pronamespace = n.oid AND e.proname = 'outbox_enqueue' AND pg_catalog.has_function_privilege(e.oid, 'EXECUTE')) " : "")
         + $"FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = '{module.Schema}' AND p.proname = 'outbox_require_standby'"
         + (module.InstallsAudit ? " AND EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'core' AND tablename = 'audit_tenant')" : "");
 

@@ -93,7 +93,7 @@ public sealed class TrilhaTester
             // A handler may enqueue in an outbox that this pass has already read.
             var written = recorder.Snapshot().Count;
             var rows = await QueryAllAsync((dialect, schema) => $"SELECT destination, message_type, status, message_id FROM {dialect.Prefix(schema)}producer_outbox", cancellationToken).ConfigureAwait(false);
-            var open = rows.FindAll(row => host.Destinations.ContainsKey((string)row[0]) && row[2] is not ("Dispatched" or "Discarded"));
+            var open = rows.FindAll(row => (host.Destinations.ContainsKey((string)row[0]) || host.Relay?.HasWebhook((string)row[0]) == true) && row[2] is not ("Dispatched" or "Discarded"));
             if (open.Find(row => row[2] is "Failed" or "DeadLettered") is { } failed)
             {
                 throw new InvalidOperationException($"\"{failed[0]}\" failed to handle {failed[1]}. The log has the exception.");
@@ -104,7 +104,7 @@ public sealed class TrilhaTester
             {
                 return;
             }
-            if (clock.Elapsed > RelayTimeout) throw new TimeoutException($"The relay has not delivered {open.Count} messages. Check that AddTrilhaRelay() is called and that the host is started.");
+            if (clock.Elapsed > RelayTimeout) throw new TimeoutException($"The relay has not delivered {open.Count} messages. Check that AddTrilhaRelay() is called, that the host is started, and that each webhook answers.");
         }
     }
 

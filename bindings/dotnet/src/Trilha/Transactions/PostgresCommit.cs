@@ -62,7 +62,7 @@ internal static class PostgresCommit
             var rows = await session.QueryAsync($"SAVEPOINT trilha_probe;\nSELECT {RecoveryTime};\nRELEASE SAVEPOINT trilha_probe").ConfigureAwait(false);
             return RecoveryTimes[serverStart] = rows[0][0] as string;
         }
-        catch (Exception error) when (error is DbException { IsTransient: false, SqlState: not null } or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" })
+        catch (Exception error) when (error is DbException { IsTransient: false, SqlState: not null } or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" or "DATABASE_ERROR" })
         {
             await session.QueryAsync("ROLLBACK TO SAVEPOINT trilha_probe").ConfigureAwait(false);
             return RecoveryTimes[serverStart] = null;
