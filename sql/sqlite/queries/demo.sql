@@ -16,6 +16,10 @@ INSERT INTO work_order (demand, payload) VALUES (?1, ?2);
 -- Releases the write lock.
 COMMIT;
 
+-- name: count
+-- No lock. Scans both tables, which have a few rows.
+SELECT (SELECT count(*) FROM work_order), (SELECT count(*) FROM outbox_message);
+
 -- name: rollback
 -- Releases the write lock.
 ROLLBACK;

@@ -31,6 +31,14 @@ def test_demo_keeps_every_promise_and_says_so_in_json():
         assert stored["texto_bruto"].startswith("h1:demo:")
 
 
+def test_demo_begins_with_the_outbox_and_prints_no_migration_or_diagnostic():
+    with Folder() as folder:
+        outcome = run_demo(folder, "--events", "30")
+        first_screen = "\n".join(outcome.out.splitlines()[:24])
+        assert "1. A message commits with your data" in first_screen and "4 work orders and 4 messages" in first_screen
+        assert outcome.err == "" and not re.search(r"\d{14}_", outcome.out), outcome
+
+
 def test_demo_stores_the_three_seed_events_with_their_ids_and_times():
     with Folder() as folder:
         run_demo(folder, "--events", "3")
@@ -57,7 +65,7 @@ def test_every_command_that_the_demo_prints_can_be_run():
         assert len(commands) >= 14
         env = program.environment(TRILHA_KEYRING="file:trilha.keyring")
         env["PATH"] = os.path.dirname(PROGRAM) + ":" + env["PATH"]
-        allowed = {"wrong.json": 3, "grep": 1, "keyring add": 3, "tail": 0}
+        allowed = {"wrong.json": 3, "grep": 1, "doctor": 1, "keyring add": 3, "tail": 0}
         for command in commands:
             if command.startswith(("cd ", "export ")):
                 continue

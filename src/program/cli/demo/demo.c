@@ -27,6 +27,7 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
                        const char *command) {
   trilha_cli *cli = d->cli;
   d->steps++;
+  d->command = command;
   trilha_buffer_clear(&d->facts);
   trilha_view_number(&d->facts, "step", d->steps);
   trilha_view_string(&d->facts, "name", name);
@@ -37,9 +38,7 @@ void trilha_demo_begin(trilha_demo *d, const char *name, trilha_cli_words title,
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_puts(&cli->out, "   ");
   trilha_cli_wrap(cli, &cli->out, trilha_cli_choose(cli, explains), 3);
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
-  trilha_cli_putf(&cli->out, "   $ %s\n", command);
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
+  trilha_cli_puts(&cli->out, "\n");
   trilha_cli_flush(&cli->out);
 }
 
@@ -48,7 +47,13 @@ void trilha_demo_fact(trilha_demo *d, const char *name, int64_t number) {
 }
 
 void trilha_demo_end(trilha_demo *d) {
-  if (d->cli->json) trilha_cli_put_members(d->cli, &d->facts);
+  if (d->cli->json) {
+    trilha_cli_put_members(d->cli, &d->facts);
+  } else {
+    trilha_cli_style_set(&d->cli->out, TRILHA_STYLE_DIM);
+    trilha_cli_putf(&d->cli->out, "   $ %s\n", d->command);
+    trilha_cli_style_set(&d->cli->out, TRILHA_STYLE_PLAIN);
+  }
   trilha_cli_flush(&d->cli->out);
 }
 
@@ -77,17 +82,12 @@ static trilha_status make_keyring(trilha_demo *d, trilha_error *error) {
   return status;
 }
 
-static void on_migration(void *user, const char *name, const char *what) {
-  trilha_demo *d = user;
-  if (!d->cli->json)
-    trilha_cli_putf(&d->cli->out, "   %s: %s\n", name, trilha_cli_choose(d->cli, trilha_cli_migration_words(what)));
-}
-
 static trilha_status make_store(trilha_demo *d, trilha_error *error) {
   trilha_demo_begin(d, "init", (trilha_cli_words){DEMO_INIT_TITLE}, (trilha_cli_words){DEMO_INIT}, "trilha init");
   trilha_options options = trilha_cli_options(d->cli);
-  trilha_status status = trilha_migrate(&options, false, on_migration, d, error);
+  trilha_status status = trilha_migrate(&options, false, NULL, NULL, error);
   if (status == TRILHA_OK) status = trilha_open(&options, &d->handle, error);
+  if (status == TRILHA_OK && !d->cli->json) trilha_cli_tell(d->cli, DEMO_INIT_DONE);
   trilha_demo_end(d);
   return status;
 }
@@ -350,16 +350,35 @@ static trilha_status search_file(trilha_demo *d, trilha_error *error) {
 
 /* --- the whole ------------------------------------------------------------------------------------------- */
 
-static trilha_status run_steps(trilha_demo *d, trilha_error *error) {
+static trilha_status run_log(trilha_demo *d, trilha_error *error) {
   static trilha_status (*const steps[])(trilha_demo * d, trilha_error * error) = {
       make_keyring,        make_store,         register_types,     publish_seeds, publish_further,
       refuse_one,          repeat_both,        show_trace,         show_stored,   replay_some,
-      trilha_demo_deliver, trilha_demo_repair, trilha_demo_resume, search_file,   trilha_demo_outbox};
+      trilha_demo_deliver, trilha_demo_repair, trilha_demo_resume, search_file};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < sizeof steps / sizeof steps[0] && status == TRILHA_OK && d->cli->out.os_errno == 0; i++) {
     status = steps[i](d, error);
   }
   return status;
+}
+
+static void begin_part(trilha_cli *cli, trilha_cli_words title) {
+  trilha_cli_style_set(&cli->out, TRILHA_STYLE_BOLD);
+  trilha_cli_putf(&cli->out, "\n== %s ==\n", trilha_cli_choose(cli, title));
+  trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
+}
+
+/* The two parts are independent. A reader gets the outbox first, and --json keeps its released step numbers. */
+static trilha_status run_steps(trilha_demo *d, trilha_error *error) {
+  if (d->cli->json) {
+    trilha_status status = run_log(d, error);
+    return status == TRILHA_OK ? trilha_demo_outbox(d, error) : status;
+  }
+  begin_part(d->cli, (trilha_cli_words){DEMO_PART_OUTBOX});
+  trilha_status status = trilha_demo_outbox(d, error);
+  if (status != TRILHA_OK) return status;
+  begin_part(d->cli, (trilha_cli_words){DEMO_PART_LOG});
+  return run_log(d, error);
 }
 
 static trilha_status write_payloads(trilha_error *error) {
@@ -451,6 +470,7 @@ static void say_farewell(trilha_demo *d) {
   trilha_cli_tell(cli, DEMO_NEXT);
   trilha_cli_puts(&cli->out, "\n");
   suggest_start(d);
+  suggest(d, "trilha doctor", (trilha_cli_words){DEMO_NEXT_DOCTOR});
   suggest(d, "trilha events list --type demanda.categorizada --limit 5", (trilha_cli_words){DEMO_NEXT_LIST});
   suggest(d, "trilha publish --ndjson requests.ndjson", (trilha_cli_words){DEMO_NEXT_PUBLISH});
   suggest(d, "trilha events tail", (trilha_cli_words){DEMO_NEXT_TAIL});
@@ -494,6 +514,7 @@ static int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_buffer_init(&d.facts, 0);
   cli->store_url = "sqlite:trilha.db";
   cli->keyring = "file:trilha.keyring";
+  cli->results_told = true;   /* the steps show duplicates and failed handlers themselves */
   cli->config_ignored = true; /* a trilha.yaml in the folder that was left is not the demo's */
   if (!cli->json) trilha_cli_wrap(cli, &cli->out, trilha_cli_choose(cli, (trilha_cli_words){DEMO_WELCOME}), 0);
   bool made = trilha_demo_data_make(&d.data, (size_t)count, (uint64_t)trilha_cli_number(args, "seed", SEED));
@@ -531,12 +552,12 @@ const trilha_cli_verb trilha_cli_verb_demo =
   {.name = "demo",
    .summary = {"run a guided demonstration", "executar uma demonstração guiada"},
    .explains =
-       {"Runs the event log and the outbox on an SQLite file in a new folder, and explains each "
-        "step: keys, types, publishing, validation, duplicates, tracing, replay, consumers and "
-        "delivery. It checks each result, and exits with 1 if one is wrong.",
-        "Executa o log de eventos e o outbox em um arquivo SQLite numa pasta nova e explica cada "
-        "passo: chaves, tipos, publicação, validação, duplicatas, rastreamento, replay, consumidores "
-        "e entrega. Confere cada resultado e sai com 1 se algum estiver errado."},
+       {"Runs the outbox and the event log on an SQLite file in a new folder, and explains each "
+        "step: transactions, ordered delivery, repairs, validation, personal data, replay and "
+        "consumers. It checks each result, and exits with 1 if one is wrong.",
+        "Executa o outbox e o log de eventos em um arquivo SQLite numa pasta nova e explica cada "
+        "passo: transações, entrega em ordem, reparos, validação, dados pessoais, replay e "
+        "consumidores. Confere cada resultado e sai com 1 se algum estiver errado."},
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .options = demo_options,

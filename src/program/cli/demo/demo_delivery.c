@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/child.h"
@@ -72,13 +73,10 @@ static trilha_status show_letter(trilha_demo *d, const char *wanted, int64_t *re
 trilha_status trilha_demo_deliver(trilha_demo *d, trilha_error *error) {
   colony good = {.name = "D-4"}, bad = {.name = "D-6", .broken = true};
   int64_t id = 0;
-  bool told = d->cli->results_told;
   trilha_demo_begin(d, "delivery", (trilha_cli_words){DEMO_DELIVER_TITLE}, (trilha_cli_words){DEMO_DELIVER},
                     "trilha dlq list --colony D-6");
-  d->cli->results_told = true; /* the failure is the point here and is shown below */
   trilha_status status = consume(d, &good, error);
   if (status == TRILHA_OK) status = consume(d, &bad, error);
-  d->cli->results_told = told;
   if (status == TRILHA_OK) status = show_letter(d, "pendente", &id, error);
   if (status != TRILHA_OK) return status;
   trilha_demo_expect(d, good.failed == 0 && bad.failed == 1 && good.handled == bad.handled + 1);
@@ -169,14 +167,22 @@ static trilha_status wait_for_arrivals(int64_t enough, arrivals *a, trilha_error
   return status;
 }
 
+/* A consumer logs its takeover of the lease, so its standard error is shown only if it failed by itself. */
+static void end_consumer(trilha_cli_child *child, int err) {
+  const int ended = trilha_cli_child_end(child, PATIENCE_MS);
+  if (ended == 0 || (WIFSIGNALED(ended) && WTERMSIG(ended) == SIGKILL)) return;
+  child->err_to = err;
+  trilha_cli_child_pass_on_tail(child);
+}
+
 static trilha_status run_killed(int64_t from, int64_t enough, arrivals *a, int err, trilha_error *error) {
   trilha_cli_child child;
-  trilha_cli_child_init(&child, err);
+  trilha_cli_child_init(&child, -1);
   trilha_status status = start(&child, from, false, error);
   if (status == TRILHA_OK) {
     status = wait_for_arrivals(enough, a, error);
     kill(child.pid, SIGKILL);
-    (void)trilha_cli_child_end(&child, PATIENCE_MS);
+    end_consumer(&child, err);
   }
   trilha_cli_child_done(&child);
   return status;
@@ -184,10 +190,10 @@ static trilha_status run_killed(int64_t from, int64_t enough, arrivals *a, int e
 
 static trilha_status run_to_end(int64_t from, arrivals *a, int err, trilha_error *error) {
   trilha_cli_child child;
-  trilha_cli_child_init(&child, err);
+  trilha_cli_child_init(&child, -1);
   trilha_status status = start(&child, from, true, error);
   if (status == TRILHA_OK) {
-    (void)trilha_cli_child_end(&child, PATIENCE_MS);
+    end_consumer(&child, err);
     status = count_arrivals(a, error);
   }
   trilha_cli_child_done(&child);

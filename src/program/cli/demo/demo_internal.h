@@ -32,6 +32,7 @@ typedef struct trilha_demo {
   trilha_cli *cli;
   const char *folder;
   int steps;
+  const char *command; /* ends the current step */
   trilha_buffer facts; /* members of the step under way, for --json */
   bool failed;         /* something was not as promised */
   trilha *handle;

@@ -2,15 +2,16 @@
 #ifndef TRILHA_CLI_DEMO_DEMO_MESSAGES_H
 #define TRILHA_CLI_DEMO_DEMO_MESSAGES_H
 
-#define DEMO_WELCOME                                                                                                      \
-  "Trilha is an event log and a transactional outbox. The log validates each event, removes personal data and "           \
-  "stores it in order. The outbox delivers your application's messages without losing or reordering one. This demo "      \
-  "runs both on an SQLite file; each step shows a command to try afterwards.",                                            \
-      "A Trilha é um log de eventos e um outbox transacional. O log valida cada evento, remove dados pessoais e o "      \
-      "grava "                                                                                                            \
-      "em ordem. O outbox entrega as mensagens da sua aplicação sem perder nem reordenar nenhuma. Esta demonstração " \
-      "usa "                                                                                                              \
-      "os dois em um arquivo SQLite; cada passo mostra um comando para experimentar depois."
+#define DEMO_WELCOME                                                                             \
+  "Trilha lets modules react to each other's changes without losing or reordering one. "         \
+  "This demo runs a city's service desk on one SQLite file. Each step ends with a command "      \
+  "to try afterwards.",                                                                          \
+      "Com a Trilha, os módulos reagem às mudanças uns dos outros sem perder nem reordenar "  \
+      "nenhuma. Esta demonstração roda o atendimento de uma prefeitura em um arquivo SQLite. " \
+      "Cada passo termina com um comando para experimentar depois."
+#define DEMO_PART_OUTBOX "The outbox: from your transaction to a receiver", "O outbox: da sua transação até o receptor"
+#define DEMO_PART_LOG \
+  "The event log: a history that protects personal data", "O log de eventos: um histórico que protege dados pessoais"
 
 #define DEMO_KEYRING_TITLE "A key for the hashes", "Uma chave para os hashes"
 #define DEMO_KEYRING                                                                                  \
@@ -20,10 +21,11 @@
       "Um texto pessoal pode ser trocado por um hash com chave: textos iguais dão tokens iguais, e " \
       "sem a chave ninguém consegue testar um palpite. A chave fica em um arquivo fora do banco; a " \
       "demonstração cria uma."
-#define DEMO_INIT_TITLE "A store", "Um armazenamento"
-#define DEMO_INIT                                                                                     \
-  "Numbered migrations create the tables. The database itself refuses to update or delete an event.", \
-      "As tabelas são criadas por migrações numeradas; o próprio banco recusa alterar ou apagar um evento."
+#define DEMO_INIT_TITLE "An append-only log", "Um log que só cresce"
+#define DEMO_INIT                                                                                      \
+  "The log's tables go into the same file. The database itself refuses to update or delete an event.", \
+      "As tabelas do log ficam no mesmo arquivo. O próprio banco recusa alterar ou apagar um evento."
+#define DEMO_INIT_DONE   "   the log is ready in trilha.db\n", "   o log está pronto em trilha.db\n"
 #define DEMO_TYPES_TITLE "Event types", "Tipos de eventos"
 #define DEMO_TYPES                                                                                   \
   "Every event needs a registered type: a JSON Schema for the payload, with a rule on each "         \
@@ -85,12 +87,11 @@
 #define DEMO_YES           "yes", "sim"
 #define DEMO_NO            "NO", "NÃO"
 #define DEMO_DELIVER_TITLE "Two colonies consume, and one fails", "Duas colônias consomem, e uma falha"
-#define DEMO_DELIVER                                                                                 \
-  "Each durable consumer follows the log from its own cursor. The handler of D-6 fails on one "      \
-  "event, which becomes a dead letter. D-6 continues with the next event, and D-4 is not "           \
-  "affected.",                                                                                       \
-      "Cada consumidor durável segue o log a partir do próprio cursor. O handler de D-6 falha em " \
-      "um evento, que vira dead letter. D-6 continua no evento seguinte, e D-4 não é afetado."
+#define DEMO_DELIVER                                                                                    \
+  "The colonies D-4 and D-6 follow the log, each from its own stored position, or cursor. D-6 "         \
+  "fails on one event, which is set aside as a dead letter, and continues. D-4 is not affected.",       \
+      "As colônias D-4 e D-6 seguem o log, cada uma a partir da sua posição gravada, o cursor. D-6 " \
+      "falha em um evento, que fica guardado como dead letter, e continua. D-4 não é afetada."
 #define DEMO_DELIVER_DONE "%s: %lld handled, %lld failed\n", "%s: %lld tratados, %lld com falha\n"
 #define DEMO_REPAIR_TITLE "The repair", "O conserto"
 #define DEMO_REPAIR                                                                                     \
@@ -110,7 +111,7 @@
 #define DEMO_SCAN_TITLE "What is in the file, and what is not", "O que está no arquivo, e o que não está"
 #define DEMO_SCAN                                                                                   \
   "The demo now searches the bytes of the database and its WAL for every name, telephone "          \
-  "number, e-mail, CPF, address and text published above. As a control it also searches for "       \
+  "number, e-mail, tax id, address and text published above. As a control it also searches for "    \
   "the event ids, which must be found.",                                                            \
       "A demonstração agora procura, nos bytes do banco e do WAL, cada nome, telefone, e-mail, "  \
       "CPF, endereço e texto publicado acima. Como controle, procura também os ids dos eventos, " \
@@ -124,6 +125,7 @@
       "problema"
 #define DEMO_END          "Everything is in %s", "Tudo está em %s"
 #define DEMO_NEXT         "Try next:", "Para experimentar:"
+#define DEMO_NEXT_DOCTOR  "find what is stuck, and its fix", "ver o que travou e como corrigir"
 #define DEMO_NEXT_LIST    "events of one type", "eventos de um tipo"
 #define DEMO_NEXT_PUBLISH "publish the requests in a file", "publicar os pedidos de um arquivo"
 #define DEMO_NEXT_TAIL    "watch, while you publish in another terminal", "acompanhar, enquanto publica em outro terminal"

@@ -13,7 +13,7 @@
 #define BAD_ID      "d4e5f6a7-b8c9-4123-8def-234567890123"
 #define NO_TEAM     "{\"team\":null}"
 
-enum { BUSY_MS = 30000 };
+enum { BUSY_MS = 30000, COMMITTED_ORDERS = 4 };
 
 static const struct order {
   const char *demand, *payload, *id;
@@ -59,21 +59,38 @@ static trilha_status place(trilha_demo *d, sqlite3 *db, const struct order *orde
   trilha_cli_putf(&d->cli->out, "   %s #%lld %s: ", order->demand, (long long)enqueued.aggregate_sequence,
                   order->payload);
   if (order->commits)
-    trilha_cli_tell(d->cli, "committed\n", "confirmada\n");
+    trilha_cli_tell(d->cli, "row and message committed\n", "linha e mensagem confirmadas\n");
   else
     trilha_cli_tell(d->cli, "rolled back, so it is never sent\n", "desfeita, e por isso nunca é enviada\n");
   return TRILHA_OK;
 }
 
+static trilha_status count_stored(trilha_demo *d, sqlite3 *db, trilha_error *error) {
+  sqlite3_stmt *statement = NULL;
+  int code = sqlite3_prepare_v2(db, trilha_sql_demo_count, -1, &statement, NULL);
+  if (code == SQLITE_OK) code = sqlite3_step(statement);
+  if (code == SQLITE_ROW) {
+    const int rows = sqlite3_column_int(statement, 0), messages = sqlite3_column_int(statement, 1);
+    trilha_demo_expect(d, rows == COMMITTED_ORDERS && messages == COMMITTED_ORDERS);
+    if (!d->cli->json)
+      trilha_cli_tell(d->cli, "   the database now has %d work orders and %d messages\n",
+                      "   o banco agora tem %d ordens de serviço e %d mensagens\n", rows, messages);
+  }
+  sqlite3_finalize(statement);
+  if (code == SQLITE_ROW) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_IO, "FILE_READ", "cannot read trilha.db: %s", sqlite3_errstr(code));
+}
+
 static trilha_status enqueue(trilha_demo *d, trilha_outbox *outbox, trilha_error *error) {
-  trilha_demo_begin(d, "enqueue",
-                    (trilha_cli_words){"The outbox: a message commits with your data",
-                                       "O outbox: a mensagem é confirmada com seus dados"},
-                    (trilha_cli_words){"An application saves a work order and enqueues its message in one transaction. "
-                                       "Either both exist or neither does.",
-                                       "Uma aplicação grava uma ordem de serviço e enfileira sua mensagem na mesma "
-                                       "transação. Ou ambas existem, ou nenhuma."},
-                    "trilha outbox install && trilha outbox route 'work-order.*' " DESTINATION);
+  trilha_demo_begin(
+      d, "enqueue", (trilha_cli_words){"A message commits with your data", "A mensagem é confirmada com seus dados"},
+      (trilha_cli_words){"For a citizen's demand, the application inserts a work order into its own table "
+                         "and enqueues a message for the field teams. They share a transaction, so "
+                         "either both exist or neither does.",
+                         "Para a demanda de um cidadão, a aplicação insere uma ordem de serviço na "
+                         "própria tabela e enfileira uma mensagem para as equipes de campo. A transação "
+                         "é a mesma: ou ambas existem, ou nenhuma."},
+      "trilha outbox install && trilha outbox route 'work-order.*' " DESTINATION);
   sqlite3 *db = NULL;
   trilha_status status = trilha_outbox_install(outbox, false, NULL, NULL, error);
   if (status == TRILHA_OK)
@@ -84,6 +101,7 @@ static trilha_status enqueue(trilha_demo *d, trilha_outbox *outbox, trilha_error
   if (status == TRILHA_OK) status = run(db, trilha_sql_demo_create, NULL, error);
   for (size_t i = 0; status == TRILHA_OK && i < sizeof orders / sizeof orders[0]; i++)
     status = place(d, db, &orders[i], error);
+  if (status == TRILHA_OK) status = count_stored(d, db, error);
   sqlite3_close(db);
   trilha_demo_end(d);
   return status;
@@ -126,11 +144,12 @@ static trilha_status deliver(trilha_demo *d, int64_t sent, int64_t dead, trilha_
 static trilha_status block(trilha_demo *d, trilha_error *error) {
   trilha_demo_begin(
       d, "blocked",
-      (trilha_cli_words){"A refused message blocks only its own lane", "Uma mensagem recusada bloqueia só a sua faixa"},
+      (trilha_cli_words){"Delivery keeps the order, even after a failure",
+                         "A entrega mantém a ordem, mesmo após uma falha"},
       (trilha_cli_words){"A worker delivers each demand's messages in order: that queue is a lane. The "
-                         "receiver refuses two messages, so demand-2 #2 has to wait.",
+                         "receiver refuses two messages, so demand-2 #2 has to wait. Other lanes go on.",
                          "Um worker entrega em ordem as mensagens de cada demanda: essa fila é uma faixa (lane). O "
-                         "receptor recusa duas mensagens, e demand-2 #2 precisa esperar."},
+                         "receptor recusa duas mensagens, e demand-2 #2 precisa esperar. As outras faixas seguem."},
       "trilha outbox lanes");
   return deliver(d, 1, 2, error);
 }
