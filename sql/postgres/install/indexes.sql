@@ -33,13 +33,17 @@ LEFT JOIN (pg_index i JOIN pg_class x ON x.oid = i.indexrelid AND x.relname = '{
 WHERE n.nspname = '{{schema}}' AND t.relname = '{{table}}' AND t.relkind = 'r' AND i.indisvalid IS NOT TRUE;
 
 -- name: index_session
--- Only on a session that is not shared, and is closed afterwards.
+-- Only on a session that is not shared, and is closed afterwards. The payload index uses it too.
+-- A build may take hours. It ends soon after its client has gone, so that the next attempt need not wait for it.
 SET search_path = pg_catalog, pg_temp;
 SET statement_timeout = 0;
 SET lock_timeout = 0;
 SELECT set_config('transaction_timeout', '0', false) WHERE current_setting('transaction_timeout', true) IS NOT NULL;
-SET default_transaction_read_only = off;
 DO $$ BEGIN SET client_connection_check_interval = '100ms'; EXCEPTION WHEN invalid_parameter_value THEN NULL; END $$;
+
+-- name: index_read_write
+-- A concurrent build cannot run inside BEGIN READ WRITE.
+SET default_transaction_read_only = off;
 
 -- name: index_build
 -- {{body}} is a unique tag by which index_watch finds the statement, also behind a pooler.

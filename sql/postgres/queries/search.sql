@@ -45,12 +45,6 @@ INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, m
 WHERE (SELECT count(*) FROM core.audit_log a WHERE a.action = $4 AND a.created_at > now() - interval '1 minute' AND a.user_name = $5) < $7::int8
 RETURNING 1;
 
--- name: index_session
--- No locks. A build may take hours. It ends soon after its client has gone, so that the next attempt need not wait for it.
-SELECT pg_catalog.set_config(s.name, wanted.value, false) FROM pg_catalog.pg_settings s
-JOIN (VALUES ('search_path', 'pg_catalog, pg_temp'), ('statement_timeout', '0'), ('transaction_timeout', '0'),
-    ('client_connection_check_interval', '1000')) wanted (name, value) ON wanted.name OPERATOR(pg_catalog.=) s.name;
-
 -- name: index_lock
 -- Held until the session ends. Waiting for it in the server would hold a snapshot, for which the other build waits in turn.
 SELECT pg_catalog.pg_try_advisory_lock(1953655148, 11);

@@ -2,6 +2,7 @@
  * continues whatever an earlier one left. It uses a connection of its own, because it changes the session. */
 #include "base/error.h"
 #include "base/fault.h"
+#include "postgres_install_queries.h"
 #include "postgres_internal.h"
 #include "postgres_search_queries.h"
 #include "store/postgres/payloads.h"
@@ -71,7 +72,7 @@ static trilha_status run_steps(trilha_pg_connection *c, const trilha_search_inde
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "SEARCH_INDEX_UNSUPPORTED",
                             "changing the index needs a session of its own: connect directly, not through the pooler");
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_status status = ask(c, trilha_sql_postgres_search_index_session, NULL, &r, err);
+  trilha_status status = trilha_pg_script(c, trilha_sql_install_index_session, err);
   if (status == TRILHA_OK) status = wait_for_other_builds(c, job, err);
   while (status == TRILHA_OK) {
     status = ask(c, trilha_sql_postgres_search_index_next_step, &job->drop, &r, err);

@@ -117,6 +117,8 @@ static trilha_status build(index_build *b, trilha_error *err) {
   trilha_status status = trilha_pg_connect(b->u->s->target, &b->watcher, TRILHA_NO_DEADLINE, err);
   if (status == TRILHA_OK && !b->u->c->pooled)
     status = trilha_pg_script(b->u->c, trilha_sql_install_index_session, err);
+  if (status == TRILHA_OK && !b->u->c->pooled)
+    status = trilha_pg_script(b->u->c, trilha_sql_install_index_read_write, err);
   while (status == TRILHA_OK) {
     status = read_state(b, &state, err);
     if (status != TRILHA_OK || PQntuples(state) == 0) break;
