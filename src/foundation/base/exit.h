@@ -1,7 +1,7 @@
 /* base/exit: stops Trilha's threads when the process calls exit().
  *
  * That happens as late as possible, because the host's exit handlers may still need the threads, but before OpenSSL
- * frees state that they use (ADR 0094). It frees nothing, because the host's threads may still call Trilha.
+ * frees state that they use (ADR 0042). It frees nothing, because the host's threads may still call Trilha.
  *
  * Threads that do not stop in time are abandoned, and the exit goes on. One that wakes later parks for good. */
 #ifndef TRILHA_BASE_EXIT_H
