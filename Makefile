@@ -1,4 +1,4 @@
-# The phone book: `make help` lists what there is. CI calls only this and .ci/run.
+# `make help` lists the daily targets, and `make help-all` the others. CI calls only this and .ci/run.
 BUILD ?= build
 TEST_BUILD ?= build-test
 ASAN_BUILD ?= build-asan
@@ -8,17 +8,21 @@ PREFIX ?= /usr/local
 MESON_FLAGS ?=
 # More options for tools/run-tests.
 RUN_FLAGS ?=
-# SHARE=yes: test, sanitize and threads each run only their share of the tests (tools/test-shares).
-SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-build test-all test-shares test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz memory canaries volume requests handover restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
-help: ## this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
+DAILY = demo build test test-all check format reference dotnet-package node-package clean
+DESCRIBE = sed 's/:.*\#\# /\t/' | expand -t 18
+
+help:
+	@for target in $(DAILY); do grep -h "^$$target:" $(MAKEFILE_LIST); done | $(DESCRIBE)
 	@echo
-	@echo 'make test T=base_clock runs one test; make fuzz T=json SECONDS=600 one fuzz target.'
+	@echo 'make help-all adds the targets for sanitizers, long tests, benchmarks and packaging.'
+
+help-all:
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sort -t: -k1,1 | $(DESCRIBE)
 
 deps: ## install the Debian packages and pinned tools that are missing
 	@tools/install-deps build test check
@@ -33,15 +37,15 @@ build: ## build the program (build/trilha) and the library
 	@ninja -C $(BUILD) $$(test -t 1 || echo --quiet)
 
 RUN_TESTS = tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true --setup=-Ddebug=false --setup=-Doptimization=2 \
-  $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS) $(if $(SHARE),--share=gcc)
+  $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 TEST_ALL_ADDS = make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18
 
-test: ## install what is missing; test the library, the program and the npm and .NET packages on both stores (T=NAME: any one test)
+test: ## test the library, the program and the packages (T=NAME: one test)
 	@tools/install-deps build core
 	@tools/install-tools core || echo "going on: the tests that need those are skipped"
 	@$(RUN_TESTS) $(or $(T),--part=core "--note=$(TEST_ALL_ADDS)")
 
-test-all: ## install what is missing, and run all tests (PART=rest: those that make test leaves out)
+test-all: ## run all tests (PART=rest: those that make test leaves out)
 	@tools/install-deps build test check valgrind
 	@tools/install-tools test check || echo "going on: the tests that need those are skipped"
 	@tools/install-minio >/dev/null || echo "going on: the archive's test on a bucket is skipped"
@@ -50,10 +54,6 @@ test-all: ## install what is missing, and run all tests (PART=rest: those that m
 
 test-build: ## compile everything in build-test, and run nothing
 	@$(RUN_TESTS) --build-only
-
-test-shares: ## every test program once, under gcc or the sanitizer that suits it (about 35 minutes)
-	@$(MAKE) --no-print-directory --keep-going SHARE=yes PART=rest TEST_BUILD=build-shares ASAN_BUILD=build-shares-asan test test-all sanitize threads
-	@tools/test-shares check build-shares build-shares-asan build-tsan
 
 test-partitioned: test-build ## the tests of consumers and the archive on a partitioned log
 	@TRILHA_TEST_PARTITIONED=1 $(RUN_TESTS) $$(meson test -C $(TEST_BUILD) --list | sed 's|.* / ||' | grep -E '^(consumer|archive)(-.*)?-postgresql$$')
@@ -64,7 +64,7 @@ demo: ## install what is missing, build, and run a guided demonstration
 	@$(MAKE) --no-print-directory build
 	@$(BUILD)/trilha demo
 
-check: ## what CI checks beside the tests: format, module boundaries and style, linters, both compilers, exports, headers
+check: ## check format, module boundaries, linters and compiler warnings
 	@.ci/run --checks
 
 format: ## format C, TypeScript and the console's JavaScript in place
@@ -78,7 +78,7 @@ lint: ## run the linters and type checkers on files newer than release 0.1.0 (af
 tidy: ## check module boundaries and style
 	@tools/tidy
 
-reference: ## bring the reference pages of settings, error codes, C API and SQL API up to date
+reference: ## refresh the reference pages from the sources
 	@tools/reference
 
 # Both with clang, and unoptimised except for the hot modules (meson.build). Without the tests in which they meet no code that others do not show them.
@@ -87,7 +87,7 @@ LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
 # Meson finds ccache by itself only when it also chooses the compiler.
 CCACHE = $(if $(shell command -v ccache),ccache )
 SANITIZED = CC='$(CCACHE)clang' CXX='$(CCACHE)clang++' $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
-  --setup=-Ddebug=false '--setup=-Dc_args=-gline-tables-only$(3)' --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
+  --setup=-Ddebug=false --setup=-Dc_args=-gline-tables-only --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 ADDRESS = address,undefined
 # Suites of rooms in which more than one thread runs.
 THREADED = threads http eventlog registry redaction bus conformance
@@ -95,18 +95,16 @@ THREADED = threads http eventlog registry redaction bus conformance
 STEADY = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 # Up to LLVM 16 and GCC 13, the hook on __tls_get_addr misreads some blocks of thread-local storage, and the leak check then crashes.
-# With SHARE, undefined behaviour traps, and the report is a stack under "ILL" without the kind of fault: the checks'
-# descriptions take 10 MB, which the leak check would scan at every exit.
 sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	@UBSAN_OPTIONS=$${UBSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:print_stacktrace=1} \
 	  ASAN_OPTIONS=$$ASAN_OPTIONS:intercept_tls_get_addr=0:handle_sigill=1 \
 	  LSAN_OPTIONS=suppressions=$(CURDIR)/tests/support/leaks-of-libraries:print_suppressions=0 \
-	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS),$(if $(SHARE), -fsanitize-trap=undefined)) --times=8 \
-	  $(or $(T),$(if $(SHARE),--share=address,--no-suite=tools --no-suite=processes --no-suite=plain))
+	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
+	  $(or $(T),--no-suite=tools --no-suite=processes --no-suite=plain)
 
 threads: ## run the threaded tests under the thread sanitizer
 	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
-	  $(or $(T),$(if $(SHARE),--share=thread,--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite))))
+	  $(or $(T),--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite)))
 
 model: ## verify the model of the outbox protocol with Spin
 	@command -v spin >/dev/null || { echo "spin is needed: make deps installs it" >&2; exit 1; }
@@ -142,22 +140,19 @@ simulate: ## random histories of the whole system against a model (SEED=N, HISTO
 	  env PATH="$$(tools/install-node --find):$$PATH" python3 tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha --addon $(TEST_BUILD)/bindings/node/trilha.node) \
 	  $$(sed s/^/--release=/ $(TEST_BUILD)/releases) $(if $(SEED),--seed $(SEED)) $(if $(HISTORIES),--histories $(HISTORIES)) $(FLAGS)
 
-handover: ## a durable consumer from 260,000 events behind to live, killed at random, on both stores (minutes)
-	@TRILHA_HANDOVER_EVENTS=260000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 consumer-handover-sqlite consumer-handover-postgresql
-
 restore-drill: build ## back up under load, destroy, restore and reconcile on both stores; prints RPO, RTO and lost effects
 	@tools/install-deps build test
 	@for store in sqlite postgresql; do python3 tests/api/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 1000 --controls || exit 1; done
 
-memory: ## the Nth allocation fails, for every public call and every N, on both stores (half an hour)
-	@TRILHA_TEST_THOROUGH=1 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 memory-calls-sqlite memory-calls-postgresql
+# consumer-handover  a consumer catches up with 260,000 events while it is killed at random (minutes)
+# memory-calls       the Nth allocation fails, for every public call and every N (half an hour)
+# memory-volume      memory and descriptors stay flat over a million events and ten thousand types
+# seal-canaries      none of a million sealed values is readable in a file, a dump, a log line, a metric or a span
+SOAK_TESTS = consumer-handover memory-calls memory-volume seal-canaries
+SOAK_SIZES = TRILHA_HANDOVER_EVENTS=260000 TRILHA_TEST_THOROUGH=1 TRILHA_VOLUME_EVENTS=1000000 TRILHA_VOLUME_TYPES=10000 TRILHA_CANARIES=1000002
 
-canaries: ## a million sealed values on both stores: none is readable in a file, a dump, a log line, a metric or a span
-	@TRILHA_CANARIES=1000002 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 seal-canaries-sqlite seal-canaries-postgresql
-
-volume: ## a million events published and consumed, ten thousand types, on both stores: memory and descriptors stay flat
-	@TRILHA_VOLUME_EVENTS=1000000 TRILHA_VOLUME_TYPES=10000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 \
-	  memory-volume-sqlite memory-volume-postgresql
+soak: ## four tests at full size, on both stores (T=consumer-handover, memory-calls, memory-volume or seal-canaries: one)
+	@$(SOAK_SIZES) $(RUN_TESTS) --times=20 $(foreach name,$(or $(T),$(SOAK_TESTS)),$(name)-sqlite $(name)-postgresql)
 
 requests: ## a million requests of the API on each store: the server's memory stays flat
 	@tools/install-deps build bench
@@ -198,7 +193,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
 
-node-package: ## build the npm package for this machine and its libraries (build/trilha-node.tgz), and the program
+node-package: ## build the npm package for this machine (build/trilha-node.tgz)
 	@tools/install-deps build
 	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
@@ -206,13 +201,13 @@ node-package: ## build the npm package for this machine and its libraries (build
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
-dotnet-package: ## build the NuGet packages for this machine and its libraries (build/nuget); installs the .NET SDK unless the system has it
+dotnet-package: ## build the NuGet packages for this machine (build/nuget), installing the SDK if needed
 	@tools/install-deps build
 	@tools/install-dotnet >/dev/null
 	@echo "building the library and the program; the first time, this takes a few minutes"
 	@$(MAKE) --no-print-directory build
 	@bindings/dotnet/scripts/pack $(BUILD) $(BUILD)/nuget
-	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget'   # then follow bindings/dotnet/README.md"
+	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget'   # then follow README.md, From .NET"
 
 demo-dotnet: ## run the purchasing system of examples/dotnet on SQLite, with a failure and its repair; installs the .NET SDK unless the system has it
 	@tools/install-deps build
@@ -273,6 +268,6 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 	@tools/try-fresh
 
 clean: ## remove every build folder
-	@rm -rf build build-test build-asan build-shares build-shares-asan build-tsan build-bench build-fuzz build-clang build-deb build-portable build-ci \
+	@rm -rf build build-test build-asan build-tsan build-bench build-fuzz build-clang build-deb build-portable build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
 	  tests/orm/node_modules tests/nest-new/node_modules tests/node-hosts/*/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

@@ -1,6 +1,6 @@
 /* memory: what volume does. Publishing and consuming for long leaves memory and descriptors where they were; ten
  * thousand types, a payload of a hundred thousand names and 64 threads with one id are ordinary work.
- * TRILHA_VOLUME_EVENTS sets how many events are published and consumed (default 20,000; `make volume` takes a million).
+ * TRILHA_VOLUME_EVENTS sets how many events are published and consumed (default 20,000; `make soak` takes a million).
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-# tools: the shares of CI's builds run every test program exactly once, and the check notices when they do not.
+# tools: the shares of CI's builds run every test program exactly once.
 import pathlib
 import subprocess
 import sys
@@ -17,14 +17,11 @@ foreach each : [['unit', [], ''], ['slow', ['threads', 'plain'], ''], ['racy', [
   test((each[0] + ' ' + each[2]).strip(), sh, args : ['-c', 'test -e made && echo "$0 $TRILHA_TEST_STORE" >>ran', each[0]], depends : made,
        suite : each[1], env : ['TRILHA_TEST_STORE=' + each[2]], workdir : meson.current_build_dir())
 endforeach
-if meson.current_build_dir().endswith('gcc')
-  test('unsanitized', sh, args : ['-c', 'true'], suite : 'rare')
-endif
 """
 SHARES = {"gcc": ["slow"], "address": ["both postgresql", "unit"], "thread": ["alone postgresql", "both sqlite", "racy"]}
 
 
-def test_each_program_runs_in_one_share_and_one_that_no_share_ran_is_reported():
+def test_each_program_runs_in_one_share():
     with tempfile.TemporaryDirectory() as folder:
         def run(tool, *words):
             return subprocess.run([sys.executable, TOOLS / tool, *words], cwd=folder, capture_output=True, text=True, check=False)
@@ -35,11 +32,6 @@ def test_each_program_runs_in_one_share_and_one_that_no_share_ran_is_reported():
             assert done.returncode == 0, done
             ran = pathlib.Path(folder, share, "ran").read_text(encoding="utf-8").splitlines()
             assert sorted(map(str.strip, ran)) == expected, (share, ran)
-        done = run("test-shares", "check", *SHARES)
-        assert done.returncode == 1 and "'unsanitized' ran 0 times" in done.stdout and "6 of 7" in done.stdout, done
-        assert run("test-shares", "check", *SHARES, "--no-suite=rare").returncode == 0
-        done = run("test-shares", "check", "gcc", "thread", "thread", "--no-suite=rare")
-        assert done.returncode == 1 and "'racy' ran 2 times" in done.stdout, done
 
 
 if __name__ == "__main__":

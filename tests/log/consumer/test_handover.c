@@ -4,7 +4,7 @@
  * is killed between the handler's note and its return. A history checker then looks for gaps, for repeats beyond the
  * event in flight at each kill, and for order; the consumer's memory is bounded. The control keeps its cursor the wrong
  * way round (first the cursor, then the work) and must be caught with a gap. TRILHA_HANDOVER_EVENTS sets the backlog
- * (default 4000; `make handover` takes 260,000).
+ * (default 4000; `make soak` takes 260,000).
  */
 #include <setjmp.h>
 #include <stdarg.h>
