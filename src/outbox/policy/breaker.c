@@ -161,8 +161,8 @@ static event event_of(const context *c, const trilha_breaker *b, const trilha_re
   const bool unreachable = r->kind == TRILHA_RESULT_UNREACHABLE;
   const bool enough = b->state == HELD || (b->failures >= threshold && (!r->own || unreachable));
   /* Neither a high threshold nor an earlier failure lets an outage take a last attempt. */
-  const bool saves = is_last_attempt(c, r) && b->failures >= TRILHA_BREAKER_FAILURES_MAX &&
-                     !(r->own && r->kind == TRILHA_RESULT_ERROR);
+  const bool likely = b->failures >= TRILHA_BREAKER_FAILURES_MAX || (r->kind == TRILHA_RESULT_DENIED && !r->own);
+  const bool saves = is_last_attempt(c, r) && likely && !(r->own && r->kind == TRILHA_RESULT_ERROR);
   if (!enough && !saves) return FAILED;
   return of_destination && (unreachable || r->failures_max != 0 || r->pause_ms != 0) ? HOLD : OUTAGE;
 }

@@ -35,6 +35,7 @@ typedef enum trilha_result_kind {
   TRILHA_RESULT_REACHED,       /* the destination is up, but the send shows nothing else */
   TRILHA_RESULT_UNREACHABLE,   /* the transport cannot connect */
   TRILHA_RESULT_UNAVAILABLE,   /* no answer in time, or "try later" */
+  TRILHA_RESULT_DENIED,        /* like UNAVAILABLE, but it says that the credential or the endpoint has expired */
   TRILHA_RESULT_ERROR,         /* an error that the message may have caused */
   TRILHA_RESULT_MESSAGE_ERROR, /* an error that it probably caused */
   TRILHA_RESULT_REFUSED        /* permanently, as with a bad message or a wrong secret */

@@ -41,12 +41,14 @@ static trilha_result_kind kind_of(const trilha_sending *lane, trilha_status stat
                                             "STORE_UNREACHABLE",
                                             NULL};
   static const char *const of_message[] = {"HANDLER_TIMED_OUT", "INBOX_HELD", "STORE_REFUSED", NULL};
+  static const char *const of_access[] = {"WEBHOOK_CREDENTIALS", "WEBHOOK_GONE", NULL};
   const char *code = lane->result.error.code;
   if (lane->deferred || is_withdrawn(lane)) return TRILHA_RESULT_REACHED;
   if (lane->unreachable || is_among(code, of_database)) return TRILHA_RESULT_UNREACHABLE;
   if (lane->result.held) return TRILHA_RESULT_UNAVAILABLE;
   if (status == TRILHA_INVALID) return TRILHA_RESULT_REFUSED;
   if (status == TRILHA_CONFLICT) return TRILHA_RESULT_REACHED;
+  if (is_among(code, of_access)) return TRILHA_RESULT_DENIED;
   if (is_among(code, of_message)) return TRILHA_RESULT_MESSAGE_ERROR;
   if (status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN)
     return TRILHA_RESULT_UNAVAILABLE;

@@ -276,6 +276,26 @@ static void configured_attempts_end_a_bad_message_but_none_in_an_outage(void **s
   }
 }
 
+static void an_expired_credential_kills_nothing_however_few_the_attempts_and_messages(void **state) {
+  for (int seed = 0; seed < SEEDS; seed++) {
+    world *w = busy_world(seed);
+    w->policy.attempts_max = 1 + seed % 5;
+    w->tenants[0].every = 0;
+    world_run(w, SECOND);
+    world_break(w, 0, DENIED_401, 100);
+    world_enqueue(w, 0, 1 + seed % 3, OK);
+    world_run(w, 10 * MINUTE);
+    expect_all_delivered(w, 10 * SECOND, seed);
+    world_enqueue(w, 0, 1, DENIED_401); /* only this message is denied */
+    w->tenants[0].every = SECOND;
+    const int64_t began = w->now;
+    world_run(w, MINUTE);
+    assert_int_equal(w->dead, 1);
+    AT_MOST(world_longest_wait(w, 0, began), w->latency + SECOND, seed);
+    world_free(w);
+  }
+}
+
 static int64_t delivered_in_a_minute(int workers) {
   world *w = world_new(1, 1, workers, 400);
   world_enqueue(w, 0, 10000, OK);
@@ -328,6 +348,7 @@ int main(void) {
       cmocka_unit_test(rare_faults_under_steady_high_load_delay_only_the_failed_messages),
       cmocka_unit_test(a_message_that_fails_while_others_pass_dies_after_a_day),
       cmocka_unit_test(configured_attempts_end_a_bad_message_but_none_in_an_outage),
+      cmocka_unit_test(an_expired_credential_kills_nothing_however_few_the_attempts_and_messages),
       cmocka_unit_test(four_workers_deliver_four_times_as_much_of_one_tenant),
       cmocka_unit_test(all_troubles_at_once_stay_with_their_tenants),
   };

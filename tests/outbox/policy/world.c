@@ -124,7 +124,7 @@ static void send_message(world *w, worker *k, size_t id, const trilha_throttled_
       [ERROR_500] = {.kind = TRILHA_RESULT_ERROR},
       [BUSY_503] = {.kind = TRILHA_RESULT_UNAVAILABLE},
       [LIMITED_429] = {.kind = TRILHA_RESULT_UNAVAILABLE, .hold = TRILHA_HOLD_TENANT},
-      [DENIED_401] = {.kind = TRILHA_RESULT_UNAVAILABLE},
+      [DENIED_401] = {.kind = TRILHA_RESULT_DENIED},
       [REFUSED_400] = {.kind = TRILHA_RESULT_REFUSED},
       [HANGS] = {.kind = TRILHA_RESULT_UNAVAILABLE},
       [PORT_CLOSED] = {.kind = TRILHA_RESULT_UNREACHABLE}};

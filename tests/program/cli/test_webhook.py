@@ -298,12 +298,11 @@ def test_retry_after_is_heeded_and_capped_and_nonsense_is_ignored():
 def test_a_tenant_whose_every_message_gets_401_or_410_loses_none():
     for status, code, logged in ((401, "WEBHOOK_CREDENTIALS", "webhook.credentials"), (410, "WEBHOOK_GONE", "webhook.gone")):
         with Producer() as producer, Receiver(reply(status)) as broken, Receiver() as repaired:
-            for key in "123456":
+            for key in "123":
                 producer.say(key=key)
             outcome = producer.work(broken.url, "--attempts", "1")
             lanes = parsed(producer.run("outbox", "lanes", "--json", *STORE).out)
-            assert [lane["error_code"] for lane in lanes if lane["status"] != "DeadLettered"] == [code] * 6 and logged in outcome.err, (lanes, outcome)
-            producer.run("outbox", "probe", "--destination", "shop", *STORE)
+            assert [lane["error_code"] for lane in lanes if lane["status"] != "DeadLettered"] == [code] * 3 and logged in outcome.err, (lanes, outcome)
             producer.work(repaired.url, "--attempts", "1")
             assert parsed(producer.run("outbox", "lanes", "--json", *STORE).out) == []
 
