@@ -62,7 +62,7 @@ export interface RelayOptions extends OutboxLocation {
   because?: string;
   /** Threads, each with a connection. Default: 1. */
   workers?: number;
-  /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog; 2,048 for very quick handlers. */
+  /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog, when very quick handlers also get more prefetched. */
   maxLanes?: number;
   /** Counts all workers. Default: half of each worker's own lanes, and at least 8. */
   maxLanesPerTenant?: number;

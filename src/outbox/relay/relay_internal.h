@@ -33,6 +33,7 @@ enum {
   TRILHA_RELAY_WIDE_PATIENCE = 10,    /* so during a backlog it gets this multiple of SETTLE_AFTER_MS and QUICK_MS */
   TRILHA_RELAY_CLAIM_MESSAGES = 4096, /* the runs of a claim grow to so many in all, if sendings are extended */
   TRILHA_RELAY_RUN_MS = 1000,         /* a lane that was claimed this long ago is given back after its current send */
+  TRILHA_RELAY_PREFETCH_MS = 500,     /* the longest that a prefetched lane waits for a handler */
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
@@ -76,6 +77,7 @@ struct trilha_sending {
   trilha_hold hold;                               /* that the failure asks for */
   bool slow;                                      /* the failure took long */
   bool probe;                                     /* claimed as the one lane that a held breaker lets through */
+  bool running;                                   /* counted in its round's `prefetch` */
   bool lease_lost;                                /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
 };
@@ -90,6 +92,12 @@ typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed *
 } trilha_relay_queue;
 void trilha_relay_put(trilha_relay_queue *queue, trilha_sending *lane);
 trilha_sending *trilha_relay_take(trilha_relay_queue *queue); /* NULL: empty */
+
+typedef struct trilha_relay_prefetch { /* prefetch.c */
+  trilha_relay_queue queue;
+  size_t running; /* calls of handlers */
+  bool held;      /* one of them has asked for a pause */
+} trilha_relay_prefetch;
 
 /* One call of send_batch. Its first lane goes to the transport and arrives; the others stay here meanwhile. */
 struct trilha_relay_batch {
@@ -161,7 +169,7 @@ void trilha_relay_floors_give(trilha_relay_floors *floors, trilha_claim *claim);
 /* When the next look from a first lane is due of a tenant in which nothing was. */
 trilha_deadline trilha_relay_floors_next(const trilha_relay_floors *floors);
 
-/* One destination's part of one worker: everything here is the worker thread's, but the senders' own. */
+/* One destination's part of one worker: everything here is the worker thread's, but `senders` and `prefetch`. */
 struct trilha_relay_round {
   trilha_relay_worker *worker;
   const trilha_transport *transport;
@@ -212,6 +220,7 @@ struct trilha_relay_round {
     int lines;
   } tenant_log, destination_log; /* of breakers that open or close */
   trilha_relay_senders senders;
+  trilha_relay_prefetch prefetch;
 };
 
 typedef struct trilha_relay_outage { /* of the database */
@@ -252,7 +261,7 @@ struct trilha_relay_worker {
   pthread_t thread;
   trilha_os_waker waker; /* something arrived, or somebody rang */
   atomic_bool rung;
-  pthread_mutex_t lock; /* guards arrived */
+  pthread_mutex_t lock; /* guards arrived, and each round's prefetch */
   trilha_relay_queue arrived;
 };
 
@@ -425,6 +434,17 @@ void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status);
 void trilha_relay_add_in_flight(trilha_sending *lane);
 void trilha_relay_remove_in_flight(trilha_sending *lane);
 
+/* prefetch.c */
+/* Calls the transport's begin, or queues the lane until another call ends. */
+void trilha_relay_prefetch_begin(trilha_sending *lane);
+/* Under the worker's lock, on any thread. Returns the lane that the caller must begin after unlocking, or NULL. */
+trilha_sending *trilha_relay_prefetch_next(trilha_sending *ended, const trilha_send_result *result);
+/* Under the worker's lock. It has every result so far, and applies their pauses itself to the lanes that follow. */
+void trilha_relay_prefetch_note_collected(trilha_relay_round *round);
+/* When the worker must give the queued lanes back. */
+trilha_deadline trilha_relay_prefetch_expiry(const trilha_relay_round *round);
+trilha_relay_queue trilha_relay_prefetch_take_all(trilha_relay_round *round);
+
 /* send.c */
 /* Of the lane's message `at`; borrows the lane's texts and `occurred_at`, which it writes. */
 trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, char occurred_at[TRILHA_TIMESTAMP_SIZE]);
@@ -440,7 +460,7 @@ void trilha_relay_renew_waiting(trilha_relay_round *round);
 /* In a hosted relay, the leases of lanes that the transport has. */
 void trilha_relay_renew_calls(trilha_relay_round *round);
 trilha_deadline trilha_relay_next_renewal(const trilha_relay_round *round);
-/* Every waiting lane back, untouched. */
+/* Every waiting or prefetched lane back, untouched. */
 void trilha_relay_give_back(trilha_relay_round *round);
 /* The transport's send, on this thread, and what it gave into the lane's result. */
 void trilha_relay_send_now(trilha_sending *lane);

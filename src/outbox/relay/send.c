@@ -126,6 +126,13 @@ static void give_back(trilha_sending *lane) {
 }
 
 void trilha_relay_give_back(trilha_relay_round *round) {
+  trilha_relay_queue prefetched = trilha_relay_prefetch_take_all(round);
+  if (prefetched.count > 0) trilha_relay_window_init(round);
+  for (trilha_sending *lane = trilha_relay_take(&prefetched); lane != NULL; lane = trilha_relay_take(&prefetched)) {
+    trilha_relay_remove_in_flight(lane);
+    remove_call(round, lane);
+    give_back(lane);
+  }
   for (trilha_sending *lane = trilha_relay_take(&round->waiting); lane != NULL;
        lane = trilha_relay_take(&round->waiting))
     give_back(lane);
@@ -158,6 +165,8 @@ static bool begin(trilha_sending *lane, size_t others) {
     trilha_send_result result = {.status = TRILHA_UNAVAILABLE};
     trilha_error_set(&result.error, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.send.before");
     trilha_sending_done(lane, &result);
+  } else if (round->in_process) {
+    trilha_relay_prefetch_begin(lane);
   } else if (transport->begin != NULL) {
     transport->begin(transport->user, &lane->envelope, lane);
   } else if (transport->at_once == 1 || !trilha_relay_senders_give(&round->senders, lane, transport->at_once)) {
@@ -293,11 +302,13 @@ void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result 
   trilha_relay_remove_in_flight(take_sending);
   keep_result(take_sending, result);
   pthread_mutex_lock(&worker->lock);
+  trilha_sending *next = trilha_relay_prefetch_next(take_sending, result);
   bool first = worker->arrived.count == 0; /* the worker takes all that is there: only the first has to wake it */
   trilha_relay_put(&worker->arrived, take_sending);
   /* Under the lock: once it is free, the worker may see the lane, come to its end and be gone. */
   if (first && !pthread_equal(worker->thread, pthread_self())) trilha_relay_wake_worker(worker);
   pthread_mutex_unlock(&worker->lock);
+  if (next != NULL) next->round->transport->begin(next->round->transport->user, &next->envelope, next);
 }
 
 static void advance(trilha_sending *lane, size_t count) {

@@ -22,9 +22,10 @@ unsigned trilha_relay_quota_to_tell(trilha_relay *relay) {
 }
 
 /* A lane occupies the same fraction of a shrunk window as of that in which it was claimed. Otherwise a tenant that
- * hangs with half of a large window would fill a small one, and stop all others. */
+ * hangs with half of a large window would fill a small one, and stop all others. Prefetching adds no calls, so it
+ * makes no lane lighter. */
 static size_t weight_in(const trilha_relay_round *round, size_t window) {
-  return round->worker->relay->options.lanes / window;
+  return round->worker->relay->options.lanes / (window < TRILHA_RELAY_LANES_MAX ? window : TRILHA_RELAY_LANES_MAX);
 }
 
 size_t trilha_relay_window_room(const trilha_relay_round *round) {
@@ -49,6 +50,8 @@ void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_grou
   group->closed_before = round->closed;
   round->oldest_ms = group->oldest_ms;
   round->load += group->count * weight_in(round, group->window);
+  if (round->window > TRILHA_RELAY_LANES_MAX && group->bytes > TRILHA_RELAY_BATCH_BYTES_AIM)
+    round->window = TRILHA_RELAY_LANES_MAX; /* before the next claim prefetches as much again */
 }
 
 /* Behind a pool, twice the lanes take twice as long. Without STEADY the window would swing, and leave the pool idle. */
@@ -66,12 +69,19 @@ static pace pace_of(const trilha_relay_round *round, const trilha_relay_group *g
   return took_ns <= 2 * quick_ns && round->window <= TRILHA_RELAY_LANES_MAX ? STEADY : SLOW;
 }
 
-/* Only handlers that are about as quick as the database get more lanes than any receiver does. */
+static bool has_slow_call(const trilha_relay_round *round, int64_t now_ns) {
+  for (const trilha_sending *lane = round->calls; lane != NULL; lane = lane->older_call)
+    if (now_ns - lane->group->begun_ns > TRILHA_RELAY_PREFETCH_MS * INT64_C(1000000)) return true;
+  return false;
+}
+
+/* Lanes are prefetched only for handlers that are all about as quick as the database. */
 static bool may_double(const trilha_relay_round *round, const trilha_relay_group *group) {
   enum { CLAIM_TIMES = 4 };
   if (round->window < TRILHA_RELAY_LANES_MAX) return true;
+  const int64_t now_ns = trilha_clock_monotonic_ns();
   return round->in_process && round->window < round->worker->relay->options.lanes &&
-         trilha_clock_monotonic_ns() - group->begun_ns <= CLAIM_TIMES * group->claim_ns;
+         now_ns - group->begun_ns <= CLAIM_TIMES * group->claim_ns && !has_slow_call(round, now_ns);
 }
 
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {

@@ -24,6 +24,7 @@ static void collect(trilha_relay_worker *w) {
   pthread_mutex_lock(&w->lock);
   trilha_relay_queue arrived = w->arrived;
   w->arrived = (trilha_relay_queue){0};
+  for (size_t i = 0; i < rounds_of(w); i++) trilha_relay_prefetch_note_collected(&w->rounds[i]);
   pthread_mutex_unlock(&w->lock);
   for (trilha_sending *lane = trilha_relay_take(&arrived); lane != NULL; lane = trilha_relay_take(&arrived))
     trilha_relay_arrived(lane);
@@ -59,7 +60,8 @@ static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
 static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
   trilha_status status = TRILHA_OK;
-  if (trilha_relay_stops(relay)) trilha_relay_give_back(round);
+  if (trilha_relay_stops(relay) || trilha_deadline_passed(trilha_relay_prefetch_expiry(round)))
+    trilha_relay_give_back(round);
   trilha_relay_renew_waiting(round);
   trilha_relay_renew_calls(round);
   trilha_relay_dispatch(round);
@@ -104,6 +106,7 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
     if (round->finished.count > 0) next = trilha_deadline_earlier(next, round->settle_by);
     if (round->waiting.count > 0) next = trilha_deadline_earlier(next, round->renew_by);
     next = trilha_deadline_earlier(next, trilha_relay_next_renewal(round));
+    next = trilha_deadline_earlier(next, trilha_relay_prefetch_expiry(round));
     if (full || w->erasures.due || !trilha_relay_takes_more(w->relay)) continue;
     next = trilha_deadline_earlier(next, round->claim_by);
     if (round->gate.any_throttled) next = trilha_deadline_earlier(next, round->throttled_by);

@@ -80,6 +80,22 @@ static void only_handlers_as_quick_as_the_database_get_more_than_256_lanes(void 
   assert_int_equal(settle_ten(&p, 40, 400), 256);
 }
 
+static void nothing_is_prefetched_with_configured_attempts_or_quota_a_slow_call_or_large_messages(void **state) {
+  trilha_relay_group old = {.begun_ns = trilha_clock_monotonic_ns() - OLD_MS * INT64_C(1000000)};
+  trilha_sending slow = {.group = &old};
+  for (int cause = 0; cause < 4; cause++) {
+    paced p;
+    begin(&p, 0, cause == 0 ? 1000 : 0);
+    p.relay.policy.attempts_max = cause == 1;
+    p.round.calls = cause == 2 ? &slow : NULL;
+    p.round.in_process = true;
+    trilha_relay_host(&p.relay, false);
+    assert_int_equal(settle_ten(&p, 40, 80), cause == 3 ? 2048 : 256);
+    claim(&p, (trilha_relay_group){.count = 100, .bytes = 100 << 20}, 40);
+    assert_int_equal(p.round.window, 256);
+  }
+}
+
 static void it_is_halved_when_lanes_wait_or_weigh_too_much(void **state) {
   (void)state;
   paced p;
@@ -303,6 +319,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_grows_while_a_backlog_is_settled_at_once),
       cmocka_unit_test(only_handlers_as_quick_as_the_database_get_more_than_256_lanes),
+      cmocka_unit_test(nothing_is_prefetched_with_configured_attempts_or_quota_a_slow_call_or_large_messages),
       cmocka_unit_test(it_is_halved_when_lanes_wait_or_weigh_too_much),
       cmocka_unit_test(it_is_small_at_once_when_a_message_is_new),
       cmocka_unit_test(a_fresh_burst_of_one_tenant_takes_few_claims),
