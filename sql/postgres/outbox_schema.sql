@@ -1936,11 +1936,13 @@ CREATE FUNCTION billing.outbox_identity_difference(p_one text, p_other text) RET
     WHERE split_part(a, ' ', 1) = split_part(b, ' ', 1)
 $$;
 CREATE FUNCTION billing.outbox_identity_known() RETURNS text
-    LANGUAGE sql STABLE
+    LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT k.identity FROM (SELECT s.id, 0::bigint AS generation, s.identity FROM "billing".outbox_restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged')
-        UNION ALL SELECT c.after_step, c.generation, c.identity FROM "billing".outbox_identity_change c) k ORDER BY k.id DESC, k.generation DESC LIMIT 1
+BEGIN
+    RETURN (SELECT k.identity FROM (SELECT s.id, 0::bigint AS generation, s.identity FROM "billing".outbox_restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged')
+        UNION ALL SELECT c.after_step, c.generation, c.identity FROM "billing".outbox_identity_change c) k ORDER BY k.id DESC, k.generation DESC LIMIT 1);
+END
 $$;
 CREATE FUNCTION billing.outbox_identity_notice() RETURNS bigint
     LANGUAGE plpgsql
@@ -1949,8 +1951,13 @@ CREATE FUNCTION billing.outbox_identity_notice() RETURNS bigint
     AS $$
 DECLARE
     present CONSTANT text := "billing".outbox_restore_identity();
+    setting CONSTANT text := 'trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text;
     minimum bigint;
 BEGIN
+    -- A pool that resets its sessions, as Npgsql's does, comes here in every transaction, so an unchanged identity takes a short path.
+    SELECT coalesce(greatest((SELECT max(i.next_sequence) FROM "billing".outbox_identity_change i), t.minimum_sequence), 1) INTO minimum
+    FROM "billing".outbox_state t WHERE "billing".outbox_identity_known() = present;
+    IF FOUND THEN RETURN set_config(setting, minimum::text, false); END IF;
     -- One statement, and so one snapshot: the messages of a session that has jumped are visible only together with its record.
     WITH seen AS MATERIALIZED (
         SELECT k.known, "billing".outbox_identity_difference(k.known, present) AS difference, c.generation, greatest(c.minimum, t.minimum_sequence) AS minimum
@@ -1968,7 +1975,7 @@ BEGIN
         FROM seen s WHERE NOT string_to_array(s.known, ', ') @> string_to_array(present, ', ')
         RETURNING next_sequence)
     SELECT coalesce((SELECT r.next_sequence FROM recorded r), (SELECT s.minimum FROM seen s), 1) INTO minimum;
-    RETURN set_config('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, minimum::text, false);
+    RETURN set_config(setting, minimum::text, false);
 END
 $$;
 CREATE FUNCTION billing.outbox_identity_unanswered(p_current text) RETURNS TABLE(previous text, newest_at timestamp with time zone)

@@ -8,8 +8,14 @@
 CREATE OR REPLACE FUNCTION {{p}}outbox_identity_notice() RETURNS bigint LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
 DECLARE
     present CONSTANT text := {{p}}outbox_restore_identity();
+    setting CONSTANT text := 'trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text;
     minimum bigint;
 BEGIN
+    -- A pool that resets its sessions, as Npgsql's does, comes here in every transaction, so an unchanged identity takes a short path.
+    SELECT coalesce(greatest((SELECT max(i.next_sequence) FROM {{p}}outbox_identity_change i), t.minimum_sequence), 1) INTO minimum
+    FROM {{p}}outbox_state t WHERE {{p}}outbox_identity_known() = present;
+    IF FOUND THEN RETURN set_config(setting, minimum::text, false); END IF;
+
     -- One statement, and so one snapshot: the messages of a session that has jumped are visible only together with its record.
     WITH seen AS MATERIALIZED (
         SELECT k.known, {{p}}outbox_identity_difference(k.known, present) AS difference, c.generation, greatest(c.minimum, t.minimum_sequence) AS minimum
@@ -27,6 +33,6 @@ BEGIN
         FROM seen s WHERE NOT string_to_array(s.known, ', ') @> string_to_array(present, ', ')
         RETURNING next_sequence)
     SELECT coalesce((SELECT r.next_sequence FROM recorded r), (SELECT s.minimum FROM seen s), 1) INTO minimum;
-    RETURN set_config('trilha.outbox_' || '{{p}}outbox_restore_step'::regclass::oid::text, minimum::text, false);
+    RETURN set_config(setting, minimum::text, false);
 END
 $$;
