@@ -48,7 +48,12 @@ subdir('api/jobs')
 subdir('api/lib')
 subdir('program/config')
 subdir('program/sources')
-subdir('net/http')
-subdir('program/console')
-subdir('program/serve')
+if is_windows
+  dep_console = []
+  dep_serve = declare_dependency(link_with : static_library('trilha_serve', 'program/serve/unsupported.c', dependencies : dep_config))
+else
+  subdir('net/http')
+  subdir('program/console')
+  subdir('program/serve')
+endif
 subdir('program/cli')

@@ -106,7 +106,7 @@ def the_package_finds_its_program(root):
 
 
 def the_self_tests_pass(root):
-    assert "problems: 0, warnings: 0, skipped: 0, passed: 4" in root.run(PROGRAM, "doctor", "--self-test")
+    assert "problems: 0, warnings: 0, skipped: 0, passed: 5" in root.run(PROGRAM, "doctor", "--self-test")
     if not root.emulated:
         script = f"require('{PACKAGE}/dist/src/testing.js').selfTest().then((all) => console.log(JSON.stringify(all)))"
         findings = json.loads(root.node("-e", script))

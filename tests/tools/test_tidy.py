@@ -13,10 +13,10 @@ TOOLS = pathlib.Path(__file__).parent.parent.parent / "tools"
 TIDY = TOOLS / "tidy"
 sys.path.insert(0, str(TOOLS))
 sys.dont_write_bytecode = True
-from tidy_rules import code, documents, modules  # pylint: disable=wrong-import-position
+from tidy_rules import code, documents, modules, systems  # pylint: disable=wrong-import-position
 from tidy_rules.source import Tree  # pylint: disable=wrong-import-position
 
-RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + documents.RULES}
+RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + systems.RULES + documents.RULES}
 
 # A tree of two rooms that keeps every rule.
 CLEAN = {
@@ -109,6 +109,7 @@ BROKEN = {
     "time_comes_through_base_clock": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { time(NULL); }\n"}, "'time'"),
                                       ({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { usleep (3); }\n"}, "'usleep'")],
     "what_differs_on_macos_comes_through_os": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { eventfd(0, 0); }\n"}, "'eventfd'")],
+    "what_differs_on_windows_comes_through_os": [({"src/log/append.c": "/* log/append: x. */\n#ifdef _WIN32\n#endif\n"}, "'_WIN32'")],
     "calls_that_went_wrong_before_are_not_used": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(char *a) { strcpy(a, a); }\n"},
                                                    "no bound")],
     "nothing_global_can_change": [

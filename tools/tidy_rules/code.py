@@ -11,7 +11,9 @@ FUNCTION_LINES_MAX = 70
 # What a library that is loaded late calls its functions becomes known once, for the whole process, and so does the CPU's instruction set.
 MUTABLE = {("src/foundation/base/fault.c", "counts"), ("src/program/cli/core/interrupt.c", "stop_wanted"), ("src/net/fetch/late_curl.c", "curl"),
            ("src/store/sqlite/vfs/descriptors.c", "databases"), ("src/store/sqlite/vfs/vfs.c", "registration"), ("src/store/postgres/passwords.c", "logins"),
-           ("src/store/postgres/membership.c", "pools"), ("src/foundation/json/reader.c", "known_isa"), ("src/foundation/os/portable.c", "making"),
+           ("src/store/postgres/membership.c", "pools"), ("src/foundation/json/reader.c", "known_isa"), ("src/foundation/os/portable_descriptors.c", "making"),
+           ("src/foundation/os/windows/environment.c", "values"), ("src/foundation/os/windows/signals.c", "delivery"),
+           ("src/foundation/os/windows/sockets.c", "started"), ("src/store/sqlite/vfs/windows.c", "registration"),
            ("src/foundation/yaml/late_fyaml.c", "fyaml"), ("src/net/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
            ("src/net/http/late_gnutls.c", "gnutls"), ("src/net/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq"),
            ("src/outbox/relay/in_flight.c", "in_flight"), ("src/foundation/base/exit.c", "process"), ("src/store/postgres/connection.c", "used_kerberos"),

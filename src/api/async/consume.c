@@ -2,13 +2,11 @@
  *
  * Locks and ownership: the module's mutex guards a delivery's `waiter`. A concurrent call belongs to the consumer's
  * thread; the thread that ends its delivery only reads it, to wake that thread. */
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "async/async_internal.h"
 #include "base/error.h"
+#include "os/os.h"
 #include "trilha/kafka.h"
 
 /* --- the handler ------------------------------------------------------------------------------------------------- */
@@ -77,8 +75,8 @@ static void stall_unless_started(trilha_async_task *task, const trilha_async_del
 }
 
 static trilha_status conclude(trilha_async_delivery *take_delivery, int take_socket, trilha_delivery *context) {
-  if (take_socket >= 0 && take_delivery->ending >= TRILHA_ASYNC_TIMED_OUT) shutdown(take_socket, SHUT_RDWR);
-  if (take_socket >= 0) close(take_socket);
+  if (take_socket >= 0 && take_delivery->ending >= TRILHA_ASYNC_TIMED_OUT) trilha_os_socket_abort(take_socket);
+  if (take_socket >= 0) trilha_os_socket_close(take_socket);
   const trilha_status status = report(take_delivery, context);
   trilha_async_delivery_release(take_delivery);
   return status;
@@ -267,8 +265,8 @@ trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, vo
   const int socket = status == TRILHA_OK ? trilha_delivery_socket(waiter->context, connection) : -1;
   if (socket >= 0) {
     /* The handler may close its connection, after which the descriptor's number can mean another socket. */
-    if (waiter->socket >= 0) close(waiter->socket);
-    waiter->socket = fcntl(socket, F_DUPFD_CLOEXEC, 0);
+    if (waiter->socket >= 0) trilha_os_socket_close(waiter->socket);
+    waiter->socket = trilha_os_socket_duplicate(socket);
   }
   pthread_mutex_lock(&async->mutex);
   TRILHA_ASSERT(waiter->users > 0);

@@ -46,8 +46,7 @@ rooms_of_library = [
   lib_jobs,
 ]
 
-libs_trilha = both_libraries('trilha',
-  files(
+api_sources = files(
     'api.c',
     'archive.c',
     'async.c',
@@ -80,7 +79,14 @@ libs_trilha = both_libraries('trilha',
     'subject_data.c',
     'telemetry.c',
     'unit_of_work.c',
-  ),
+  )
+if is_windows # the top folder links the one DLL, which also holds the program
+  lib_trilha = static_library('trilha_api', api_sources, include_directories : [include_public, include_modules], link_whole : rooms_of_library)
+  dep_trilha_static = declare_dependency(link_with : lib_trilha, include_directories : include_public)
+  subdir_done()
+endif
+
+libs_trilha = both_libraries('trilha', api_sources,
   include_directories : [include_public, include_modules],
   link_args : never_unloaded, # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
   link_whole : rooms_of_library, version : meson.project_version(), soversion : '0', install : true)

@@ -107,6 +107,11 @@ void trilha_error_while(trilha_error *err, const char *format, ...) {
   cut_at_character(err->text, total, sizeof err->text);
 }
 
+trilha_status trilha_error_platform(trilha_error *err, const char *feature) {
+  return trilha_error_set(err, TRILHA_UNSUPPORTED, "PLATFORM_UNSUPPORTED",
+                          "Trilha for Windows does not support %s: use WSL 2 or a Linux container for that", feature);
+}
+
 trilha_status trilha_error_no_memory(trilha_error *err) {
   return trilha_error_set(err, TRILHA_NO_MEMORY, "NO_MEMORY", "out of memory");
 }

@@ -19,6 +19,8 @@ trilha_status trilha_error_set_errno(trilha_error *err, trilha_status status, co
 /* Adds what this frame was doing: "…; while <doing>". Does nothing when err is NULL or holds no error. */
 void trilha_error_while(trilha_error *err, const char *format, ...) TRILHA_PRINTF(2, 3);
 
+/* UNSUPPORTED (PLATFORM_UNSUPPORTED), for what Trilha leaves out on Windows. */
+trilha_status trilha_error_platform(trilha_error *err, const char *feature);
 trilha_status trilha_error_no_memory(trilha_error *err);
 void trilha_error_clear(trilha_error *err);
 /* Copies `from` into `to` (either may be NULL) unless `to` already holds an error; returns from's status. */

@@ -91,6 +91,7 @@ static void give_up(void) {
 
 /* Does nothing after OPENSSL_cleanup(), because stopping makes the threads use OpenSSL. */
 static __attribute__((destructor(PRIORITY))) void stop_last(void) {
+  if (!trilha_os_has.threads_at_exit) return; /* the system has killed them, with their locks held */
   if (process.phase != RUNNING || OPENSSL_init_crypto(0, NULL) != 1) return;
   process.phase = STOPPING;
   if (process.has_key) (void)pthread_setspecific(process.own_thread, NULL); /* a handler may have called exit() */
@@ -220,7 +221,7 @@ static void await_destructor_holds(void) {
 /* Not in the constructor: a handler that a library registers before main() runs among the destructors. */
 static void install_destructor_wait(void) {
   pthread_once(&process.init_once, init_process);
-  (void)atexit(await_destructor_holds);
+  if (trilha_os_has.threads_at_exit) (void)atexit(await_destructor_holds);
 }
 
 bool trilha_exit_hold_destructors(void) {

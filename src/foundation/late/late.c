@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "os/os.h"
 
 static bool is_bundled(const trilha_late_library *library) {
   return strncmp(library->file, "./", 2) == 0;
@@ -25,6 +26,8 @@ static void *open_bundled(const trilha_late_library *library, int flags) {
 }
 
 static trilha_status missing(const trilha_late_library *library, const char *why, trilha_error *err) {
+  if (strcmp(library->file, "./") == 0 && !trilha_os_has.services)
+    return trilha_error_platform(err, library->needed_for);
   if (strcmp(library->file, "./") == 0)
     return trilha_error_set(
         err, TRILHA_UNSUPPORTED, "LIBRARY_MISSING",

@@ -1,4 +1,12 @@
-os_variant = not is_mac and get_option('os') == 'native' ? 'linux.c' : 'portable.c'
-os_system = is_mac ? files('system_darwin.c') : files('system_linux.c', 'process_one.c')
-os_portable = files('portable.c')
-lib_os = static_library('trilha_os', os_variant, os_system, include_directories : include_modules, dependencies : dep_threads)
+os_linux = files('linux.c')
+os_portable = files('portable.c', 'portable_descriptors.c')
+if is_windows
+  os_sources = files('portable.c', 'windows/account.c', 'windows/clone.c', 'windows/environment.c', 'windows/files.c', 'windows/folders.c',
+    'windows/libraries.c', 'windows/paths.c', 'windows/signals.c', 'windows/sockets.c', 'windows/streams.c', 'windows/system.c',
+    'windows/text.c', 'windows/threads.c')
+elif is_mac
+  os_sources = os_portable + files('system_darwin.c', 'unix.c')
+else
+  os_sources = (get_option('os') == 'native' ? os_linux : os_portable) + files('system_linux.c', 'process_one.c', 'unix.c')
+endif
+lib_os = static_library('trilha_os', os_sources, include_directories : include_modules, dependencies : dep_threads)

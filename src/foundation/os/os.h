@@ -1,8 +1,9 @@
-/* os/os: everything that differs between Linux and macOS.
+/* os/os: everything that differs between Linux, macOS and Windows.
  *
- * Waiting and descriptors have two variants: linux.c, and portable.c, which a Mac uses and which -Dos=portable tests
- * on Linux. What only the system itself can do is in system_linux.c and system_darwin.c. The types are the same in all
- * of them. Unless a function says otherwise, a failure is false or -1 with errno set, and descriptors close on exec. */
+ * Waiting and descriptors have two variants: linux.c, and the portable files, which a Mac uses and which -Dos=portable
+ * tests on Linux. What only the system itself can do is in system_linux.c, system_darwin.c and unix.c. Windows has
+ * portable.c and windows/. Unless a function says otherwise, a failure is false or -1 with errno set, and descriptors
+ * close on exec. */
 #ifndef TRILHA_OS_OS_H
 #define TRILHA_OS_OS_H
 
@@ -13,10 +14,22 @@
 #include <spawn.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <time.h>
 
 extern const bool trilha_os_has_epoll;
+
+/* What Linux and macOS have, and Windows lacks. */
+typedef struct trilha_os_features {
+  bool services;                /* the HTTP server, running other programs, Kafka and the archive */
+  bool threads_at_exit;         /* threads still run while a library's exit handlers do */
+  bool replacing_of_open_files; /* by rename() */
+  bool certificate_bundle;      /* the system's certificate authorities are a file */
+  bool sqlite_on_network;       /* processes of one host can share a database on a network file system */
+} trilha_os_features;
+
+extern const trilha_os_features trilha_os_has;
 
 /* --- waiting --- */
 
@@ -86,6 +99,15 @@ void trilha_os_signals_close(trilha_os_signals *signals);
 
 bool trilha_os_pipe(int ends[2]);
 int trilha_os_socket(int family, int type, int protocol);
+/* On Windows a socket is no descriptor, so fcntl() and close() do not take one. */
+int trilha_os_socket_duplicate(int socket);
+void trilha_os_socket_close(int socket);
+/* Breaks the connection for every duplicate. A poll() for its input ends, on Windows within 100 ms. */
+void trilha_os_socket_abort(int socket);
+/* Two connected sockets that do not block. */
+bool trilha_os_socket_pair(int ends[2]);
+/* One datagram to the service manager's Unix socket. */
+void trilha_os_send_to_manager(const char *address, const char *text);
 /* The listener must not block, and the new socket does not. */
 int trilha_os_accept(int listener, struct sockaddr *address, socklen_t *size);
 /* Gives a file at least this size, on the disk if the file system can. Returns 0 or an errno value. */
@@ -102,9 +124,55 @@ int trilha_os_child_fd(pid_t child);
 /* Has fork() fill the child's copy of these pages with zeros. False where it cannot. */
 bool trilha_os_wipe_on_fork(void *pages, size_t size);
 
+/* A second process of this program, which runs one function and ends. The caller must have no other thread. */
+typedef struct trilha_os_clone {
+  intptr_t process, group;
+} trilha_os_clone;
+typedef void (*trilha_os_clone_main)(const char *task, int out);
+
+/* The clone gets only `task`, the pipe `out` and the current folder. With a `group_limit_s` above 0, killing it also
+ * kills its own clones, and it outlives a killed parent by at most that long. */
+bool trilha_os_clone_start(trilha_os_clone *clone, trilha_os_clone_main run, const char *task, int out,
+                           unsigned group_limit_s);
+/* Without fork(), a clone repeats the command line up to this call, which then does not return. So call it before the
+ * first start, with the same function. */
+void trilha_os_clone_resume(trilha_os_clone_main run);
+void trilha_os_clone_kill(const trilha_os_clone *clone);
+/* Waits for its end, and releases it. */
+void trilha_os_clone_wait(const trilha_os_clone *clone);
+
+/* --- paths and users --- */
+
+/* Each character that separates the names of a path. */
+extern const char trilha_os_separators[];
+
+/* NULL if there is none. */
+static inline const char *trilha_os_last_separator(const char *path) {
+  const char *last = NULL;
+  for (const char *at = strpbrk(path, trilha_os_separators); at != NULL; at = strpbrk(at + 1, trilha_os_separators))
+    last = at;
+  return last;
+}
+
+/* Only on Windows: the absolute path that another library can open, however long it is. */
+bool trilha_os_native_path(const char *path, char *out, size_t size);
+/* Where a program keeps this user's settings: ~/.PROGRAM, or %APPDATA%/PROGRAM. */
+bool trilha_os_settings_folder(const char *program, char *out, size_t size);
+/* The login name, or else "uid N". Not thread-safe. */
+void trilha_os_user_name(char *out, size_t size);
+/* Whether no other ordinary user may open the file. */
+bool trilha_os_is_private(int fd);
+
 /* --- the system --- */
 
-/* Counts from the boot, also while the machine sleeps. */
+/* Prepares the standard streams, and makes the arguments UTF-8. */
+bool trilha_os_start_program(int *argc, char ***argv);
+/* The locale's name when no variable sets one. */
+const char *trilha_os_default_locale(void);
+/* Of standard output; 0 if it is no terminal. */
+unsigned trilha_os_terminal_columns(void);
+
+/* Counts from the boot, also while the machine sleeps. Windows has the wall clock and a constant id instead. */
 extern const clockid_t trilha_os_boot_clock;
 /* 36 characters that differ after each boot, or "". */
 void trilha_os_boot_id(char out[37]);

@@ -71,16 +71,16 @@ trilha_status trilha_archive_name_obstacles(trilha_archive *a, const char *opera
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-typedef struct access {
+typedef struct readable {
   bool restricted;
   int64_t boundary, stranded;
   char month[TRILHA_ARCHIVE_MONTH_SIZE];
-} access;
+} readable;
 
 static trilha_status keep_access(void *user, const trilha_sql_archive_readable_row *row, trilha_error *err) {
-  access *found = user;
+  readable *found = user;
   (void)err;
-  *found = (access){row->restricted, row->boundary, row->stranded, ""};
+  *found = (readable){row->restricted, row->boundary, row->stranded, ""};
   if (row->month.data != NULL)
     snprintf(found->month, sizeof found->month, "%.*s", (int)row->month.size, row->month.data);
   return TRILHA_OK;
@@ -88,7 +88,7 @@ static trilha_status keep_access(void *user, const trilha_sql_archive_readable_r
 
 trilha_status trilha_archive_require_readable(trilha_archive *a, int64_t sound_to, trilha_deadline deadline,
                                               trilha_error *err) {
-  access found = {0};
+  readable found = {0};
   const trilha_sql_archive_readable_params params = {.sound_to = sound_to};
   const trilha_statement_call ask = trilha_sql_archive_readable(&params, keep_access, &found);
   const trilha_status status = trilha_archive_sql(a, ask, deadline, err);

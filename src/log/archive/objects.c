@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "archive/place.h"
+#include "os/os.h"
 
 /* --- settings ----------------------------------------------------------------------------------------------------- */
 
@@ -65,6 +66,7 @@ static trilha_status make_absolute(char location[TRILHA_ARCHIVE_LOCATION_MAX], t
 }
 
 static trilha_status check(trilha_archive_settings *s, trilha_error *err) {
+  if (*s->location != '\0' && !trilha_os_has.services) return trilha_error_platform(err, "the archive");
   trim_slashes(s->endpoint);
   if (*s->endpoint != '\0' && !trilha_archive_s3_endpoint_valid(s->endpoint))
     return invalid("endpoint", "https://HOST[:PORT][/PATH] or the same with http://, without a user or a query", err);

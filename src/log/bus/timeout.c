@@ -8,13 +8,11 @@
  * after the live mutex. The delivering thread frees the call, unless it was abandoned: then the pool's thread does. */
 #include "bus/timeout.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/error.h"
 #include "base/timed.h"
+#include "os/os.h"
 
 /* --- limits ----------------------------------------------------------------------------------------------------- */
 
@@ -177,8 +175,8 @@ trilha_status trilha_timed_call_advance(trilha_timed_call *call, void *connectio
   status = attempt->advance(attempt->advance_user, connection, err);
   if (status == TRILHA_OK && attempt->connection_socket != NULL) {
     /* The handler may close its connection, after which the descriptor's number can mean another socket. */
-    if (call->socket >= 0) close(call->socket);
-    call->socket = fcntl(attempt->connection_socket(connection), F_DUPFD_CLOEXEC, 0);
+    if (call->socket >= 0) trilha_os_socket_close(call->socket);
+    call->socket = trilha_os_socket_duplicate(attempt->connection_socket(connection));
   }
   trilha_timed_call_leave(call);
   return status;
@@ -196,7 +194,7 @@ static void run(trilha_timed_job *job) {
 /* Ends everything that ties the call to the bus and to the handler's connection. */
 static void detach(trilha_timed_call *call) {
   if (call->registered) trilha_delivery_leave(call->delivery.bus->live, &call->delivery);
-  if (call->socket >= 0) close(call->socket);
+  if (call->socket >= 0) trilha_os_socket_close(call->socket);
 }
 
 static void expire(trilha_timed_job *job) {
@@ -205,7 +203,7 @@ static void expire(trilha_timed_job *job) {
   call->expired = true;
   while (call->entries > 0) pthread_cond_wait(&call->left, &call->mutex);
   pthread_mutex_unlock(&call->mutex);
-  if (call->socket >= 0) shutdown(call->socket, SHUT_RDWR);
+  if (call->socket >= 0) trilha_os_socket_abort(call->socket);
   detach(call);
 }
 

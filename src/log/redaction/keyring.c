@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "input/input.h"
+#include "os/os.h"
 #include "redaction/redaction_internal.h"
 
 /* Changing either text makes every stored token and digest unrecognisable: add a version, never edit. */
@@ -172,7 +173,7 @@ static trilha_status read_environment(const char *name, trilha_buffer *out, tril
  * itself, so the mode is not asked for here. */
 static trilha_status read_credential(const char *name, trilha_buffer *out, trilha_error *err) {
   const char *directory = getenv("CREDENTIALS_DIRECTORY");
-  if (strchr(name, '/') != NULL || strcmp(name, "..") == 0 || strcmp(name, ".") == 0)
+  if (trilha_os_last_separator(name) != NULL || strcmp(name, "..") == 0 || strcmp(name, ".") == 0)
     return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "a credential name must not contain '/'");
   if (directory == NULL)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND",

@@ -45,6 +45,19 @@ static trilha_status open_locked(const char *path, int *ret_fd, trilha_error *er
                           path);
 }
 
+/* Where the keyring must be closed before it is replaced, a lock on PATH.lock keeps other writers out until then. */
+static trilha_status open_for_change(const char *path, int *ret_fd, int *ret_guard, trilha_error *err) {
+  if (trilha_os_has.replacing_of_open_files) return open_locked(path, ret_fd, err);
+  TRILHA_BUFFER_SCOPED name = {0};
+  trilha_buffer_add_format(&name, "%s.lock", path);
+  trilha_status status = trilha_buffer_check(&name, err);
+  if (status == TRILHA_OK) status = open_locked(name.data, ret_guard, err);
+  if (status != TRILHA_OK) return status;
+  status = open_locked(path, ret_fd, err);
+  if (status != TRILHA_OK) close(*ret_guard);
+  return status;
+}
+
 static trilha_status append_key(trilha_buffer *content, trilha_text kid, trilha_error *err) {
   unsigned char root[TRILHA_ROOT_KEY_SIZE_MIN];
   if (!trilha_random_bytes(root, sizeof root))
@@ -123,7 +136,7 @@ static bool write_all(int fd, trilha_text text) {
 }
 
 static trilha_status sync_directory(const char *path, trilha_error *err) {
-  const char *slash = strrchr(path, '/');
+  const char *slash = trilha_os_last_separator(path);
   TRILHA_BUFFER_SCOPED directory = {0};
   if (slash == NULL)
     trilha_buffer_add_char(&directory, '.');
@@ -145,16 +158,20 @@ static bool keep_group_access(int old_fd, int fd) {
          (fchown(fd, (uid_t)-1, old.st_gid) == 0 && fchmod(fd, old.st_mode & 0640) == 0);
 }
 
-static trilha_status replace(const char *path, int old_fd, trilha_text content, trilha_error *err) {
+static trilha_status replace(const char *path, int *old_fd, trilha_text content, trilha_error *err) {
   TRILHA_BUFFER_SCOPED temporary = {0};
   trilha_buffer_add_format(&temporary, "%s.XXXXXX", path);
   trilha_status status = trilha_buffer_check(&temporary, err);
   if (status != TRILHA_OK) return status;
   int fd = mkostemp(temporary.data, O_CLOEXEC); /* mode 0600 */
   if (fd < 0) return io_error(err, "write beside", path);
-  bool written = keep_group_access(old_fd, fd) && write_all(fd, content) && trilha_os_sync(fd) == 0;
+  bool written = keep_group_access(*old_fd, fd) && write_all(fd, content) && trilha_os_sync(fd) == 0;
   int why = errno;
   if (close(fd) != 0 && written) written = false, why = errno;
+  if (!trilha_os_has.replacing_of_open_files) {
+    close(*old_fd);
+    *old_fd = -1;
+  }
   if (written && rename(temporary.data, path) != 0) written = false, why = errno;
   if (!written) {
     unlink(temporary.data);
@@ -176,21 +193,22 @@ static trilha_status check_arguments(trilha_text path, trilha_text kid, trilha_b
 trilha_status trilha_keyring_change(trilha_text path, trilha_text kid, trilha_keyring_step step, bool dry_run,
                                     trilha_error *err) {
   TRILHA_BUFFER_SCOPED terminated = {0};
-  int fd = -1;
+  int fd = -1, guard = -1;
   trilha_status status = check_arguments(path, kid, &terminated, err);
   if (status != TRILHA_OK) return status;
   if (step != TRILHA_KEY_ADD && access(terminated.data, F_OK) != 0 && errno == ENOENT)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND", "there is no keyring %s", terminated.data);
   if (!dry_run)
-    status = open_locked(terminated.data, &fd, err);
+    status = open_for_change(terminated.data, &fd, &guard, err);
   else if ((fd = open(terminated.data, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NOFOLLOW)) < 0)
     return errno == ENOENT ? TRILHA_OK : io_error(err, "open", terminated.data);
   if (status != TRILHA_OK) return status;
   trilha_buffer content = {0};
   status = new_content(fd, terminated.data, kid, step, &content, err);
-  if (status == TRILHA_OK && !dry_run) status = replace(terminated.data, fd, trilha_buffer_text(&content), err);
+  if (status == TRILHA_OK && !dry_run) status = replace(terminated.data, &fd, trilha_buffer_text(&content), err);
   trilha_keyring_wipe(&content);
-  close(fd);
+  if (fd >= 0) close(fd);
+  if (guard >= 0) close(guard);
   return status;
 }
 

@@ -1,12 +1,12 @@
 /* cli/run: from argv to an exit status. */
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "cli/cli.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/config_file.h"
@@ -25,7 +25,7 @@ static const char *locale_name(void) {
     const char *value = getenv(names[i]);
     if (value != NULL && value[0] != '\0') return value;
   }
-  return "C";
+  return trilha_os_default_locale();
 }
 
 static bool locale_is(const char *language) {
@@ -35,10 +35,7 @@ static bool locale_is(const char *language) {
 
 static unsigned terminal_width(void) {
   int64_t columns = 0;
-  struct winsize size = {0};
-  if (!trilha_cli_whole_number(getenv("COLUMNS"), &columns) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
-    columns = size.ws_col;
-  }
+  if (!trilha_cli_whole_number(getenv("COLUMNS"), &columns)) columns = trilha_os_terminal_columns();
   if (columns <= 0) return WIDTH_DEFAULT;
   return columns < WIDTH_LEAST ? WIDTH_LEAST : columns > WIDTH_MOST ? WIDTH_MOST : (unsigned)columns;
 }
@@ -64,21 +61,26 @@ int trilha_cli_done(trilha_cli *cli, int status) {
   return status;
 }
 
-/* A stream that the caller closed must not become a file of the store. What takes its place refuses what the stream is
- * for, so that lost output is still an error. */
-static void fill_standard_streams(void) {
-  for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-    if (fcntl(fd, F_GETFD) >= 0 || errno != EBADF) continue;
-    int placeholder =
-        open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY); /* the lowest free number: fd itself */
-    if (placeholder != fd) _exit(TRILHA_EXIT_FAILED);
+/* Refuses a subcommand that this system cannot run, before it has read or changed anything. */
+static int check_platform(trilha_cli *cli) {
+  static const char *const services[] = {"serve", "console", "demo", "archive", "kafka"};
+  const char *word = cli->verb->noun != NULL ? cli->verb->noun : cli->verb->name;
+  for (size_t i = 0; !trilha_os_has.services && i < sizeof services / sizeof services[0]; i++) {
+    if (strcmp(word, services[i]) != 0) continue;
+    char command[32];
+    trilha_error error = {0};
+    snprintf(command, sizeof command, "`trilha %s`", services[i]);
+    trilha_error_platform(&error, command);
+    return trilha_cli_fail(cli, &error);
   }
+  return TRILHA_EXIT_OK;
 }
 
 /* Completes the parsed arguments from the configuration and the store, and runs the subcommand. */
 static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
   trilha_cli_resolve_words(cli, args);
-  int status = trilha_cli_apply_config(cli, args);
+  int status = check_platform(cli);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_config(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
   return status == TRILHA_EXIT_OK ? cli->verb->run(cli, args) : status;
@@ -88,7 +90,7 @@ int trilha_cli_main(int argc, char **argv) {
   trilha_cli cli;
   trilha_cli_args args;
   int status;
-  fill_standard_streams();
+  if (!trilha_os_start_program(&argc, &argv)) return TRILHA_EXIT_FAILED;
   signal(SIGPIPE, SIG_IGN); /* a reader that went away is seen by write() */
   trilha_cli_hide_secrets(argc, argv);
   trilha_os_leave_process_one();

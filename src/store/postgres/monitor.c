@@ -9,14 +9,12 @@
  * borrowed. The thread reaches them only under `lock`, so their owners may remove them at any time. It shuts down a
  * duplicate of the socket, because libpq may have closed the original. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/error.h"
 #include "base/periodic.h"
+#include "os/os.h"
 #include "postgres_internal.h"
 
 enum {
@@ -56,7 +54,7 @@ typedef enum finding {
 static void abort_connection(trilha_pg_connection *c) {
   atomic_store(&c->watch.retired, true);
   atomic_store(&c->watch.aborted, true);
-  shutdown(c->watch.socket, SHUT_RDWR);
+  trilha_os_socket_abort(c->watch.socket);
 }
 
 static void retire_server(trilha_pg_monitor *m, const trilha_pg_server *server, finding found) {
@@ -204,7 +202,7 @@ static bool note_primary(trilha_pg_monitor *m, const trilha_pg_server *server) {
 }
 
 trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *c, trilha_error *err) {
-  int socket = fcntl(PQsocket(c->pg), F_DUPFD_CLOEXEC, 0);
+  int socket = trilha_os_socket_duplicate(PQsocket(c->pg));
   if (socket < 0)
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", errno,
                                   "no file descriptor is left: raise the limit on open files");
@@ -224,7 +222,7 @@ trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *
   pthread_mutex_unlock(&m->lock);
   if (moved) report_new_primary(m, c->server.endpoint.host);
   if (own.status == TRILHA_OK) return TRILHA_OK;
-  close(socket);
+  trilha_os_socket_close(socket);
   return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", own.os_errno, "%s", failure);
 }
 
@@ -236,7 +234,7 @@ void trilha_pg_monitor_remove(trilha_pg_connection *c) {
   while (*link != c) link = &(*link)->watch.next;
   *link = c->watch.next;
   pthread_mutex_unlock(&m->lock);
-  close(c->watch.socket);
+  trilha_os_socket_close(c->watch.socket);
   c->watch.monitor = NULL;
 }
 

@@ -62,7 +62,8 @@ static void collect(const struct addrinfo *list, const trilha_pg_endpoint *model
   for (; list != NULL && out->count < TRILHA_PG_ADDRESSES_MAX; list = list->ai_next) {
     trilha_pg_endpoint *e = &out->items[out->count];
     *e = *model;
-    if (getnameinfo(list->ai_addr, list->ai_addrlen, e->address, sizeof e->address, NULL, 0, NI_NUMERICHOST) != 0)
+    if (getnameinfo(list->ai_addr, (socklen_t)list->ai_addrlen, e->address, sizeof e->address, NULL, 0,
+                    NI_NUMERICHOST) != 0)
       continue;
     bool repeated = false;
     for (size_t i = 0; i < out->count; i++) repeated = repeated || strcmp(out->items[i].address, e->address) == 0;

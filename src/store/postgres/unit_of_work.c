@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/uuid.h"
+#include "os/os.h"
 #include "store/postgres/outbox/outbox.h"
 #include "unit_of_work.h"
 
@@ -57,7 +57,7 @@ static trilha_unit_state state(const trilha_unit_store *store) {
 
 /* An answer that comes too late must reach nobody. The PGconn stays its owner's, broken. */
 static void cut(PGconn *pg) {
-  shutdown(PQsocket(pg), SHUT_RDWR);
+  trilha_os_socket_abort(PQsocket(pg));
   while (PQstatus(pg) == CONNECTION_OK && PQconsumeInput(pg) == 1) continue;
 }
 

@@ -3,15 +3,13 @@
  * Prisma, Npgsql and node-postgres use those certificates when no CA is named, whereas libpq fails. libpq 16 added
  * sslrootcert=system. Earlier versions take that for a missing file, and connect without verifying. */
 #include <limits.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "url.h"
-
-enum { ACCOUNT_BYTES = 4096 };
 
 static bool is_empty(const char *value) {
   return value == NULL || *value == '\0';
@@ -19,14 +17,9 @@ static bool is_empty(const char *value) {
 
 /* Looks where libpq looks when no CA is named. */
 static bool has_default_root_file(void) {
-  const char *home = getenv("HOME");
-  struct passwd account, *found = NULL;
-  char texts[ACCOUNT_BYTES], path[PATH_MAX];
-  if (is_empty(home)) {
-    if (getpwuid_r(geteuid(), &account, texts, sizeof texts, &found) != 0 || found == NULL) return false;
-    home = found->pw_dir;
-  }
-  return snprintf(path, sizeof path, "%s/.postgresql/root.crt", home) < (int)sizeof path && access(path, F_OK) == 0;
+  char folder[PATH_MAX], path[PATH_MAX];
+  return trilha_os_settings_folder("postgresql", folder, sizeof folder) &&
+         snprintf(path, sizeof path, "%s/root.crt", folder) < (int)sizeof path && access(path, F_OK) == 0;
 }
 
 bool trilha_pg_has_root_file(const char *root) {
@@ -54,8 +47,10 @@ static trilha_status add_trust(trilha_url_dialect dialect, const char *mode, con
     return trilha_url_refuse(
         err,
         "sslrootcert=system (or PGSSLROOTCERT) asks to verify the server, but sslmode is disable; remove one of them");
-  /* Anybody can get a certificate from a public CA, so the host name must match too. Only Npgsql does without. */
-  const bool checks_name = asks_for_system || dialect != TRILHA_URL_DIALECT_DOTNET || strcmp(mode, "verify-full") == 0;
+  /* Anybody can get a certificate from a public CA, so the host name must match too. Only Npgsql does without,
+   * which libpq allows only with a file. */
+  const bool checks_name = asks_for_system || dialect != TRILHA_URL_DIALECT_DOTNET ||
+                           strcmp(mode, "verify-full") == 0 || !trilha_os_has.certificate_bundle;
   if (checks_name) trilha_pg_conninfo_add(conninfo, "sslmode", "verify-full");
   trilha_pg_conninfo_add(conninfo, "sslrootcert",
                          checks_name && PQlibVersion() >= FIRST_WITH_SYSTEM ? "system" : system_bundle());

@@ -65,7 +65,7 @@ trilha_status trilha_sqlite_resolve(const char *path, char **ret_path, trilha_er
   char *whole = realpath(path, NULL);
   if (whole == NULL && errno != ENOENT) return refuse_folder(path, errno, err);
   if (whole == NULL) {
-    const char *slash = strrchr(path, '/');
+    const char *slash = trilha_os_last_separator(path);
     const char *name = slash == NULL ? path : slash + 1;
     TRILHA_BUFFER_SCOPED folder = {0};
     trilha_buffer_append(&folder, slash == NULL ? "." : path, slash == NULL ? 1 : (size_t)(slash - path) + 1);
@@ -74,8 +74,8 @@ trilha_status trilha_sqlite_resolve(const char *path, char **ret_path, trilha_er
     char *real_folder = realpath(folder.data, NULL);
     if (real_folder == NULL) return refuse_folder(folder.data, errno, err);
     TRILHA_BUFFER_SCOPED joined = {0};
-    trilha_buffer_add_string(&joined, strcmp(real_folder, "/") == 0 ? "" : real_folder);
-    trilha_buffer_add_char(&joined, '/');
+    trilha_buffer_add_string(&joined, real_folder);
+    if (real_folder[strlen(real_folder) - 1] != '/') trilha_buffer_add_char(&joined, '/');
     trilha_buffer_add_string(&joined, name);
     free(real_folder);
     whole = trilha_buffer_take(&joined, NULL);
@@ -298,11 +298,19 @@ trilha_sqlite_store *trilha_sqlite_open_again(trilha_sqlite_store *s) {
   return NULL;
 }
 
+/* Windows and the file's server, such as WSL, share neither locks nor the WAL's index. */
+static trilha_status check_volume(const char *path, trilha_error *err) {
+  if (trilha_os_has.sqlite_on_network || trilha_os_volume_of(path) != TRILHA_OS_NETWORK) return TRILHA_OK;
+  return trilha_error_platform(err, "SQLite on a network drive or a \\\\wsl$ path, only on a local drive");
+}
+
 static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_error *err) {
   TRILHA_BUFFER_SCOPED path = {0}, shown = {0};
   trilha_status status = trilha_sqlite_url_translate(url, &shown, err);
   if (status == TRILHA_OK) status = path_of_url(trilha_buffer_text(&shown), &path, err);
+  if (status == TRILHA_OK) status = check_volume(path.data, err);
   if (status == TRILHA_OK) status = trilha_sqlite_resolve(path.data, &s->path, err);
+  if (status == TRILHA_OK) status = check_volume(s->path, err); /* a link can lead elsewhere */
   if (status == TRILHA_OK) status = check_file(s->path, err);
   if (status != TRILHA_OK) return status;
   return trilha_buffer_finish(&shown, &s->display_url, NULL, err);

@@ -1,6 +1,6 @@
 # Both variants, whichever the build has. `make test-portable` runs the library's tests on the portable one.
 foreach variant : ['linux', 'portable']
-  test('os ' + variant, executable('test_os_' + variant, 'test_os.c', '../../../src/foundation/os/@0@.c'.format(variant),
+  test('os ' + variant, executable('test_os_' + variant, 'test_os.c', get_variable('os_' + variant),
       dependencies : [dep_base, dep_cmocka]),
     protocol : 'tap', env : ['CMOCKA_MESSAGE_OUTPUT=TAP'], suite : ['os', 'threads'], timeout : 120)
 endforeach

@@ -24,7 +24,7 @@ def self_test(**variables):
 def test_it_passes_without_opening_the_users_store():
     status, findings = self_test(TRILHA_STORE="postgresql://127.0.0.1:1/none")
     assert (status, {name: finding["level"] for name, finding in findings.items()}) == (
-        0, dict.fromkeys(("system", "locks", "wake_ups", "killed_writer"), "ok")), findings
+        0, dict.fromkeys(("system", "locks", "wake_ups", "killed_writer", "files"), "ok")), findings
 
 
 def test_faulty_locks_are_a_problem():

@@ -143,7 +143,7 @@ static int watch(CURL *easy, curl_socket_t s, int what, void *user, void *known)
   trilha_webhook *w = user;
   const int events = (what == CURL_POLL_IN || what == CURL_POLL_INOUT ? POLLIN : 0) |
                      (what == CURL_POLL_OUT || what == CURL_POLL_INOUT ? POLLOUT : 0);
-  return trilha_os_poller_set(w->poller, s, events) ? 0 : -1;
+  return trilha_os_poller_set(w->poller, (int)s, events) ? 0 : -1;
 }
 
 static int set_timer(CURLM *multi, long in_ms, void *user) {
@@ -172,7 +172,7 @@ static void turn(trilha_webhook *w) {
     if (ready[i].fd == w->waker.fd)
       trilha_os_waker_clear(&w->waker);
     else
-      curl_multi_socket_action(w->multi, ready[i].fd, readiness(ready[i].revents), &running);
+      curl_multi_socket_action(w->multi, (curl_socket_t)ready[i].fd, readiness(ready[i].revents), &running);
   if (w->timed && trilha_deadline_passed(w->timer)) {
     w->timed = false;
     curl_multi_socket_action(w->multi, CURL_SOCKET_TIMEOUT, 0, &running);

@@ -37,7 +37,7 @@ static bool needs_no_dns(char *host) {
 }
 
 static bool passes(const trilha_webhook_guard *guard, char *host) {
-  struct sockaddr_in four = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+  struct sockaddr_in four = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
   if (!needs_no_dns(host)) return true;
   if (host[0] == '[') {

@@ -29,7 +29,7 @@ static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_s
     trilha_webhook_proxy_found(r, &address->addr);
     return CURL_SOCKET_BAD;
   }
-  return trilha_os_socket(address->family, address->socktype, address->protocol);
+  return (curl_socket_t)trilha_os_socket(address->family, address->socktype, address->protocol);
 }
 
 static void keep_body(trilha_webhook_request *r, const char *data, size_t size) {

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/messages.h"
+#include "os/os.h"
 #include "trilha/subject.h"
 
 enum {
@@ -60,6 +61,7 @@ static bool is_found(const char *program) {
 }
 
 trilha_status trilha_cli_exec_find(const char *program, trilha_error *error) {
+  if (!trilha_os_has.services) return trilha_error_platform(error, "running other programs");
   if (is_found(program)) return TRILHA_OK;
   if (strchr(program, '/') != NULL && access(program, F_OK) == 0 && access(program, X_OK) != 0)
     return trilha_error_set(error, TRILHA_IO, "COMMAND_FAILED", "cannot run %s: it is not executable (chmod +x)",

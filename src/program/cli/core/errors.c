@@ -108,6 +108,7 @@ static const explained explanations[] = {
     {"DUTY_UNKNOWN", "essa função não existe", {NULL, NULL}},
     {"ROLE_UNKNOWN", "o servidor não tem esse papel", {NULL, NULL}},
     {"GRANT_UNSUPPORTED", "o SQLite não tem papéis", {NULL, NULL}},
+    {"PLATFORM_UNSUPPORTED", "isso não funciona no Windows: use o WSL 2 ou um contêiner Linux", {NULL, NULL}},
     {"LIBRARY_MISSING", "falta neste computador uma biblioteca que isso usa", {NULL, NULL}},
     {"STORE_UNAVAILABLE", "o armazenamento está indisponível", {REMEDY_SERVER}},
     {"STORE_CONNECTIONS",

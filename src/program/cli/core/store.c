@@ -1,5 +1,4 @@
 /* cli/core/store: opening the store that the command line names, and reading files. */
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "cli/core/sealing.h"
 #include "cli/core/telemetry.h"
 #include "input/input.h"
+#include "os/os.h"
 
 static void add_styled(trilha_buffer *line, const trilha_cli *cli, const char *code) {
   if (cli->err.colour) trilha_buffer_add_string(line, code);
@@ -90,12 +90,7 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
 }
 
 trilha_text trilha_cli_user(char *room, size_t room_size) {
-  const struct passwd *who = getpwuid(getuid());
-  if (who != NULL) {
-    snprintf(room, room_size, "%s", who->pw_name);
-  } else {
-    snprintf(room, room_size, "uid %lu", (unsigned long)getuid());
-  }
+  trilha_os_user_name(room, room_size);
   return trilha_text_of(room);
 }
 

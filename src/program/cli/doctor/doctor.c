@@ -103,8 +103,8 @@ static const trilha_cli_option doctor_options[] = {
     {"old-transaction", 0, TRILHA_CLI_NUMBER, false, 0, "SECONDS",
      {"report a transaction from this age on; default 300", "relatar transações a partir desta idade; padrão 300"}},
     {"self-test", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"check only this machine: try locks, wake-ups and a killed writer in a temporary folder below the current one",
-      "verificar só esta máquina: testar bloqueios, avisos entre processos e um escritor morto em uma pasta temporária dentro da atual"}},
+     {"check only this machine: try locks, wake-ups, killed writers and files in a temporary folder below the current one",
+      "verificar só esta máquina: testar bloqueios, avisos entre processos, escritores mortos e arquivos em uma pasta temporária dentro da atual"}},
     TRILHA_CLI_OPTIONS_END,
 };
 

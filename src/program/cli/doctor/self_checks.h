@@ -9,5 +9,8 @@
 bool trilha_cli_check_locks(trilha_error *error);
 bool trilha_cli_check_wake_ups(trilha_error *error);
 bool trilha_cli_check_killed_writer(trilha_error *error);
+bool trilha_cli_check_files(trilha_error *error);
+/* What a process that a check has started runs. */
+void trilha_cli_check_task(const char *task, int out);
 
 #endif

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -25,37 +24,46 @@ typedef struct check {
 
 static const check checks[] = {
     {"locks", "file locks exclude each other, and three writers at once lost nothing", trilha_cli_check_locks},
-    {"wake_ups", "processes, threads, timers and signals wake their waiters", trilha_cli_check_wake_ups},
+    {"wake_ups", "processes, threads, timers, signals and aborted connections wake their waiters",
+     trilha_cli_check_wake_ups},
     {"killed_writer", "killed writers lost nothing that was acknowledged, and blocked nobody",
-     trilha_cli_check_killed_writer}};
+     trilha_cli_check_killed_writer},
+    {"files", "long and accented names work, a keyring is private and can be replaced, and a backup succeeds",
+     trilha_cli_check_files}};
 
-static _Noreturn void run_in_child(const check *c, const char *folder, int answer) {
+/* A check's task is the digit of its index, followed by the folder. Other tasks are those of the checks' own clones. */
+static void run_task(const char *task, int answer) {
   trilha_error error = {.text = "cannot enter the temporary folder"};
   char text[TEXT_SIZE] = "";
-  setpgid(0, 0);
-  alarm(2 * CHECK_S); /* in case the parent is killed */
-  if (chdir(folder) != 0 || !c->run(&error)) snprintf(text, sizeof text, "%.511s", error.text);
-  _exit(write(answer, text, sizeof text) != sizeof text);
+  const size_t index = (size_t)(*task - '0');
+  if (index >= sizeof checks / sizeof checks[0]) {
+    trilha_cli_check_task(task, answer);
+    return;
+  }
+  if (chdir(task + 1) != 0 || !checks[index].run(&error)) snprintf(text, sizeof text, "%.511s", error.text);
+  (void)!write(answer, text, sizeof text);
 }
 
 /* Leaves `problem` empty if the check passed. */
-static void run_check(const check *c, const char *folder, char problem[TEXT_SIZE]) {
+static void run_check(size_t index, const char *folder, char problem[TEXT_SIZE]) {
+  char task[PATH_MAX + 1];
   int ends[2] = {-1, -1};
-  const pid_t child = trilha_os_pipe(ends) ? fork() : -1;
-  if (child == 0) run_in_child(c, folder, ends[1]);
+  trilha_os_clone child;
+  snprintf(task, sizeof task, "%c%s", (int)('0' + index), folder);
+  const bool started = trilha_os_pipe(ends) && trilha_os_clone_start(&child, run_task, task, ends[1], 2 * CHECK_S);
   snprintf(problem, TEXT_SIZE, "cannot start a process: %s", strerror(errno));
   if (ends[1] >= 0) close(ends[1]);
-  if (child > 0) {
+  if (started) {
     const trilha_deadline deadline = trilha_deadline_in_ms(CHECK_S * INT64_C(1000));
-    struct pollfd answer = {.fd = ends[0], .events = POLLIN};
-    setpgid(child, child);
-    while (poll(&answer, 1, LOOK_MS) <= 0 && !trilha_deadline_passed(deadline) && !*trilha_cli_interrupted()) continue;
+    bool ended = false;
+    while (!ended && !trilha_deadline_passed(deadline) && !*trilha_cli_interrupted())
+      ended = trilha_os_wait_readable(ends[0], LOOK_MS) > 0;
     if (*trilha_cli_interrupted())
       snprintf(problem, TEXT_SIZE, "the self-test was interrupted, so there is no result");
-    else if (answer.revents == 0 || read(ends[0], problem, TEXT_SIZE) != TEXT_SIZE)
-      snprintf(problem, TEXT_SIZE, answer.revents == 0 ? "the check did not finish" : "the check's process crashed");
-    kill(-child, SIGKILL);
-    while (waitpid(child, NULL, 0) < 0 && errno == EINTR) continue;
+    else if (!ended || read(ends[0], problem, TEXT_SIZE) != TEXT_SIZE)
+      snprintf(problem, TEXT_SIZE, ended ? "the check's process crashed" : "the check did not finish");
+    trilha_os_clone_kill(&child);
+    trilha_os_clone_wait(&child);
   }
   if (ends[0] >= 0) close(ends[0]);
 }
@@ -63,7 +71,7 @@ static void run_check(const check *c, const char *folder, char problem[TEXT_SIZE
 /* The current folder comes first, because its file system is the one that a database would be on. */
 static bool make_folder(char folder[PATH_MAX], bool *ret_elsewhere) {
   char current[PATH_MAX];
-  const char *const parents[] = {getcwd(current, sizeof current), getenv("TMPDIR"), "/tmp"};
+  const char *const parents[] = {getcwd(current, sizeof current), getenv("TMPDIR"), "/tmp", getenv("TEMP")};
   for (size_t i = 0; i < sizeof parents / sizeof parents[0]; i++) {
     if (parents[i] == NULL || *parents[i] == '\0') continue;
     const int size =
@@ -77,8 +85,11 @@ static bool make_folder(char folder[PATH_MAX], bool *ret_elsewhere) {
 static void remove_folder(const char *folder) {
   DIR *files = opendir(folder);
   if (files == NULL) return;
-  for (const struct dirent *file = readdir(files); file != NULL; file = readdir(files))
-    unlinkat(dirfd(files), file->d_name, 0);
+  for (const struct dirent *file = readdir(files); file != NULL; file = readdir(files)) {
+    char path[2 * PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", folder, file->d_name);
+    if (file->d_name[0] != '.') unlink(path);
+  }
   closedir(files);
   rmdir(folder);
 }
@@ -99,6 +110,7 @@ static trilha_finding describe_system(const char *folder, bool elsewhere, char *
 void trilha_cli_self_test(void (*visit)(void *user, const trilha_finding *finding), void *user) {
   char folder[PATH_MAX], text[PATH_MAX + TEXT_SIZE];
   bool elsewhere = false;
+  trilha_os_clone_resume(run_task);
   trilha_cli_interrupt_install();
   if (!make_folder(folder, &elsewhere)) {
     visit(user,
@@ -109,7 +121,7 @@ void trilha_cli_self_test(void (*visit)(void *user, const trilha_finding *findin
   const trilha_finding system = describe_system(folder, elsewhere, text, sizeof text);
   visit(user, &system);
   for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
-    run_check(&checks[i], folder, text);
+    run_check(i, folder, text);
     visit(user, &(trilha_finding){*text == '\0' ? TRILHA_FINDING_OK : TRILHA_FINDING_PROBLEM, checks[i].name, "machine",
                                   *text == '\0' ? checks[i].passed : text, NULL});
     if (*trilha_cli_interrupted()) break;

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "cli/core/record.h"
+#include "os/os.h"
 #include "trilha/setup.h"
 
 /* clang-format off */
@@ -80,7 +81,8 @@ static trilha_status read_folder(migration_folder *f, trilha_error *error) {
 }
 
 trilha_status trilha_cli_create_file(char *path, const char *text, trilha_error *error) {
-  for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+  for (char *slash = strpbrk(path + 1, trilha_os_separators); slash != NULL;
+       slash = strpbrk(slash + 1, trilha_os_separators)) {
     *slash = '\0';
     if (mkdir(path, 0777) != 0 && errno != EEXIST)
       return trilha_error_set_errno(error, TRILHA_IO, "FILE_WRITE", errno, "cannot create the folder %s", path);

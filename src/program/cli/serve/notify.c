@@ -1,11 +1,7 @@
 /* cli/serve/notify: a datagram to the service manager. */
 #include "cli/serve/notify.h"
 
-#include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "cli/core/cli_internal.h"
@@ -13,16 +9,7 @@
 
 void trilha_cli_notify(const char *state) {
   const char *path = getenv("NOTIFY_SOCKET");
-  struct sockaddr_un to = {.sun_family = AF_UNIX};
-  size_t size = path == NULL ? 0 : strlen(path);
-  if (size == 0 || size >= sizeof to.sun_path || (path[0] != '/' && path[0] != '@')) return;
-  memcpy(to.sun_path, path, size);
-  if (path[0] == '@') to.sun_path[0] = '\0'; /* an abstract name */
-  int fd = trilha_os_socket(AF_UNIX, SOCK_DGRAM, 0);
-  if (fd < 0) return;
-  (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&to,
-                (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size));
-  close(fd);
+  if (path != NULL) trilha_os_send_to_manager(path, state);
 }
 
 int trilha_cli_watchdog_ms(void) {

@@ -10,6 +10,7 @@
 #include "cli/outbox/webhook_settings.h"
 #include "cli/service/supervisor.h"
 #include "cli/service/transport.h"
+#include "os/os.h"
 #include "transport/exec/exec.h"
 #include "trilha/webhook.h"
 
@@ -145,7 +146,7 @@ static trilha_status open_exec(const trilha_part *part, const trilha_config_node
   transport->guarantee = TRILHA_GUARANTEE_DURABLE;
   if (exec->argv == NULL) return trilha_error_no_memory(error);
   /* Nothing restarts a subcommand, so there a missing program fails only the attempt. */
-  return part->foreground != NULL ? TRILHA_OK : trilha_cli_exec_find(command[0], error);
+  return part->foreground != NULL && trilha_os_has.services ? TRILHA_OK : trilha_cli_exec_find(command[0], error);
 }
 
 static void close_exec(void *take_state) {

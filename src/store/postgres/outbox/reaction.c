@@ -1,12 +1,11 @@
 /* store/postgres/outbox/reaction: a consumer's connection, in blocking mode while a handler has it. */
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "os/os.h"
 #include "store/postgres/outbox/outbox.h"
 #include "store/reaction.h"
 
@@ -137,7 +136,7 @@ static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_mess
   free(answer.result);
   if (trilha_pg_outbox_explain(status, r->schema, &own) != TRILHA_OK) return trilha_error_copy(err, &own);
   store->postgres = connection(r);
-  if (store->abandonable) r->socket = fcntl(PQsocket(store->postgres), F_DUPFD_CLOEXEC, 0);
+  if (store->abandonable) r->socket = trilha_os_socket_duplicate(PQsocket(store->postgres));
   *ret_outcome = answer.outcome;
   return TRILHA_OK;
 }
@@ -194,7 +193,7 @@ static bool clear_own(reaction *r) {
 static void clear_session(reaction *r, bool ended) {
   trilha_pg_connection *c = &r->c;
   r->port.postgres = NULL;
-  if (r->socket >= 0) close(r->socket);
+  if (r->socket >= 0) trilha_os_socket_close(r->socket);
   r->socket = -1;
   if (c->pg == NULL) return;
   if (PQstatus(c->pg) == CONNECTION_OK && (c->pooled ? ended && clear_pooled(r) : clear_own(r))) return;
@@ -223,7 +222,7 @@ static void abort_reaction(trilha_reaction_store *store) {
 
 /* The server rolls back when its client is gone; statement_timeout ends a running statement. */
 static void abandon(trilha_reaction_store *store) {
-  if (of(store)->socket >= 0) shutdown(of(store)->socket, SHUT_RDWR);
+  if (of(store)->socket >= 0) trilha_os_socket_abort(of(store)->socket);
 }
 
 /* PostgreSQL answers the COMMIT of a failed transaction with success and the word ROLLBACK. */
