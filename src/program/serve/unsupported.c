@@ -23,6 +23,10 @@ unsigned trilha_serve_api_port(const trilha_serve *serve) {
   return 0;
 }
 
+unsigned trilha_serve_status_port(const trilha_serve *serve) {
+  return 0;
+}
+
 void trilha_serve_check_again(trilha_serve *serve) {}
 
 void trilha_serve_stop(trilha_serve *serve) {}
