@@ -11,7 +11,7 @@ RUN_FLAGS ?=
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-dotnet test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-dotnet test-windows test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 DAILY = demo build test test-all check format reference dotnet-package node-package clean
 DESCRIBE = sed 's/:.*\#\# /\t/' | expand -t 18
@@ -233,6 +233,13 @@ test-dotnet: ## test examples/dotnet-interop and the NuGet packages on the self-
 	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
 	@python3 tests/dotnet/test_tool.py $(BUILD)/example $(BUILD)/example/dist
 	@python3 tests/dotnet/test_deployment.py $(BUILD)/example $(BUILD)/example/dist
+
+test-windows: build ## build for Windows, and test the program and the npm and NuGet packages under Wine (T=hazards, npm, nuget or bindings: one); needs micromamba
+	@tools/install-deps core wine
+	@tools/install-tools wine
+	@tools/install-dotnet >/dev/null
+	@$(MAKE) --no-print-directory dist T=win-x64 BUILD=$(BUILD)/windows
+	@PATH=$$(tools/install-node --find):$$PATH tests/windows/run $(BUILD)/windows/dist $(BUILD) $(T)
 
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'

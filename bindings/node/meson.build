@@ -12,10 +12,11 @@ if import('fs').is_dir(node_headers)
       'native/password.c',
       'native/session.c',
       'native/values.c',
-    ),
-    c_args : ['-isystem', node_headers], dependencies : addon_code, gnu_symbol_visibility : 'hidden',
+    ) + (is_windows ? files('native/host_windows.c') : []),
+    c_args : ['-isystem', node_headers] + (is_windows ? ['-DNAPI_EXTERN='] : []),
+    dependencies : addon_code, gnu_symbol_visibility : 'hidden',
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
-    link_args : never_unloaded + (is_mac ? [] : ['-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections']),
+    link_args : never_unloaded + (is_mac or is_windows ? [] : ['-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections']),
     link_depends : 'native/exports.map',
     build_by_default : get_option('tests'))
 endif

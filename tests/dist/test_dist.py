@@ -222,7 +222,7 @@ chosen = sys.argv[2:] or list(TARGETS)
 for target in (name for name in chosen if TARGETS[name].mac):
     for check in macos.CHECKS:
         globals()[f"test_{target}: {check.__name__}"] = lambda check=check, target=target: check(macos.unpack(DIST, target, STACK))
-for target in [name for name in chosen if not TARGETS[name].mac] + ["linux-x64 on Debian 13"] * ("linux-x64" in chosen):
+for target in [name for name in chosen if TARGETS[name].system == "linux"] + ["linux-x64 on Debian 13"] * ("linux-x64" in chosen):
     for check in (no_file_needs_more_than_the_oldest_c_library, yaml_patterns_host_names_and_sealed_fields_work, the_program_publishes_archives_and_replays,
                   the_service_shows_its_console_and_sends_a_webhook_over_tls, this_machines_node_has_all_of_openssl_that_is_used, the_packages_tests_pass,
                   the_package_finds_its_program, the_self_tests_pass, libtrilha_exports_only_its_api_and_imports_no_openssl,

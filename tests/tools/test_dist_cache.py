@@ -20,7 +20,8 @@ def zstd(b):
     libraries.describe(b.prefix, "libzstd", "1")
 libraries.RECIPES = (zstd,)
 sources.unpack = lambda source, folder: folder.mkdir(parents=True)
-libraries.build(toolchain.TARGETS["linux-x64"])
+target = toolchain.TARGETS["linux-x64"]
+libraries.build(target, libraries.unix_plan(target))
 """
 
 

@@ -45,6 +45,10 @@ def clang_tidy(paths: list[str], *options: str) -> str:
     return shlex.join(["tools/lint", "--only", "c", "--build", "build-test", *options, *paths])
 
 
+def compile_for_windows(paths: list[str]) -> str:
+    return shlex.join(["tools/check-portability", "--windows", "build-test", *paths])
+
+
 def long_steps() -> dict[Program, str]:
     """The commands of the steps that are not Meson's tests. Fuzzing and clang-tidy are cut into pieces of a few minutes."""
     steps = {Program("lint", tuple(path for path in changes.files() if not path.endswith((*C_SUFFIXES, ".md", ".sql")))): LINT,
@@ -61,4 +65,6 @@ def long_steps() -> dict[Program, str]:
     for first in range(0, len(targets), 2):
         pair = " ".join(targets[first:first + 2])
         steps[Program(f"fuzz {pair}")] = f"tools/fuzz --seconds ${{FUZZ_SECONDS:-60}} --seed ${{FUZZ_SEED:-1}} {pair}"
+    for part in ("hazards", "npm", "nuget", "bindings"):
+        steps[Program(f"windows-{part}")] = f"make test-windows T={part}"
     return steps | {Program("dist"): "make test-dist BUILD=build-ci", Program("dotnet"): "make test-dotnet BUILD=build-ci"}

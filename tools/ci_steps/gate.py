@@ -34,6 +34,7 @@ def run(runner: Runner) -> str:
     linters = [runner.start("lint", catalogue.LINT, background=True)]
     if paths := [path for path in (changes.files() if ".clang-tidy" in changed else changed) if path.endswith(catalogue.C_SUFFIXES) and os.path.isfile(path)]:
         linters.append(runner.start("clang-tidy", catalogue.clang_tidy(paths, "--quick"), background=True))
+        linters.append(runner.start("windows", catalogue.compile_for_windows(paths), background=True))
     in_c = [programs[name] for name in affected if name in programs and any(path.endswith(".c") for path in programs[name].sources[:1])]
     sanitized = []
     for variant in (ADDRESS, THREAD) if in_c else ():

@@ -1,4 +1,4 @@
-"""Packs the NuGet packages with the self-contained libtrilha and program of each Linux target."""
+"""Packs the NuGet packages with the self-contained libtrilha and program of each target for Linux and Windows."""
 import pathlib
 import platform
 import shutil
@@ -15,8 +15,9 @@ def runtime_of(target: Target) -> str:
 
 def pack(targets: list[Target], version: str, scratch: pathlib.Path, output: pathlib.Path) -> None:
     """Takes the libraries and programs from the archives in `output`, and writes the packages beside them."""
-    linux = [target for target in targets if not target.mac]
-    if not linux:
+    linux = [target for target in targets if target.system == "linux"]
+    windows = [target for target in targets if target.windows]
+    if not linux + windows:
         return
     if subprocess.run([ROOT / "tools/install-dotnet", "--find"], stdout=subprocess.DEVNULL, check=False).returncode != 0:
         say("the NuGet packages are left out: they need the .NET 10 SDK, which tools/install-dotnet installs")
@@ -28,6 +29,11 @@ def pack(targets: list[Target], version: str, scratch: pathlib.Path, output: pat
         shutil.copy(scratch / "libtrilha" / NOTICES, content / "relay")
         run("tar", "-xf", output / f"trilha-{version}-{target.name}.tar.gz", "-C", scratch)
         shutil.move(scratch / "trilha", content / "tool" / runtime_of(target))
+    for target in windows:
+        shutil.unpack_archive(output / f"trilha-{version}-{target.name}.zip", scratch)
+        shutil.copytree(scratch / "trilha", content / "relay/runtimes" / target.name / "native", ignore=shutil.ignore_patterns("*.exe", NOTICES))
+        shutil.copy(scratch / "trilha" / NOTICES, content / "relay")
+        shutil.move(scratch / "trilha", content / "tool" / target.name)
     # The packages embed SQL that the program exports, so one must run on this machine.
     if host := next((target for target in linux if target.libc == "gnu" and target.cpu == platform.machine()), None):
         build = shutil.copytree(content / "tool" / runtime_of(host), scratch / "trilha")

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from .source import Tree
 
-ONLY_WINDOWS = re.compile(r"(src/foundation/os/windows/|tests/windows/|src/.*(/windows|unsupported)\.c$)")
+ONLY_WINDOWS = re.compile(r"(src/foundation/os/windows/|tests/windows/|bindings/node/native/host_windows|tools/dist_steps/windows|"
+                          r"src/.*(/windows|unsupported)\.c$)")
 NOT_WINDOWS = re.compile(r"src/(foundation/os/(?!portable\.c)|foundation/base/child\.c|net/http/|program/(serve|console)/|store/sqlite/vfs/)")
 WINDOWS_WORDS = re.compile(r"\b(_?WIN(32|64)|__MINGW(32|64)__|_MSC_VER)\b|<(windows|winsock2|ws2tcpip)\.h>")
 

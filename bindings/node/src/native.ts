@@ -1,8 +1,8 @@
 // Loads the addon and declares its functions. A function that can fail returns the JSON of its error as a string.
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { resolve, toNamespacedPath } from 'node:path';
 import { TrilhaError, invalidArgument, parseError } from './errors.js';
-import { prebuilt } from './platform.js';
+import { WINDOWS_ADVICE, prebuilt } from './platform.js';
 
 export type Handle = { readonly session: unique symbol };
 /** [name, value, name, value...]; a list repeats its name. */
@@ -149,7 +149,7 @@ const DEBIAN_PACKAGES: Record<string, string> = {
 };
 
 function loadError(cause: unknown): TrilhaError {
-  const reason = (cause as Error).message;
+  const reason = (cause as Error).message.replaceAll('\r\n', ' ');
   const [, file, library] = /\b((lib[\w-]+)\.so[\d.]*): cannot open shared object/.exec(reason) ?? [];
   if (library !== undefined && library in DEBIAN_PACKAGES) {
     const message = `Trilha needs ${file}: install it (Debian's package ${DEBIAN_PACKAGES[library]})`;
@@ -158,7 +158,9 @@ function loadError(cause: unknown): TrilhaError {
   const advice =
     'bun' in process.versions || 'deno' in process.versions
       ? 'run the application with Node'
-      : "install the package that 'make dist' builds, or run 'make node-package' on a system like this one";
+      : process.platform === 'win32'
+        ? WINDOWS_ADVICE
+        : "install the package that 'make dist' builds, or run 'make node-package' on a system like this one";
   const message = `Trilha's addon cannot be loaded (${reason}): ${advice}`;
   return new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message }, { cause });
 }
@@ -171,7 +173,7 @@ export function loadAddon(): Addon {
   const addon = { exports: {} as Addon };
   try {
     if (!existsSync(path)) throw new Error(`there is no ${path}`);
-    process.dlopen(addon, path);
+    process.dlopen(addon, toNamespacedPath(path));
   } catch (cause) {
     throw loadError(cause);
   }

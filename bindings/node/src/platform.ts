@@ -1,6 +1,6 @@
 // Finds the addon and the program that were built for this machine.
 import { closeSync, existsSync, openSync, readSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, normalize } from 'node:path';
 import { TrilhaError } from './errors.js';
 
 const unusable = (message: string): TrilhaError =>
@@ -29,26 +29,40 @@ function runsOnMusl(): boolean {
   }
 }
 
-/** The path of `trilha.node` or `trilha`. A package that was built on one machine does not name its C library. */
+/** Why Windows may refuse to load the addon or to start the program. */
+export const WINDOWS_ADVICE =
+  "Trilha's files are not signed, so Smart App Control, a company policy or an antivirus may block or remove them: " +
+  'see the notifications of Windows Security and reinstall the package, or use WSL 2';
+
+const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'linux', darwin: 'darwin', win32: 'win' };
+
+/** The path of the addon or the program. A package that was built on one machine does not name its C library. */
 export function prebuilt(name: string): string {
-  if (process.platform !== 'linux' && process.platform !== 'darwin')
+  const system = SYSTEMS[process.platform];
+  if (system === undefined)
     throw unusable(
-      `Trilha's addon runs only on Linux and macOS, and this is ${process.platform}: use WSL 2 or a Linux container, or mock the bus`,
+      `Trilha's addon runs only on Linux, macOS and Windows, and this is ${process.platform}: use a Linux container, or mock the bus`,
     );
-  if (typeof __filename !== 'string' || !__filename.endsWith('/dist/src/platform.js')) {
+  if (system === 'win' && process.arch !== 'x64')
+    throw unusable(
+      `on Windows, Trilha needs Node for x64, and this one is for ${process.arch}: install that build, which Windows 11 on ARM64 emulates, or use WSL 2`,
+    );
+  if (typeof __filename !== 'string' || !__filename.endsWith(normalize('/dist/src/platform.js'))) {
     throw unusable(
       'the package trilha was bundled, so its addon cannot be found: keep it external together with NestJS, and install them beside the bundle ' +
         "(esbuild: --packages=external; webpack: externalsType: 'commonjs', externals: [/^(trilha|@nestjs|typeorm)(\\/|$)/])",
     );
   }
   const folder = join(__dirname, '../../prebuilds');
-  const machine = `${process.platform}-${process.arch}`;
+  const machine = `${system}-${process.arch}`;
   const targets = process.platform === 'linux' && runsOnMusl() ? [`${machine}-musl`, machine] : [machine];
   const found = targets.map((target) => join(folder, target, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   const others = existsSync(folder) ? readdirSync(folder).filter((each) => existsSync(join(folder, each, name))) : [];
   throw unusable(
     `this package has no ${name} for ${targets[0]}${others.length > 0 ? `, only for ${others.join(', ')}` : ''}: ` +
-      "install the one that 'make dist' builds, or run 'make node-package' on a system like this one",
+      (system === 'win'
+        ? "install the one that 'make dist T=win-x64' builds on Debian, which may run in WSL 2"
+        : "install the one that 'make dist' builds, or run 'make node-package' on a system like this one"),
   );
 }

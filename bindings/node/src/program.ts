@@ -1,7 +1,11 @@
 // The package's program, for bin/trilha. Run by itself, this file prints the program's path.
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
-import { prebuilt } from './platform.js';
+import { WINDOWS_ADVICE, prebuilt } from './platform.js';
+
+const onWindows = process.platform === 'win32';
+/** Windows' exit statuses for a DLL that is missing, damaged, or blocked by policy. */
+const LOADER_FAILURES = [0xc0000135, 0xc000007b, 0xc0e90002];
 
 function fail(message: string): never {
   console.error(`trilha: ${message}`);
@@ -11,21 +15,35 @@ function fail(message: string): never {
 function findProgram(): string {
   let path: string | undefined;
   try {
-    accessSync((path = prebuilt('trilha')), constants.X_OK);
+    accessSync((path = prebuilt(onWindows ? 'trilha.exe' : 'trilha')), constants.X_OK);
     return path;
   } catch (error) {
     fail(path === undefined ? (error as Error).message : `${path} is not executable: run chmod +x on it`);
   }
 }
 
+function cannotStart(reason: string): never {
+  fail(onWindows ? `the program cannot start (${reason}): ${WINDOWS_ADVICE}` : reason);
+}
+
+/** spawn() throws for the errors that it does not know, such as a refusal by policy. */
+function start(words: string[]): ChildProcess {
+  try {
+    return spawn(findProgram(), words, { stdio: 'inherit' }).on('error', (error) => cannotStart(error.message));
+  } catch (error) {
+    cannotStart((error as Error).message);
+  }
+}
+
 /** Runs the program as a child, and ends as it does. */
 export function runProgram(words: string[]): void {
-  const child = spawn(findProgram(), words, { stdio: 'inherit' });
+  const child = start(words);
   // A terminal sends SIGINT to the child too, and a second one would stop it at once.
   process.on('SIGINT', () => undefined);
-  for (const signal of ['SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
-  child.on('error', (error) => fail(error.message));
+  // Windows can only kill a child, and tells it of a closed console itself.
+  if (!onWindows) for (const signal of ['SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
   child.on('exit', (status, signal) => {
+    if (status !== null && LOADER_FAILURES.includes(status)) cannotStart(`status 0x${status.toString(16)}`);
     if (signal === null) process.exit(status);
     process.removeAllListeners(signal).kill(process.pid, signal);
     process.exit(1);

@@ -16,7 +16,9 @@ export function sqliteFileOf(url: string): string | undefined {
   const path = /^(?:jdbc:)?(?:sqlite[\w+]*|file):(?:\/\/)?(.*)/.exec(url.trim())?.[1] ?? source;
   if (path === undefined) return undefined;
   const [bare] = path.split('?');
-  const found = [path, bare, `./${bare}`, `prisma/${bare}`].find((each) => existsSync(each));
+  const found = [path, bare, bare.replace(/^\/(?=[a-z]:)/i, ''), `./${bare}`, `prisma/${bare}`].find((each) =>
+    existsSync(each),
+  );
   return found === undefined ? path : realpathSync(found);
 }
 

@@ -89,13 +89,15 @@ test('the package excludes no platform and no version of an ORM, and explains wh
     [undefined, undefined, ['@nestjs/common', '@nestjs/core', '@opentelemetry/api']],
   );
   const open = '.openBus().catch((error) => console.log(error.code, error.message))';
-  const on = (name: string) =>
+  const on = (name: string, arch = 'x64') =>
     run(
       app,
       `${name}.cjs`,
-      `Object.defineProperty(process, 'platform', { value: '${name}' }); require('trilha')${open}`,
+      `Object.defineProperties(process, { platform: { value: '${name}' }, arch: { value: '${arch}' } }); require('trilha')${open}`,
     );
-  assert.match(on('win32'), /^ADDON_UNUSABLE .*only on Linux and macOS, and this is win32: use WSL 2/);
+  assert.match(on('aix'), /^ADDON_UNUSABLE .*only on Linux, macOS and Windows, and this is aix/);
+  assert.match(on('win32'), /^ADDON_UNUSABLE .*no trilha.node for win-x64, only for linux-.*make dist T=win-x64/);
+  assert.match(on('win32', 'arm64'), /^ADDON_UNUSABLE .*needs Node for x64, and this one is for arm64.*WSL 2/);
   assert.match(on('darwin'), /^ADDON_UNUSABLE .*no trilha.node for darwin-\w+, only for linux-/);
   const other = `Object.defineProperty(process, 'arch', { value: 's390x' }); require('trilha')${open}`;
   assert.match(run(app, 's390x.cjs', other), /^ADDON_UNUSABLE .*no trilha.node for linux-s390x, only for linux-/);

@@ -1,8 +1,10 @@
+using System.ComponentModel;
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace Trilha;
 
-/// <summary>Replaces this process by the native program, which thus gets its streams and signals, and sets its exit status.</summary>
+/// <summary>Runs the native program with this process's streams, signals and exit status. On Linux the program replaces the process.</summary>
 internal static partial class Program
 {
     // As in a shell, so that they differ from the program's own statuses.
@@ -10,11 +12,11 @@ internal static partial class Program
 
     private static int Main(string[] arguments)
     {
-        var program = Path.Combine(AppContext.BaseDirectory, LinuxRuntime(), "trilha");
+        var program = Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? @"win-x64\trilha.exe" : $"{LinuxRuntime()}/trilha");
+        if (OperatingSystem.IsWindows() && File.Exists(program)) return RunAsChild(program, arguments);
         if (!OperatingSystem.IsLinux() || !File.Exists(program))
         {
-            Console.Error.WriteLine($"trilha: this package has no program for {RuntimeInformation.RuntimeIdentifier}. It runs on Linux, also in WSL 2 or a container; "
-                + "on another machine than the one that built it, use the package of `make dist`.");
+            Console.Error.WriteLine($"trilha: this package has no program for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess}");
             return NotFound;
         }
         // A package stores no permissions. If this fails and matters, execv reports it.
@@ -22,6 +24,26 @@ internal static partial class Program
         DeleteDiagnosticEndpoints();
         _ = execv(program, [program, .. arguments, null]);
         Console.Error.WriteLine($"trilha: cannot run {program}: {Marshal.GetLastPInvokeErrorMessage()}. Let its owner run `chmod a+x` on it, on a file system that allows programs.");
+        return CannotExecute;
+    }
+
+    private static int RunAsChild(string program, string[] arguments)
+    {
+        Console.CancelKeyPress += (_, key) => key.Cancel = true; // the console sends Ctrl-C to the child too
+        string reason;
+        try
+        {
+            using var child = Process.Start(program, arguments);
+            child.WaitForExit();
+            // Windows' statuses for a DLL that is missing, damaged, or blocked by policy.
+            if ((uint)child.ExitCode is not (0xC0000135 or 0xC000007B or 0xC0E90002)) return child.ExitCode;
+            reason = $"status 0x{child.ExitCode:x}";
+        }
+        catch (Win32Exception error)
+        {
+            reason = Marshal.GetPInvokeErrorMessage(error.NativeErrorCode);
+        }
+        Console.Error.WriteLine($"trilha: cannot run {program} ({reason}). {LoadAdvice.Blocked}");
         return CannotExecute;
     }
 

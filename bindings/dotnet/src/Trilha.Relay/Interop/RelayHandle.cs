@@ -39,7 +39,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
             Check(Native.trilha_async_open_without_log(&options, out var opened, &error), &error);
             return opened;
         }
-        catch (DllNotFoundException missing)
+        catch (Exception missing) when (missing is DllNotFoundException or BadImageFormatException)
         {
             throw Unsupported(missing);
         }
@@ -53,7 +53,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         {
             return none.Call<JsonElement>(job, arguments);
         }
-        catch (DllNotFoundException missing)
+        catch (Exception missing) when (missing is DllNotFoundException or BadImageFormatException)
         {
             throw Unsupported(missing);
         }
@@ -137,9 +137,9 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return true;
     }
 
-    private static PlatformNotSupportedException Unsupported(DllNotFoundException missing) =>
-        new($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. It runs on Linux, also in WSL 2 or a container; "
-            + "on another machine than the one that built them, use the packages of `make dist`. In tests, AddTrilhaTesting() needs no library.", missing);
+    private static PlatformNotSupportedException Unsupported(Exception missing) =>
+        new($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess} "
+            + "In tests, AddTrilhaTesting() needs no library.", missing);
 
     private static void IfOpen(Action call)
     {

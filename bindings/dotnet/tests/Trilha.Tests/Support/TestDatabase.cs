@@ -58,7 +58,8 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     }
 
     /// <summary>The checkout's folder ("Root") or that of the C build ("Build").</summary>
-    public static string Folder(string key) => typeof(App).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(each => each.Key == key).Value!;
+    public static string Folder(string key) => Environment.GetEnvironmentVariable($"TRILHA_TEST_{key}") // under Wine they are elsewhere
+        ?? typeof(App).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(each => each.Key == key).Value!;
 
     public static string Run(string program, params string[] arguments)
     {
@@ -81,6 +82,7 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
 
     public void Dispose()
     {
+        if (OperatingSystem.IsWindows() && Store == Store.Sqlite) return; // pooled connections keep the file open, so it goes with the Wine prefix
         if (Store == Store.Sqlite) Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
         else OnServer($"DROP DATABASE IF EXISTS {Name} WITH (FORCE)");
     }

@@ -1,0 +1,72 @@
+"""test_bindings.py DIST BUILD: the tests of bindings/node and bindings/dotnet on Windows, with the packed native files. `make test-windows` runs it.
+
+BUILD is a build folder for Linux, on which the .NET tests are compiled. not-on-windows.txt lists the cases that are left out."""
+import functools
+import pathlib
+import re
+import shutil
+import sys
+import xml.etree.ElementTree as xml
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+import tap
+from machine import DRIVE, ROOT, link_tree, new_folder, on_linux, run, windows_path
+
+DIST, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
+LEFT_OUT = re.findall(r"(?m)^(\w+): (.+)", pathlib.Path(__file__).with_name("not-on-windows.txt").read_text())
+NATIVE = "bindings/node/prebuilds/win-x64"
+
+
+def left_out(kind: str) -> list[str]:
+    return [name for its_kind, name in LEFT_OUT if its_kind == kind]
+
+
+def add_process_prng() -> None:
+    """libsql, the tests' SQLite driver, imports this function, which Wine 8 lacks."""
+    library, source = DRIVE / "windows/system32/bcryptprimitives.dll", new_folder("prng") / "prng.c"
+    source.write_text("char SystemFunction036(void *, unsigned);\n"
+                      "__declspec(dllexport) int ProcessPrng(void *out, unsigned size) { return SystemFunction036(out, size); }\n")
+    if not library.exists():
+        on_linux(ROOT / "build-tools/dist-cache/win-x64/bin/cc", "-O2", "-shared", "-o", library, source, cwd=source.parent)
+
+
+@functools.cache
+def checkout() -> pathlib.Path:
+    """What the tests read of the repository."""
+    folder = new_folder("trilha")
+    on_linux("bindings/node/scripts/compile")
+    on_linux("cp", "-RL", "--parents", "bindings/node/dist", "bindings/node/test", "bindings/dotnet/src", "docs", "examples/types", "sql",
+             "tests/release", folder)
+    on_linux("tar", "-xf", DIST / "trilha-node.tgz", "--strip-components=1", "-C", folder / "bindings/node")
+    link_tree(DRIVE / "hosts/binding/node_modules", folder / "bindings/node/node_modules")
+    add_process_prng()
+    return folder
+
+
+def node_tests_pass(name: str, store: str) -> None:
+    skips = (f"--test-skip-pattern={re.escape(case)}" for case in left_out("node"))
+    output = run("node", "--test-reporter=tap", *skips, rf"dist\test\{name}.test.js", cwd=checkout() / "bindings/node", status=None, TRILHA_TEST_STORE=store)
+    passed = re.search(r"# pass ([1-9]\d*)\n# fail 0\n# cancelled 0\n", output)
+    assert passed, "\n".join(re.findall(r"(?ms)^ *not ok .*?^ +\.\.\.$", output)) or output[-4000:]
+    print(f"# {passed[1]} cases")
+
+
+def test_dotnet() -> None:
+    dotnet = pathlib.Path(on_linux("tools/install-dotnet").strip(), "dotnet")
+    on_linux("flock", BUILD / "dotnet.lock", dotnet, "build", "bindings/dotnet/tests/Trilha.Tests", "--disable-build-servers", f"-p:TrilhaBuild={BUILD}",
+             f"-p:ArtifactsPath={BUILD}/dotnet", DOTNET_CLI_TELEMETRY_OPTOUT="1")
+    folder = shutil.copytree(BUILD / "dotnet/bin/Trilha.Tests/debug", checkout() / "bin")
+    shutil.copytree(checkout() / NATIVE, folder, dirs_exist_ok=True)
+    chosen = "&".join(["Suite!=processes", *(f"DisplayName!~{case}" for case in left_out("dotnet"))])
+    output = run("dotnet", "test", "Trilha.Tests.dll", "--filter", chosen, "--logger", "trx;LogFileName=results.trx", cwd=folder, status=None,
+                 TRILHA_TEST_Root=windows_path(checkout()) + "/", TRILHA_TEST_Build=folder, ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
+    results = [result for report in folder.glob("TestResults/*.trx") for result in xml.parse(report).findall(".//{*}UnitTestResult")]
+    failed = [f"{result.attrib['testName']}: {result.findtext('.//{*}Message')}" for result in results if result.attrib["outcome"] != "Passed"]
+    assert results and not failed and "Passed!" in output and "Aborted" not in output, "\n".join(failed) or output[-4000:]
+    print(f"# {len(results)} cases")
+
+
+for program, stores in re.findall(r"(?m)^    \['(\w+)', \[(.*?)\]", (ROOT / "bindings/node/meson.build").read_text()):
+    for each in re.findall(r"\w+", stores) if program not in left_out("program") else ():
+        globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
+tap.run(globals())

@@ -1,0 +1,140 @@
+"""test_npm.py DIST: the packed npm package on Windows, and the README's steps for NestJS. `make test-windows` runs it."""
+import functools
+import json
+import os
+import pathlib
+import re
+import shutil
+import sys
+import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+import servers
+import tap
+from machine import DRIVE, HOME, NPM, NPX, ROOT, Program, check_out_with_crlf, edit, link_tree, new_folder, on_linux, run, windows_path
+
+TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"), HOME))
+STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
+PREBUILT = "node_modules/trilha/prebuilds/win-x64"
+OPEN = "require('trilha').openBus({store: process.argv[1], migrate: true}).then((bus) => bus.close().then(() => 'opened'), String).then(console.log)"
+PART_OF_WINDOWS = r"api-ms-win-(crt|core)-[\w-]+|kernel32|ntdll|advapi32|user32|shell32|ws2_32|crypt32|bcrypt|secur32|iphlpapi"
+
+
+def printed(beginning: str) -> str:
+    return re.findall(f"`({re.escape(beginning)}[^`]*)`", STEPS)[0]
+
+
+def install() -> pathlib.Path:
+    folder = new_folder("loja")
+    (folder / "package.json").write_text("{}")
+    run(*NPM, "install", "--ignore-scripts", TARBALL, cwd=folder)
+    return folder
+
+
+project = functools.cache(install)
+
+
+def verifying(root: str | pathlib.Path) -> str:
+    return servers.new_database()._replace(query=f"sslmode=verify-full&sslrootcert={urllib.parse.quote(windows_path(root))}").geturl()
+
+
+def test_the_files_need_only_windows_and_each_other_and_have_their_licences() -> None:
+    files = [path for path in (project() / PREBUILT).iterdir() if path.suffix != ".txt"]
+    assert {path.suffix for path in files} == {".dll", ".exe", ".node"}
+    for path in files:
+        headers = on_linux("llvm-readobj-14", "--coff-imports", "--file-headers", path)
+        imported = set(re.findall(r"(?m)^  name: (\S+)", headers.lower())) - {each.name for each in files}
+        assert imported and all(re.fullmatch(rf"({PART_OF_WINDOWS})\.dll", name) for name in imported), (path.name, imported)
+        assert "DYNAMIC_BASE" in headers and "NX_COMPAT" in headers, path.name
+    notices = (project() / PREBUILT / "THIRD-PARTY-NOTICES.txt").read_text()
+    assert all(name in notices for name in ("mingw-w64", "Lockless", "Lucent", "OpenSSL", "libidn2", "libcurl", "libpq", "PCRE2", "libfyaml"))
+
+
+def test_the_first_program_runs_also_if_node_has_another_name() -> None:
+    fences = dict(re.findall(r"(?s)```(\w+)\n(.*?)```", (ROOT / "bindings/node/README.md").read_text()))
+    (project() / "first.mjs").write_text(fences["js"])
+    for node in ("node", pathlib.Path(shutil.copy(DRIVE / "hosts/node.exe", project() / "node64.exe"))):
+        assert fences["text"] in run(node, project() / "first.mjs", cwd=new_folder("dados"))
+
+
+def test_yaml_patterns_host_names_and_sealed_fields_work() -> None:
+    edit(pathlib.Path(shutil.copy(ROOT / "tests/dist/bundled.cjs", project())), "/app/bindings/node", "trilha")
+    for store in (f"sqlite:{windows_path(project() / 'ação.db')}", servers.new_database().geturl()):
+        outcomes, (stored,) = json.loads(run("node", "bundled.cjs", store, cwd=project()))
+        assert outcomes == ["stored", "PAYLOAD_INVALID", "PAYLOAD_INVALID"] and stored["host"] == "ação.example"
+
+
+def test_the_command_passes_on_input_and_status_and_both_self_tests_pass() -> None:
+    (project() / "número 1.json").write_text('{"type": "number"}')
+    for document, status in (("1", 0), ("[]", 3)):
+        run(*NPX, "trilha", "schema", "validate", "--schema", r".\número 1.json", "-", given=document, status=status, cwd=project())
+    run(*NPX, "trilha", "doctor", "--self-test", cwd=project())
+    findings = run("node", "-e", "require('trilha/testing').selfTest().then((all) => console.log(JSON.stringify(all)))", cwd=project())
+    assert [each["level"] for each in json.loads(findings)] == ["ok"] * 4, findings
+
+
+def test_a_removed_file_is_explained() -> None:
+    folder = install()
+    (folder / PREBUILT / "libtrilha-openssl.dll").unlink()
+    assert "Smart App Control" in run("node", "-e", OPEN, "sqlite:a.db", cwd=folder)
+    assert "Smart App Control" in run(*NPX, "trilha", "version", cwd=folder, status=1)
+
+
+@functools.cache
+def nest_application() -> pathlib.Path:
+    """Steps 2 to 4. Nest's generator needs Node 24, so it runs on Linux. The pinned packages are in the parent folder."""
+    modules, app = ROOT / "tests/nest-new/node_modules", new_folder("projetos") / "shop"
+    link_tree(modules, app.parent / "node_modules")
+    on_linux(modules / ".bin/nest", "new", app.name, "--skip-install", "--skip-git", "--skip-skills", "--package-manager", "npm", cwd=app.parent,
+             PATH=f"{ROOT}/build-tools/node-24/bin:{os.environ['PATH']}", HOME=str(app.parent), npm_config_offline="true")
+    (install() / "node_modules").rename(app / "node_modules")
+    import_line = re.findall(r"(?m)^  (import .*)", run(*NPX, *printed("npx trilha init").split()[1:], cwd=app))[0]
+    edit(app / "src/app.module.ts", "import ", f"{import_line}\nimport ")
+    edit(app / "src/app.module.ts", "imports: [", "imports: [OrdersModule,")
+    edit(app / "src/main.ts", "await app.listen(process.env.PORT ?? 3000);",
+         printed("app.enableShutdownHooks") + "; await app.listen(0, '127.0.0.1'); console.log('listening at', await app.getUrl());")
+    edit(app / "src/app.module.ts", "class AppModule {", "class AppModule { onApplicationShutdown(signal: string) { console.log('stopped by', signal); }")
+    check_out_with_crlf(*app.glob("types/*.yaml"), app / "trilha.keyring")
+    run("node", app.parent / "node_modules/typescript/bin/tsc", "--project", "tsconfig.build.json", cwd=app)
+    return app
+
+
+def order_twice(store: str, **variables: str) -> None:
+    """Step 5, and the same again after Ctrl-C."""
+    collector, _ = servers.receiver()  # the default endpoint of @nestjs/observe is on the internet
+    for _ in range(2):
+        with Program("node", r"dist\main.js", cwd=nest_application(), OBSERVE_ENDPOINT=collector, **variables) as app:
+            url = app.prints(r"listening at (\S+)\n")[1]
+            assert "event_id" in on_linux("sh", "-c", printed("curl").replace("localhost:3000", f"--noproxy '*' {url}")), app.output
+            app.prints(printed("mailed"))
+            app.prints(printed("billed"))
+            app.press_ctrl_c()
+            output = app.ends(1)  # Nest signals itself again, which Windows reports so
+        assert "stopped by SIGINT" in output and output.count("billed") == 1 and not re.search(r"\[(outbox|relay|handler|call)\.|ERROR", output), output
+    events = run("node", r"node_modules\trilha\bin\trilha", "events", "replay", "--after", "0", cwd=nest_application(), TRILHA_STORE=store)
+    assert events.count('"h1:') == 2 and '"Ana"' not in events, events
+
+
+def test_the_steps_for_nestjs_work_on_sqlite() -> None:
+    order_twice("sqlite:trilha.db")
+
+
+def test_the_steps_for_nestjs_work_on_postgresql_with_verified_tls() -> None:
+    url = verifying(servers.postgres_certificate())
+    order_twice(url, DATABASE_URL=url)
+
+
+def test_postgresql_is_verified_against_a_file_or_the_root_store() -> None:
+    certificate = servers.postgres_certificate()
+    for root in (servers.new_certificate(), "system"):
+        assert "certificate verify failed" in run("node", "-e", OPEN, verifying(root), cwd=project())
+    for name in ("SSL_CERT_FILE", "PGSSLROOTCERT"):  # set after the start, as dotenv does
+        url = servers.new_database()._replace(query="sslmode=verify-full").geturl()
+        output = run("node", "-e", f"process.env.{name} = process.argv[2]; {OPEN}", url, certificate, cwd=project())
+        assert output.endswith("opened\n"), output
+    servers.add_to_root_store(certificate)
+    output = run("node", "-e", OPEN, verifying("system"), cwd=project())
+    assert output.endswith("opened\n"), output
+
+
+tap.run(globals())
