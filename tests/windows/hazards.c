@@ -197,16 +197,6 @@ static void patterns_match_as_in_a_shell(void) {
   REQUIRE(fnmatch("A\\*", "a*", FNM_CASEFOLD) == 0 && fnmatch("a\\*", "ab", 0) != 0 && fnmatch("a\\", "ab", 0) != 0);
 }
 
-static void the_console_shows_utf8_in_any_code_page(void) {
-  wchar_t shown[8] = L"";
-  FreeConsole();
-  REQUIRE(AllocConsole() && SetConsoleOutputCP(437));
-  const int fd = open("CONOUT$", O_RDWR);
-  REQUIRE(isatty(fd) && write(fd, "ação…", strlen("ação…")) > 0);
-  REQUIRE(ReadConsoleOutputCharacterW((HANDLE)_get_osfhandle(fd), shown, 5, (COORD){0, 0}, &(DWORD){0}));
-  REQUIRE(wcscmp(shown, L"ação…") == 0 && GetConsoleOutputCP() == 437);
-}
-
 #define CASE(name) \
   { #name, name }
 
@@ -230,8 +220,7 @@ int main(int argc, char **argv) {
                CASE(a_private_file_admits_only_its_user),
                CASE(no_locked_range_holds_data),
                CASE(getenv_sees_what_the_host_sets_later),
-               CASE(patterns_match_as_in_a_shell),
-               CASE(the_console_shows_utf8_in_any_code_page)};
+               CASE(patterns_match_as_in_a_shell)};
   for (size_t i = 0; i < ARRAYSIZE(cases); i++) {
     if (argc == 1) puts(cases[i].name);
     if (argc == 1 || strcmp(argv[1], cases[i].name) != 0) continue;

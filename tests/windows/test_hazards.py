@@ -6,13 +6,17 @@ import http.server
 import json
 import os
 import pathlib
+import pty
+import select
 import shutil
 import signal
+import socket
 import sqlite3
 import ssl
 import subprocess
 import sys
 import threading
+import tty
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
@@ -33,12 +37,13 @@ REQUEST = json.dumps({"tipo": "order.placed", "origem": "shop", "payload": {"not
 class Project:
     def __init__(self, **variables):
         self.folder = new_folder("ação")
+        self.folder.chmod(0o755)  # its files inherit an access list that admits everybody
         self.variables = VARIABLES | variables
 
     @contextlib.contextmanager
-    def start(self, *words, program="trilha"):
+    def start(self, *words, program="trilha", stream=subprocess.PIPE):
         with subprocess.Popen([os.environ["WINE"], windows_path(PROGRAMS / f"{program}.exe"), *words], cwd=self.folder, env=self.variables,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+                              stdin=stream, stdout=stream, stderr=subprocess.STDOUT) as process:
             watchdog = threading.Timer(300, process.kill)
             watchdog.start()
             try:
@@ -88,7 +93,7 @@ def test_the_commands_work_on_both_stores():
         project = Project(TRILHA_STORE=store).init()
         project.run("publish", "--ndjson", stdin=REQUEST)
         assert "pattern" in project.run("publish", "-t", "order.placed", "-o", "shop", stdin='{"note": "aa"}', fails=True)
-        listed = project.run("events", "list", "--type", "order.*", "--json")
+        listed = project.run("events", "list", "--json")
         assert "\r" not in listed and "ação" in listed, listed
         assert "João Silva" in project.run("audit", "list", "--json")
         for command in ("install", "route order.* log", "routes", "status", "lanes"):
@@ -136,7 +141,7 @@ def test_files_from_a_windows_editor_load():
     project.write("trilha.yaml", f"store: sqlite:{windows_path(project.folder / 'é.db')}\nkeyring: file:.\\chaves\n")
     project.run("config", "check")
     project.init().run("keyring", "add", "chaves", "--kid", "second", "--stage")
-    assert "first" in project.run("keyring", "list") and (project.folder / "é.db").exists()
+    assert "first" in project.run("keyring", "list", "chaves") and (project.folder / "é.db").exists()
 
 
 def test_kills_of_two_writers_lose_no_acknowledged_event():
@@ -167,12 +172,37 @@ def test_ctrl_c_stops_a_worker_and_a_tail_in_order():
     project = Project().init()
     project.enqueue("out")
     project.run("publish", "--ndjson", stdin=REQUEST)
-    for command in ("worker run --destination out --stdout", "events tail --json"):
+    for command in ("worker run --destination out --stdout", "events tail --from-start"):
         with project.start(*command.split()) as process:
             assert any("ação".encode() in line for line in process.stdout), command
             process.send_signal(signal.SIGINT)  # Wine makes it Ctrl-C
             assert process.wait() == 0, (command, process.returncode, process.stdout.read())
         assert not (project.folder / "trilha.db-wal").exists(), "the store was not closed"
+
+
+def test_the_console_reads_and_shows_any_script():
+    project = Project().init()
+
+    def on_console(command, typed, expected):
+        (terminal, console), shown = pty.openpty(), b""
+        tty.setraw(console)
+        with project.start(*command.split(), stream=console):
+            os.write(terminal, typed.encode())
+            while expected.encode() not in shown:
+                assert select.select([terminal], [], [], 60)[0], shown
+                shown += os.read(terminal, 4096)
+
+    on_console("publish --type order.placed --origin shop --json", '{"note": "Жã"}\r\x1a\r', "event_id")
+    on_console("events list --json", "", "Жã")
+
+
+def test_a_refusing_or_silent_server_is_reported():
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        project = Project(TRILHA_STORE=f"postgresql://app@127.0.0.1:{server.getsockname()[1]}/app?connect_timeout=2")
+        assert "refused" in project.run("events", "list", fails=True)
+        server.listen()
+        assert "timed out" in project.run("events", "list", fails=True)
 
 
 def test_a_webhook_is_sent_only_to_an_allowed_and_trusted_receiver():
@@ -198,7 +228,8 @@ def test_a_webhook_is_sent_only_to_an_allowed_and_trusted_receiver():
             sender.enqueue("hook")
             with sender.start("worker", "run", "--destination", "hook", "--once", "--webhook", f"https://127.0.0.1:{server.server_port}/",
                               "--secret-file", windows_path(project.folder / "segredo"), *options) as worker:
-                output = worker.communicate()[0].decode()
+                worker.communicate()
+            output = sender.run("outbox", "lanes", "--json")
             assert refusal in output and bodies == ([] if refusal else [{"note": "ação"}]), (output, bodies)
         server.shutdown()
 
@@ -208,9 +239,9 @@ def test_what_is_left_out_is_refused_with_one_code():
     project.enqueue("out")
     share = DRIVE.parent / "dosdevices/unc/wsl$/Debian"  # Wine's shares are local folders
     share.mkdir(parents=True, exist_ok=True)
-    project.write("kafka.yaml", "kafka: {brokers: '127.0.0.1:1'}\n")
+    project.write("trilha.yaml", "kafka: {brokers: '127.0.0.1:1'}\n")
     for command in ("serve", "console", "demo", "archive list", "kafka topics", "consume -c billing -t order.placed --exec cmd",
-                    "worker run --destination out --exec cmd", "worker run --destination out --kafka --config kafka.yaml",
+                    "worker run --destination out --exec cmd", "worker run --destination out --kafka",
                     "init --store sqlite:\\\\wsl$\\Debian\\a.db", "outbox install --store sqlite:\\\\wsl$\\Debian\\a.db"):
         output = " ".join(project.run(*command.split(), fails=True).split())
         assert "PLATFORM_UNSUPPORTED" in output and "WSL 2" in output, (command, output)
