@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/wait.h"
 #include "os/os.h"
+#include "trilha/async.h"
 
 #define REQUIRE(condition) require(condition, #condition, __LINE__)
 
@@ -197,6 +198,15 @@ static void patterns_match_as_in_a_shell(void) {
   REQUIRE(fnmatch("A\\*", "a*", FNM_CASEFOLD) == 0 && fnmatch("a\\*", "ab", 0) != 0 && fnmatch("a\\", "ab", 0) != 0);
 }
 
+static void the_library_stays_loaded_under_its_threads(void) {
+  trilha_async *async = NULL;
+  HMODULE library = LoadLibraryW(L"libtrilha.dll");
+  __typeof__(trilha_async_open_without_log) *start =
+      (__typeof__(start))(uintptr_t)GetProcAddress(library, "trilha_async_open_without_log");
+  REQUIRE(start != NULL && start(NULL, &async, &(trilha_error){0}) == TRILHA_OK);
+  REQUIRE(FreeLibrary(library) && GetModuleHandleW(L"libtrilha.dll") == library);
+}
+
 #define CASE(name) \
   { #name, name }
 
@@ -220,7 +230,8 @@ int main(int argc, char **argv) {
                CASE(a_private_file_admits_only_its_user),
                CASE(no_locked_range_holds_data),
                CASE(getenv_sees_what_the_host_sets_later),
-               CASE(patterns_match_as_in_a_shell)};
+               CASE(patterns_match_as_in_a_shell),
+               CASE(the_library_stays_loaded_under_its_threads)};
   for (size_t i = 0; i < ARRAYSIZE(cases); i++) {
     if (argc == 1) puts(cases[i].name);
     if (argc == 1 || strcmp(argv[1], cases[i].name) != 0) continue;

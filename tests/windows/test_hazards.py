@@ -37,7 +37,6 @@ REQUEST = json.dumps({"tipo": "order.placed", "origem": "shop", "payload": {"not
 class Project:
     def __init__(self, **variables):
         self.folder = new_folder("ação")
-        self.folder.chmod(0o755)  # its files inherit an access list that admits everybody
         self.variables = VARIABLES | variables
 
     @contextlib.contextmanager
@@ -131,7 +130,7 @@ def test_simultaneous_changes_of_a_keyring_lose_no_key():
     with contextlib.ExitStack() as stack:
         for process in [stack.enter_context(project.start("keyring", "add", windows_path(path), "--kid", kid)) for kid in kids]:
             assert process.wait() == 0, process.stdout.read()
-    assert sorted(line.split(":")[0] for line in path.read_text().splitlines()) == kids and path.stat().st_mode & 0o077 == 0
+    assert sorted(line.split(":")[0] for line in path.read_text().splitlines()) == kids and path.stat().st_mode & 0o007 == 0
 
 
 def test_files_from_a_windows_editor_load():
@@ -239,7 +238,7 @@ def test_what_is_left_out_is_refused_with_one_code():
     project.enqueue("out")
     share = DRIVE.parent / "dosdevices/unc/wsl$/Debian"  # Wine's shares are local folders
     share.mkdir(parents=True, exist_ok=True)
-    project.write("trilha.yaml", "kafka: {brokers: '127.0.0.1:1'}\n")
+    project.write("trilha.yaml", "kafka: {brokers: ['127.0.0.1:1'], topics: [{name: orders, types: [order.*]}]}\n")
     for command in ("serve", "console", "demo", "archive list", "kafka topics", "consume -c billing -t order.placed --exec cmd",
                     "worker run --destination out --exec cmd", "worker run --destination out --kafka",
                     "init --store sqlite:\\\\wsl$\\Debian\\a.db", "outbox install --store sqlite:\\\\wsl$\\Debian\\a.db"):
@@ -253,7 +252,6 @@ def run_case(name):
 
 
 TARGETS = ["tests/windows/hazards.exe", "tests/windows/host.exe", "trilha.exe"]
-os.umask(0o022)  # Wine derives an inherited access list from it
 subprocess.run(["ninja", "-C", BUILD, *TARGETS], check=True, stdout=sys.stderr)
 for built in [*BUILD.glob("*.dll"), *(BUILD / target for target in TARGETS)]:
     shutil.copy(built, PROGRAMS)

@@ -140,7 +140,7 @@ int trilha_windows_scandir(const char *path, struct dirent ***ret_entries, int (
   if (folder == NULL) return -1;
   for (const struct dirent *entry; (entry = readdir(folder)) != NULL; errno = 0) {
     if (!keep(entry)) continue;
-    struct dirent **more = reallocarray(entries, count + 1, sizeof *entries);
+    struct dirent **more = reallocarray(entries, count + 1, sizeof(struct dirent *));
     if (more == NULL) break;
     entries = more;
     entries[count] = malloc(sizeof *entry);
@@ -154,7 +154,7 @@ int trilha_windows_scandir(const char *path, struct dirent ***ret_entries, int (
     free(entries);
     return -1;
   }
-  if (count > 0) qsort(entries, count, sizeof *entries, (int (*)(const void *, const void *))order);
+  if (count > 0) qsort(entries, count, sizeof(struct dirent *), (int (*)(const void *, const void *))order);
   *ret_entries = entries;
   return (int)count;
 }

@@ -138,9 +138,10 @@ int trilha_windows_poll(struct pollfd *fds, nfds_t count, int ms) {
   ULONG used = 0;
   if (set == NULL) return -1;
   for (nfds_t i = 0; i < count; i++) /* WSAPoll() refuses the other events */
-    if (fds[i].fd >= 0) set[used++] = (WSAPOLLFD){(SOCKET)fds[i].fd, fds[i].events & (POLLRDNORM | POLLWRNORM), 0};
+    if (fds[i].fd >= 0)
+      set[used++] = (WSAPOLLFD){(SOCKET)fds[i].fd, (short)(fds[i].events & (POLLRDNORM | POLLWRNORM)), 0};
   const int ready = wait_for(set, used, ms);
-  for (nfds_t i = 0, at = 0; i < count; i++) fds[i].revents = fds[i].fd < 0 ? 0 : posix_events(&set[at++]);
+  for (nfds_t i = 0, at = 0; i < count; i++) fds[i].revents = (short)(fds[i].fd < 0 ? 0 : posix_events(&set[at++]));
   if (set != few) free(set);
   return ready;
 }
