@@ -1,5 +1,6 @@
 /* redaction: what of a payload is left (design of privacy; field reports B30, G1, G3; rulings R24, R25). */
 #include <locale.h>
+#include <pthread.h>
 #include "redact_test.h"
 
 #define KEEP         "{\"x-redacao\":\"manter\"}"
@@ -435,6 +436,50 @@ static void cached_positions_give_the_result_of_a_fresh_schema(void **state) {
   trilha_schema_free(schema);
 }
 
+typedef struct redactor {
+  pthread_t thread;
+  const trilha_schema *schema;
+  trilha_schema_scratch *scratch;
+  trilha_json_document *document;
+  const char *expected;
+  int wrong;
+} redactor;
+
+static void *redact_often(void *user) {
+  redactor *r = user;
+  for (int i = 0; i < 20000; i++) {
+    TRILHA_BUFFER_SCOPED out = {0};
+    const trilha_status status =
+        trilha_redact(r->schema, r->document, NULL, r->scratch, TRILHA_TEXT("t"), NULL, &out, NULL, NULL, NULL, NULL);
+    r->wrong += status != TRILHA_OK || strcmp(out.data, r->expected) != 0;
+  }
+  return NULL;
+}
+
+static void threads_that_share_cached_positions_keep_no_value_of_another_branch(void **state) {
+  enum { THREADS = 4 };
+  const char *payloads[] = {"{\"public\":null,\"o\":{\"v\":\"name\"}}", "{\"other\":null,\"o\":{\"v\":\"secret\"}}"};
+  const char *expected[] = {"{\"o\":{\"v\":\"name\"}}", "{\"o\":{}}"};
+  trilha_schema *schema = schema_of(
+      "{\"if\":{\"required\":[\"public\"]},\"then\":{\"properties\":"
+      "{\"o\":{\"properties\":{\"v\":{\"type\":\"string\",\"x-redacao\":\"manter\"}}}}}}");
+  redactor all[THREADS];
+  for (int i = 0; i < THREADS; i++) {
+    all[i] = (redactor){.schema = schema, .document = document_of(payloads[i % 2]), .expected = expected[i % 2]};
+    assert_int_equal(trilha_schema_scratch_new(&all[i].scratch, NULL), TRILHA_OK);
+    assert_int_equal(pthread_create(&all[i].thread, NULL, redact_often, &all[i]), 0);
+  }
+  int wrong = 0;
+  for (int i = 0; i < THREADS; i++) {
+    pthread_join(all[i].thread, NULL);
+    wrong += all[i].wrong;
+    trilha_schema_scratch_free(all[i].scratch);
+    trilha_json_document_free(all[i].document);
+  }
+  trilha_schema_free(schema);
+  assert_int_equal(wrong, 0);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(markers_at_any_depth_are_gone_or_hashed),
@@ -452,6 +497,7 @@ int main(void) {
       cmocka_unit_test(what_only_resembles_a_token_is_hashed),
       cmocka_unit_test(hash_rule_without_a_key_is_refused),
       cmocka_unit_test(cached_positions_give_the_result_of_a_fresh_schema),
+      cmocka_unit_test(threads_that_share_cached_positions_keep_no_value_of_another_branch),
       cmocka_unit_test(redacting_twice_changes_nothing),
       cmocka_unit_test(deep_payloads_are_walked_without_recursion),
       cmocka_unit_test(result_larger_than_its_limit_is_refused),
