@@ -115,6 +115,12 @@ def test_every_spelling_of_a_path_names_the_same_file():
     assert list(project.folder.glob("new/migrações/*.sql"))
 
 
+def test_advice_sets_a_variable_as_powershell_does():
+    project = Project()
+    for command in ("init --dev", "doctor"):
+        assert '$env:TRILHA_KEYRING="file:trilha.keyring"' in project.run(*command.split())
+
+
 def test_a_backup_replaces_a_file_only_when_asked():
     project = Project().init()
     copy = windows_path(project.folder / "cópia.db")

@@ -1,5 +1,6 @@
 /* doctor/keys: whether the keyring can be read, and has the keys that the types and the newest events need. */
 #include "doctor/check.h"
+#include "os/shell.h"
 #include "redaction/redaction.h"
 #include "trilha/browse.h"
 
@@ -21,7 +22,7 @@ static trilha_status check_types(trilha_doctor *d, trilha_error *error) {
   trilha_status status = trilha_registry_list(d->log, (trilha_text){0}, &types, error);
   for (size_t i = 0; status == TRILHA_OK && i < types->count && d->reported == 0; i++) {
     if (!needs_key(&types->items[i])) continue;
-    trilha_buffer_add_string(&d->fix, "export TRILHA_KEYRING=file:trilha.keyring");
+    trilha_buffer_add_string(&d->fix, TRILHA_OS_EXPORT("TRILHA_KEYRING", "file:trilha.keyring"));
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                          "no keyring is configured, so %s cannot be published from here. Name the keyring that its "
                          "publishers use, or create one with `trilha keyring add`",

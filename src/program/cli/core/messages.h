@@ -6,6 +6,8 @@
 #ifndef TRILHA_CLI_CORE_MESSAGES_H
 #define TRILHA_CLI_CORE_MESSAGES_H
 
+#include "os/shell.h"
+
 /* --- the command line ---------------------------------------------------------------------------------- */
 #define SAY_UNKNOWN_WORD "unknown command '%s'", "comando desconhecido '%s'"
 #define SAY_UNKNOWN_WORD_NEAR \
@@ -225,9 +227,9 @@
   "keep %s secret and backed up: without it, sealed fields are lost and hashes cannot be matched to values",  \
       "mantenha %s em segredo e com backup: sem ele, os campos selados se perdem e os hashes não podem ser " \
       "comparados com valores"
-#define SAY_KEY_MADE                                                  \
-  "created the keyring %s; to use it: export TRILHA_KEYRING=file:%s", \
-      "chaveiro %s criado; para usá-lo: export TRILHA_KEYRING=file:%s"
+#define SAY_KEY_MADE                                                                   \
+  "created the keyring %s; to use it: " TRILHA_OS_EXPORT("TRILHA_KEYRING", "file:%s"), \
+      "chaveiro %s criado; para usá-lo: " TRILHA_OS_EXPORT("TRILHA_KEYRING", "file:%s")
 #define SAY_KEY_NEWEST "  (newest: used for new events)", "  (mais nova: usada em eventos novos)"
 
 #endif

@@ -6,6 +6,7 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "os/shell.h"
 #include "redaction/redaction.h"
 
 #define KEYRING_BYTES_MAX ((size_t)1 << 20)
@@ -141,8 +142,8 @@ const trilha_cli_verb trilha_cli_verb_keyring_add =
    .shared = TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = keyring_add_options,
    .examples = {{"trilha keyring add ~/.config/trilha/keyring",
-                 {"then: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring",
-                  "depois: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring"}}},
+                 {"then: " TRILHA_OS_EXPORT("TRILHA_KEYRING", "file:$HOME/.config/trilha/keyring"),
+                  "depois: " TRILHA_OS_EXPORT("TRILHA_KEYRING", "file:$HOME/.config/trilha/keyring")}}},
    .run = trilha_cli_run_keyring_add};
 
 const trilha_cli_verb trilha_cli_verb_keyring_list =
