@@ -6,9 +6,9 @@ import pathlib
 import re
 import shutil
 import sys
-import xml.etree.ElementTree as xml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+import servers
 import tap
 from machine import DRIVE, ROOT, link_tree, new_folder, on_linux, run, windows_path
 
@@ -51,22 +51,25 @@ def node_tests_pass(name: str, store: str) -> None:
     print(f"# {passed[1]} cases")
 
 
-def test_dotnet() -> None:
+def dotnet_tests_pass() -> None:
+    servers.turn_scram_off()
     dotnet = pathlib.Path(on_linux("tools/install-dotnet").strip(), "dotnet")
     on_linux("flock", BUILD / "dotnet.lock", dotnet, "build", "bindings/dotnet/tests/Trilha.Tests", "--disable-build-servers", f"-p:TrilhaBuild={BUILD}",
              f"-p:ArtifactsPath={BUILD}/dotnet", DOTNET_CLI_TELEMETRY_OPTOUT="1")
     folder = shutil.copytree(BUILD / "dotnet/bin/Trilha.Tests/debug", checkout() / "bin")
     shutil.copytree(checkout() / NATIVE, folder, dirs_exist_ok=True)
-    chosen = "&".join(["Suite!=processes", *(f"DisplayName!~{case}" for case in left_out("dotnet"))])
-    output = run("dotnet", "test", "Trilha.Tests.dll", "--filter", chosen, "--logger", "trx;LogFileName=results.trx", cwd=folder, status=None,
-                 TRILHA_TEST_Root=windows_path(checkout()) + "/", TRILHA_TEST_Build=folder, ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
-    results = [result for report in folder.glob("TestResults/*.trx") for result in xml.parse(report).findall(".//{*}UnitTestResult")]
-    failed = [f"{result.attrib['testName']}: {result.findtext('.//{*}Message')}" for result in results if result.attrib["outcome"] != "Passed"]
-    assert results and not failed and "Passed!" in output and "Aborted" not in output, "\n".join(failed) or output[-4000:]
-    print(f"# {len(results)} cases")
+    on_linux(dotnet, "build", shutil.copytree(ROOT / "tests/windows/runner", checkout() / "runner"), "--disable-build-servers", "--output", folder,
+             DOTNET_CLI_TELEMETRY_OPTOUT="1")
+    output = run("dotnet", "exec", "--depsfile", "Trilha.Tests.deps.json", "--runtimeconfig", "Trilha.Tests.runtimeconfig.json", "Runner.dll",
+                 *left_out("dotnet"), cwd=folder, TRILHA_TEST_Root=windows_path(checkout()) + "/", TRILHA_TEST_Build=folder,
+                 ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
+    passed, failed = re.search(r"([1-9]\d*) ran, 0 failed, 0 skipped", output), re.findall(r"(?m)^failed: .{,1000}", output)
+    assert passed and not failed, "\n".join(failed) or output[-4000:]
+    print(f"# {passed[1]} cases")
 
 
 for program, stores in re.findall(r"(?m)^    \['(\w+)', \[(.*?)\]", (ROOT / "bindings/node/meson.build").read_text()):
     for each in re.findall(r"\w+", stores) if program not in left_out("program") else ():
         globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
+test_dotnet = dotnet_tests_pass  # last, since it changes the server
 tap.run(globals())

@@ -73,6 +73,19 @@ def test_the_command_passes_on_input_and_status_and_both_self_tests_pass() -> No
     assert [each["level"] for each in json.loads(findings)] == ["ok"] * 4, findings
 
 
+def test_a_temporary_store_that_is_still_open_fails_neither_a_close_nor_the_exit() -> None:
+    script = """const options = require('trilha/testing').testBusOptions(), { openBus } = require('trilha');
+      openBus(options).then(async (bus) => {
+        const db = new (require('node:sqlite').DatabaseSync)(options.store.slice('sqlite:'.length));
+        db.exec('CREATE TABLE own (n)');
+        await bus.close();
+        await openBus(options);
+        db.exec('INSERT INTO own VALUES (1)');
+        process.exit(5);
+      })"""
+    assert "EBUSY" not in run("node", "-e", script, cwd=project(), status=5)
+
+
 def test_a_removed_file_is_explained() -> None:
     folder = install()
     (folder / PREBUILT / "libtrilha-openssl.dll").unlink()

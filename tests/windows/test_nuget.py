@@ -50,6 +50,7 @@ class Shop:
         source.write_text(PROGRAM)
         if store == "postgresql":
             self.url = url = servers.new_database()
+            servers.turn_scram_off()
             # By name, since Wine does not match the IP address in a certificate for Npgsql.
             self.login = (f"Host=localhost;Port={url.port};Username={url.username};Password={url.password};Database={url.path};"
                           f"SSL Mode=VerifyFull;Root Certificate={windows_path(servers.postgres_certificate())}")
@@ -132,7 +133,7 @@ def test_webhooks_are_verified_against_a_file_or_the_root_store() -> None:
         for name in ("file", "store"):
             assert json.loads(app.until(receivers[name][1].copy)[0])["data"]["total"] == 12
         for name in ("unknown", "pinned"):
-            app.prints(f"{name}.*certificate|certificate.*{name}")
+            app.prints(f'"destination":"{name}","code":"WEBHOOK_TLS"')
             assert not receivers[name][1]
 
 

@@ -19,7 +19,8 @@ export function sqliteFileOf(url: string): string | undefined {
   const found = [path, bare, bare.replace(/^\/(?=[a-z]:)/i, ''), `./${bare}`, `prisma/${bare}`].find((each) =>
     existsSync(each),
   );
-  return found === undefined ? path : realpathSync(found);
+  const real = process.platform === 'win32' ? realpathSync.native : realpathSync; // only the first equates c: and C:
+  return found === undefined ? path : real(found);
 }
 
 /** @internal Runs the work of a transaction that has the write lock of `file`. */

@@ -72,7 +72,8 @@ export async function emptyStore(): Promise<string> {
 }
 
 after(async () => {
-  rmSync(scratch, { recursive: true, force: true });
+  // Windows cannot remove the files that libsql keeps open until its statements are collected.
+  if (process.platform !== 'win32') rmSync(scratch, { recursive: true, force: true });
   if (!onPostgres) return;
   await withClient(server, async (client) => {
     for (const name of databases) await client.query(`DROP DATABASE ${name} WITH (FORCE)`);

@@ -1,17 +1,15 @@
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SubjectIncompleteError } from 'trilha';
-import { freshBus } from './fixture.js';
+import { freshBus, scratch } from './fixture.js';
 
 const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
 const schema = { type: 'object', properties: { who: sealed, text: sealed, topic: { 'x-redacao': 'manter' } } };
 
 test('an application reports, exports and erases a person', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'trilha-subjects-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = mkdtempSync(join(scratch, 'subjects-'));
   writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
   const { bus, logged } = await freshBus(t, {
     keys: undefined,
@@ -51,8 +49,7 @@ test('an application reports, exports and erases a person', async (t) => {
 });
 
 test('an erasure that the database lost delays no publish', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'trilha-subjects-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = mkdtempSync(join(scratch, 'subjects-'));
   writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
   const open = async (file: string) => {
     const { bus } = await freshBus(t, {

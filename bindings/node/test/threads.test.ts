@@ -46,7 +46,8 @@ test('worker threads share a store, and each receives its own events', async (t)
 
 test('a terminated worker leaves no descriptor or lease behind', async (t) => {
   const { bus, store } = await freshBus(t);
-  const wakeUps = () => readdirSync('/proc/self/fd').filter(isEventDescriptor).length;
+  const wakeUps = () =>
+    (process.platform === 'win32' ? [] : readdirSync('/proc/self/fd')).filter(isEventDescriptor).length;
   const before = wakeUps();
   for (const ending of ['terminate while opening', 'terminate'] as const) {
     const worker = new Worker(BUSY, { workerData: await busy(store, 'w', ending) });
