@@ -16,7 +16,7 @@ if import('fs').is_dir(node_headers)
     c_args : ['-isystem', node_headers] + (is_windows ? ['-DNAPI_EXTERN='] : []),
     dependencies : addon_code, gnu_symbol_visibility : 'hidden',
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
-    link_args : never_unloaded + (is_windows ? ['-Wl,--no-allow-shlib-undefined'] : is_mac ? [] :
+    link_args : never_unloaded + (is_windows ? ['-Wl,--no-allow-shlib-undefined'] : []) + (is_mac or is_windows ? [] :
       ['-Wl,--version-script=' + meson.current_source_dir() / 'native/exports.map', '-Wl,--gc-sections']),
     link_depends : 'native/exports.map',
     build_by_default : get_option('tests'))

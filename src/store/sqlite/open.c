@@ -121,7 +121,17 @@ static trilha_status refuse_replaced(const trilha_sqlite_store *s, trilha_error 
       s->path);
 }
 
+/* On Windows an open connection keeps the file in place, and stat() would open it again for each transaction. */
+static bool is_pinned_by_reader(trilha_sqlite_store *s) {
+  if (trilha_os_has.replacing_of_open_files) return false;
+  pthread_mutex_lock(&s->mutex);
+  const bool pinned = s->readers_open > 0;
+  pthread_mutex_unlock(&s->mutex);
+  return pinned;
+}
+
 trilha_status trilha_sqlite_check_file(trilha_sqlite_store *s, trilha_error *err) {
+  if (is_pinned_by_reader(s)) return TRILHA_OK;
   struct stat st;
   bool there = stat(s->path, &st) == 0;
   pthread_mutex_lock(&s->mutex);

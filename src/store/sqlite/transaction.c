@@ -1,6 +1,7 @@
 /* store/sqlite: the write transaction, and the read transaction beside it. */
 #include "base/assert.h"
 #include "base/fault.h"
+#include "os/os.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/sqlite_internal.h"
 
@@ -18,7 +19,8 @@ static void save_removed_wal(trilha_sqlite_store *s) {
 }
 
 static trilha_status open_writer(trilha_sqlite_store *s, trilha_deadline deadline, trilha_error *err) {
-  trilha_status status = trilha_sqlite_check_file(s, err);
+  const bool pinned = s->writer != NULL && !trilha_os_has.replacing_of_open_files;
+  trilha_status status = pinned ? TRILHA_OK : trilha_sqlite_check_file(s, err);
   if (status != TRILHA_OK) return status;
   if (s->writer != NULL) {
     trilha_sqlite_set_deadline(s->writer, deadline);
