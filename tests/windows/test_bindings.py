@@ -63,13 +63,14 @@ def dotnet_tests_pass() -> None:
     output = run("dotnet", "exec", "--depsfile", "Trilha.Tests.deps.json", "--runtimeconfig", "Trilha.Tests.runtimeconfig.json", "Runner.dll",
                  *left_out("dotnet"), cwd=folder, TRILHA_TEST_Root=windows_path(checkout()) + "/", TRILHA_TEST_Build=folder,
                  ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS=folder)
-    passed, failed = re.search(r"([1-9]\d*) ran, 0 failed, 0 skipped", output), re.findall(r"(?m)^failed: .{,1000}", output)
-    assert passed and not failed, "\n".join(failed) or output[-4000:]
-    print(f"# {passed[1]} cases")
+    passed, failed = re.search(r"[1-9]\d* ran, 0 failed, 0 skipped, [0-5] repeated", output), re.findall(r"(?m)^failed: .{,1000}", output)
+    assert passed, "\n".join(failed) or output[-4000:]
+    print(*(f"# {line}" for line in (*failed, passed[0])), sep="\n")
 
 
 for program, stores in re.findall(r"(?m)^    \['(\w+)', \[(.*?)\]", (ROOT / "bindings/node/meson.build").read_text()):
-    for each in re.findall(r"\w+", stores) if program not in left_out("program") else ():
-        globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
+    for each in re.findall(r"\w+", stores):
+        if {program, f"{program}-{each}"}.isdisjoint(left_out("program")):
+            globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
 test_dotnet = dotnet_tests_pass  # last, since it changes the server
 tap.run(globals())

@@ -9,14 +9,23 @@ Sink sink = new();
 framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, new DefaultOptions());
 await sink.Discovered.Task;
 var chosen = sink.Cases.Where(test => !args.Any(test.DisplayName.Contains) && !(test.Traits.TryGetValue("Suite", out var suites) && suites.Contains("processes")));
-framework.GetExecutor(assembly.GetName()).RunTests([.. chosen], sink, new DefaultOptions());
-var result = await sink.Finished.Task;
-Console.WriteLine($"{result.TestsRun} ran, {result.TestsFailed} failed, {result.TestsSkipped} skipped");
+var first = await RunAsync(chosen, sink);
+// In about one PostgreSQL case of 100, Wine 8 ends an asynchronous read of Npgsql early, also without Trilha's DLL.
+var repeated = sink.Failed.Where(test => !test.DisplayName.Contains("Sqlite")).ToList();
+var failed = first.TestsFailed - repeated.Count + (await RunAsync(repeated, new())).TestsFailed;
+Console.WriteLine($"{first.TestsRun} ran, {failed} failed, {first.TestsSkipped} skipped, {repeated.Count} repeated");
 Environment.Exit(0);
+
+Task<ITestAssemblyFinished> RunAsync(IEnumerable<ITestCase> cases, Sink results)
+{
+    framework.GetExecutor(assembly.GetName()).RunTests([.. cases], results, new DefaultOptions());
+    return results.Finished.Task;
+}
 
 internal sealed class Sink : IMessageSink
 {
     public List<ITestCase> Cases { get; } = [];
+    public List<ITestCase> Failed { get; } = [];
     public TaskCompletionSource Discovered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     public TaskCompletionSource<ITestAssemblyFinished> Finished { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -28,6 +37,7 @@ internal sealed class Sink : IMessageSink
             case IDiscoveryCompleteMessage: Discovered.SetResult(); break;
             case ITestStarting started: Console.WriteLine($"started: {started.Test.DisplayName}"); break;
             case IFailureInformation failure:
+                if (message is ITestFailed test) Failed.Add(test.TestCase);
                 Console.WriteLine($"failed: {(message as ITestFailed)?.Test.DisplayName}: {string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ")}");
                 break;
             case ITestAssemblyFinished finished: Finished.SetResult(finished); break;

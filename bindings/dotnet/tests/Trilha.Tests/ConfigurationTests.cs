@@ -41,7 +41,7 @@ public class ConfigurationTests
         await using App app = new(Store.Sqlite) { Handle = _ => throw new InvalidOperationException() };
         app.Register = services => services.AddSettings($$"""
             {'relay': {'maxAttempts': 2, 'Webhooks': {}, 'Retention': {'Inbox': '90.00:00:00'}, 'Outboxes': {'PURCHASING': {'MaxAttempts': '3'} },
-                'Sources': [{'Schema': 'outbox_budget', 'ConnectionString': '{{app.Database.ConnectionString}}', 'Destinations': ['purchasing']}] } }
+                'Sources': [{'Schema': 'outbox_budget', 'ConnectionString': '{{app.Database.ConnectionString.Replace('\\', '/')}}', 'Destinations': ['purchasing']}] } }
             """);
         await app.StartRelayAsync(options => options.Purge(messagesAfter: TimeSpan.FromDays(20)).MaxAttempts = 1);
         await app.SendAsync(new Approved("a"));
