@@ -115,10 +115,25 @@ def test_every_spelling_of_a_path_names_the_same_file():
     assert list(project.folder.glob("new/migrações/*.sql"))
 
 
+def test_a_quoted_folder_may_end_with_a_backslash():
+    project = Project()
+    project.write("my types/a.yaml", TYPE)
+    project.run("init")
+    assert "order.placed" in project.run("registry", "apply", '.\\my types"')  # the backslash has escaped the closing quote
+    project.run("init", "--write-sql", '.\\my scripts"')
+    assert list(project.folder.glob("my scripts/*.sql"))
+
+
 def test_advice_sets_a_variable_as_powershell_does():
     project = Project()
     for command in ("init --dev", "doctor"):
         assert '$env:TRILHA_KEYRING="file:trilha.keyring"' in project.run(*command.split())
+
+
+def test_advice_names_an_editor_of_windows():
+    project = Project().init()
+    project.write("trilha.yaml", "keyring: chaves\n")
+    assert "$ notepad trilha.yaml" in project.run("doctor", fails=True)
 
 
 def test_a_backup_replaces_a_file_only_when_asked():

@@ -5,8 +5,10 @@
 /* Both arguments are string literals. */
 #ifdef _WIN32
 #define TRILHA_OS_EXPORT(name, value) "$env:" name "=\"" value "\""
+#define TRILHA_OS_EDITOR              "notepad"
 #else
 #define TRILHA_OS_EXPORT(name, value) "export " name "=" value
+#define TRILHA_OS_EDITOR              "${EDITOR:-vi}"
 #endif
 
 #endif

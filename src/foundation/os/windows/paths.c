@@ -28,10 +28,18 @@ static const char *from_drive(const char *path) {
   return isalpha((unsigned char)drive[0]) && drive[1] == ':' ? drive : path;
 }
 
+/* A command line's "my folder\" arrives as `my folder"`, and PowerShell 5 writes that for every completed folder with a
+ * space. No name can hold a quote. */
+static void restore_trailing_backslash(wchar_t *path) {
+  wchar_t *quote = wcschr(path, L'"');
+  if (quote != NULL && quote != path && (quote[1] == L'\0' || quote[1] == L'/')) *quote = L'\\';
+}
+
 bool trilha_windows_path(const char *path, wchar_t out[PATH_MAX]) {
   const DWORD capacity = PATH_MAX - ARRAYSIZE(long_share_prefix);
   wchar_t given[PATH_MAX];
   if (!trilha_windows_widen(from_drive(path), given, PATH_MAX)) return false;
+  restore_trailing_backslash(given);
   const DWORD size = GetFullPathNameW(given, capacity, out, NULL);
   if (size == 0) SetLastError(ERROR_INVALID_NAME);
   if (!fits(size, capacity)) return false;

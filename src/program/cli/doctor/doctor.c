@@ -5,6 +5,7 @@
 #include "cli/serve/serve_internal.h"
 #include "cli/service/check.h"
 #include "cli/service/connections.h"
+#include "os/shell.h"
 
 typedef struct report {
   trilha_cli *cli;
@@ -32,7 +33,7 @@ static void report_configuration(report *r, const char *check, const char *subje
     return;
   }
   trilha_buffer_add_format(&text, "%s: %s (%s)", subject, problem->text, problem->code);
-  trilha_buffer_add_string(&fix, "${EDITOR:-vi}");
+  trilha_buffer_add_string(&fix, TRILHA_OS_EDITOR);
   trilha_doctor_add_word(&fix, trilha_text_of(r->cli->config_path == NULL ? "trilha.yaml" : r->cli->config_path));
   on_finding(r, &(trilha_finding){TRILHA_FINDING_PROBLEM, check, "installation", trilha_buffer_text(&text).data,
                                   trilha_buffer_text(&fix).data});
