@@ -28,6 +28,8 @@ def install() -> pathlib.Path:
     folder = new_folder("loja")
     (folder / "package.json").write_text("{}")
     run(*NPM, "install", "--ignore-scripts", TARBALL, cwd=folder)
+    # npm's way to avoid a prompt after Ctrl-C, at which Wine's cmd.exe ends the script.
+    edit(folder / "node_modules/.bin/trilha.cmd", "endLocal & goto #_undefined_# 2>NUL || title %COMSPEC% & ", "")
     return folder
 
 

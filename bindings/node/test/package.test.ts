@@ -132,6 +132,16 @@ test("the package's command becomes the program, with its input and status", asy
   assert.match(running, /prebuilds\/[^/]+\/trilha$/);
 });
 
+// Without a first line that it can parse, pnpm's launcher stays as a shell that passes on no signal.
+test("the package's command names a plain interpreter, which is Node if the package is also for Windows", () => {
+  const firstLine = (file: string): string | undefined =>
+    execFileSync('tar', ['-xOf', file, 'package/bin/trilha'], { encoding: 'utf8' }).split('\n')[0];
+  assert.equal(firstLine(tarball), '#!/bin/sh');
+  mkdirSync(join(scratch, 'targets/win-x64'), { recursive: true });
+  execFileSync(join(PACKAGE, 'scripts/pack'), [join(scratch, 'targets'), join(scratch, 'windows.tgz')]);
+  assert.equal(firstLine(join(scratch, 'windows.tgz')), '#!/usr/bin/env node');
+});
+
 test("the package's command ignores a preload, runs as JavaScript, and explains a lost executable bit", async () => {
   const command = join(app, 'node_modules/.bin/trilha');
   const options = { cwd: app, env: { ...env, TRILHA_STORE: 'sqlite:command.db' }, encoding: 'utf8' } as const;
