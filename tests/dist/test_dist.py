@@ -215,7 +215,7 @@ def libtrilha_relays_over_tls_in_a_host_with_its_own_libraries(root: Root) -> No
 
 def test_the_checksums_match_and_the_package_is_small():
     run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
-    assert (DIST / "trilha-node.tgz").stat().st_size < 46e6
+    assert (DIST / "trilha-node.tgz").stat().st_size < 40e6
 
 
 chosen = sys.argv[2:] or list(TARGETS)
