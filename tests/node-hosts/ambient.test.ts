@@ -120,7 +120,7 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
     });
 
   for (const store of STORES)
-    test(`${store}: a joined transaction that fails cannot be committed by ${name}`, async (t) => {
+    test(`${store}: a joined transaction or an effect that fails cannot be committed by ${name}`, async (t) => {
       const shop = await Shop.open(t, store);
       const { runner, save, transactional } = await open(shop);
       const caught = () =>
@@ -131,7 +131,12 @@ for (const [name, open] of Object.entries(LIBRARIES)) {
       const aborted = { code: 'TRANSACTION_ABORTED', message: /had joined/ };
       await assert.rejects(transactional(caught), aborted);
       await assert.rejects(transaction(runner, caught), aborted);
-      await transactional(() => save('next'));
+      const accept = (effect: () => unknown) => new Inbox(runner, INBOX).accept(runner.tx, received('m'), effect);
+      await assert.rejects(
+        transactional(() => accept(() => save('half').then(undo)).catch(ignore)),
+        { code: 'TRANSACTION_ABORTED', message: /as handled/ },
+      );
+      await transactional(() => accept(() => save('next')));
       await shop.has('half', 0, 0);
       await shop.has('next', 1, 0);
     });

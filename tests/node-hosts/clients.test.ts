@@ -61,6 +61,8 @@ for (const store of STORES) {
     );
     await db.transaction(async (tx) => {
       await assert.rejects(tx.transaction(failing), { code: 'NO_ROUTE' });
+      const accept = (inner: object) => new Inbox(db, INBOX).accept(inner, received('savepoint'), undo);
+      await assert.rejects(tx.transaction(accept), /undone/);
       for (let i = 0; i < 3; i++) void shop.outbox.enqueue(tx, message('own'));
     });
     await shop.has('own', 0, 3);

@@ -162,6 +162,10 @@ export async function keepsWorkTogether(shop: Shop, db: object, insert: (tx: nev
     inbox.process(received('m'), (tx) => effect(tx).then(undo)),
     /undone/,
   );
+  await assert.rejects(
+    transaction(db, (tx) => assert.rejects(inbox.accept(tx, received('m'), undo), /undone/)),
+    { code: 'TRANSACTION_ABORTED', message: /as handled/ },
+  );
   for (const outcome of ['new', 'duplicate'])
     assert.deepEqual(await inbox.process(received('m'), effect), { outcome, result: 7 });
   await shop.has('effect', 1, 0);

@@ -24,6 +24,7 @@ import {
   type WatchedTransactionOptions,
   expectCommit,
   observeExtensions,
+  preventCommit,
   runTransaction,
   statement,
   withoutData,
@@ -79,6 +80,8 @@ const MEMBERS: OptionNames<InboxMessage> = {
   previous_sequence: true,
 };
 const RESULT_OPTIONS = { bytesMax: Infinity, warn: (text: string): void => warnProcess('payload.value_lost', text) };
+const EFFECT_FAILED =
+  'the effect of inbox.accept() failed, and a commit would count its message as handled: roll back, or catch the error inside the effect';
 
 const URL_NAMESPACE = Buffer.from('6ba7b8119dad11d180b400c04fd430c8', 'hex');
 
@@ -147,19 +150,34 @@ export class Inbox<D extends object> {
     }
     const pipeline = new PgPipeline();
     const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
-      this.accept(tx as object, message, () => {
+      this.#accept(tx as object, message, () => {
         pipeline.noteWrite(); // the new message's row
         return effect(tx);
       });
     return await runTransaction(this.#db, work, this.#transaction, pipeline);
   }
 
-  /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
+  /**
+   * The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it.
+   *
+   * If the effect fails, transaction() and the transactions of Prisma and TypeORM cannot commit the message as handled.
+   */
   async accept<R>(
     tx: QueryFunction | object,
     message: InboxMessage,
     effect: () => R | PromiseLike<R>,
   ): Promise<InboxResult<R>> {
+    return await this.#accept(tx, message, async () => {
+      try {
+        return await effect();
+      } catch (error) {
+        await preventCommit(tx, EFFECT_FAILED, error).catch(() => undefined);
+        throw error;
+      }
+    });
+  }
+
+  async #accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
     const values = this.#values(message);
     const connection = connectionOf(tx);
     const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });

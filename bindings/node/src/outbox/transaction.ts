@@ -80,7 +80,7 @@ const JOIN_UNGUARDED: HostFault = {
 };
 
 /** It fails, with this text in the server's log. */
-const ABORT: Statement = { postgres: "SELECT 'a joined transaction() of Trilha failed'::integer" };
+const ABORT: Statement = { postgres: "SELECT 'Trilha aborts a transaction in which work failed'::integer" };
 
 const watches = new WeakMap<object, Watch>();
 const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
@@ -322,15 +322,15 @@ export function transaction<D extends object, R>(
 }
 
 /**
- * Keeps a caller that catches the error from committing half of the work. A savepoint would also undo, without an error,
- * what the caller wrote concurrently.
+ * @internal Keeps a caller that catches the error from committing half of the work. A savepoint would also undo, without
+ * an error, what the caller wrote concurrently. Returns false if the client would take the aborted commit for a success.
  */
-async function abortJoined(tx: object, cause: unknown): Promise<void> {
+export async function preventCommit(tx: object, message: string, cause: unknown): Promise<boolean> {
   const { key, prisma, library } = connectionOf(tx);
-  if (!watches.has(key) && prisma === undefined && library !== 'typeorm') return reportToAll(JOIN_UNGUARDED);
-  const message = 'a transaction() that had joined this one failed';
+  if (!watches.has(key) && prisma === undefined && library !== 'typeorm') return false;
   const refusal = new TrilhaError({ code: 'TRANSACTION_DOOMED', kind: 'conflict', message }, { cause });
-  await statement('the transaction', tx, ABORT, { values: [], refusal });
+  await statement('the transaction', tx, ABORT, { values: [], refusal }).catch(ignore);
+  return true;
 }
 
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
@@ -344,7 +344,8 @@ async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
     return result;
   } catch (error) {
     await queues.get(connection.key)?.pending;
-    await abortJoined(tx, error).catch(ignore);
+    const prevented = await preventCommit(tx, 'a transaction() that had joined this one failed', error).catch(ignore);
+    if (prevented === false) reportToAll(JOIN_UNGUARDED);
     throw error;
   }
 }
