@@ -84,6 +84,18 @@ static void a_pipe_reports_input_and_its_end(void) {
   REQUIRE(!isatty(open("NUL", O_WRONLY)));
 }
 
+/* Wine passes an empty write on only through a pipe of messages. */
+static void an_empty_write_does_not_end_a_pipe(void) {
+  static const wchar_t name[] = L"\\\\.\\pipe\\hazards";
+  HANDLE reader =
+      CreateNamedPipeW(name, PIPE_ACCESS_DUPLEX, PIPE_TYPE_MESSAGE | PIPE_READMODE_MESSAGE, 1, 64, 64, 0, NULL);
+  HANDLE writer = CreateFileW(name, GENERIC_WRITE, 0, NULL, OPEN_EXISTING, 0, NULL);
+  const int fd = _open_osfhandle((intptr_t)reader, O_BINARY);
+  char byte = 0;
+  REQUIRE(WriteFile(writer, "", 0, &(DWORD){0}, NULL) && WriteFile(writer, "x", 1, &(DWORD){0}, NULL));
+  REQUIRE(CloseHandle(writer) && read(fd, &byte, 1) == 1 && byte == 'x' && read(fd, &byte, 1) == 0);
+}
+
 static void leases_count_by_a_clock_that_no_reboot_resets(void) {
   const int64_t before = trilha_clock_wall_us(), lease = trilha_clock_boot_us();
   REQUIRE(before <= lease && lease <= trilha_clock_wall_us() && llabs(before / 1000000 - time(NULL)) < 60);
@@ -219,6 +231,7 @@ int main(int argc, char **argv) {
                CASE(a_waker_is_readable_until_it_is_cleared),
                CASE(an_address_resolves_before_the_first_socket),
                CASE(a_pipe_reports_input_and_its_end),
+               CASE(an_empty_write_does_not_end_a_pipe),
                CASE(leases_count_by_a_clock_that_no_reboot_resets),
                CASE(a_timed_wait_never_ends_early),
                CASE(a_threads_stack_is_only_reserved),

@@ -28,12 +28,22 @@ static ssize_t read_console(HANDLE console, char *out, size_t size) {
   return WideCharToMultiByte(CP_UTF8, 0, text, (int)(count + more), out, (int)size, NULL, NULL);
 }
 
+/* A write of no bytes ends a pipe's waiting read, and .NET makes one to test its standard output. Only a broken pipe
+ * has ended. */
+static bool read_some(HANDLE stream, void *out, DWORD size, DWORD *ret_count) {
+  while (ReadFile(stream, out, size, ret_count, NULL)) {
+    if (*ret_count > 0 || size == 0 || GetFileType(stream) != FILE_TYPE_PIPE) return true;
+    if (!PeekNamedPipe(stream, NULL, 0, NULL, &(DWORD){0}, NULL)) return true;
+  }
+  return false;
+}
+
 ssize_t trilha_windows_read(int fd, void *out, size_t size) {
   struct stat about;
   DWORD count = 0;
   if (size > INT_MAX) size = INT_MAX;
   if (isatty(fd)) return read_console(trilha_windows_handle(fd), out, size);
-  if (ReadFile(trilha_windows_handle(fd), out, (DWORD)size, &count, NULL)) return count;
+  if (read_some(trilha_windows_handle(fd), out, (DWORD)size, &count)) return count;
   if (GetLastError() == ERROR_BROKEN_PIPE) return 0;
   trilha_windows_fail();
   if (fstat(fd, &about) == 0 && S_ISDIR(about.st_mode)) errno = EISDIR;
