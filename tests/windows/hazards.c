@@ -179,6 +179,14 @@ static void a_long_path_gets_the_prefix(void) {
           strstr(native, "\\\\?\\UNC\\server\\share\\0") == native);
 }
 
+/* Wine has no alternate data streams, so only the conversion shows the refusal. */
+static void a_colon_in_a_name_is_refused(void) {
+  char native[PATH_MAX];
+  REQUIRE(!trilha_os_native_path("C:\\backup 10:30.db", native, sizeof native));
+  REQUIRE(!trilha_os_native_path("file:keys", native, sizeof native));
+  REQUIRE(trilha_os_native_path("C:", native, sizeof native) && trilha_os_native_path("c:a", native, sizeof native));
+}
+
 static void a_private_file_admits_only_its_user(void) {
   REQUIRE(trilha_os_is_private(create("key", "", 0600)) && !trilha_os_is_private(create("type", "", 0666)));
 }
@@ -240,6 +248,7 @@ int main(int argc, char **argv) {
                CASE(rename_replaces_a_file_once_a_scanner_has_closed_it),
                CASE(a_folder_opens_and_lists_names_of_any_script),
                CASE(a_long_path_gets_the_prefix),
+               CASE(a_colon_in_a_name_is_refused),
                CASE(a_private_file_admits_only_its_user),
                CASE(no_locked_range_holds_data),
                CASE(getenv_sees_what_the_host_sets_later),

@@ -35,6 +35,12 @@ static void restore_trailing_backslash(wchar_t *path) {
   if (quote != NULL && quote != path && (quote[1] == L'\0' || quote[1] == L'/')) *quote = L'\\';
 }
 
+/* NTFS takes `backup 10:30.db` for a hidden stream of the empty file `backup 10`, which Git and archives leave out. */
+static bool names_stream(const wchar_t *absolute) {
+  const wchar_t *name = wcsrchr(absolute, L'\\');
+  return name != NULL && wcschr(name, L':') != NULL;
+}
+
 bool trilha_windows_path(const char *path, wchar_t out[PATH_MAX]) {
   const DWORD capacity = PATH_MAX - ARRAYSIZE(long_share_prefix);
   wchar_t given[PATH_MAX];
@@ -43,6 +49,10 @@ bool trilha_windows_path(const char *path, wchar_t out[PATH_MAX]) {
   const DWORD size = GetFullPathNameW(given, capacity, out, NULL);
   if (size == 0) SetLastError(ERROR_INVALID_NAME);
   if (!fits(size, capacity)) return false;
+  if (names_stream(out)) {
+    SetLastError(ERROR_INVALID_NAME);
+    return trilha_windows_fail() == 0;
+  }
   if (size < PLAIN_CHARS || starts_with(out, long_prefix)) return true;
   const size_t dropped = out[0] == L'\\' ? 2 : 0;
   const wchar_t *prefix = dropped > 0 ? long_share_prefix : long_prefix;
