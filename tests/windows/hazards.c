@@ -69,6 +69,17 @@ static void a_waker_is_readable_until_it_is_cleared(void) {
   REQUIRE(input_events(waker.fd, 0) == 0);
 }
 
+static void no_child_inherits_a_connection_of_libpq(void) {
+  HMODULE pq = LoadLibraryW(L"libtrilha-pq.dll");
+  void *(*connect_to)(const char *) = (__typeof__(connect_to))(uintptr_t)GetProcAddress(pq, "PQconnectdb");
+  int (*socket_of)(void *) = (__typeof__(socket_of))(uintptr_t)GetProcAddress(pq, "PQsocket");
+  const char *url = getenv("TRILHA_TEST_POSTGRES_URL");
+  DWORD flags = 0;
+  REQUIRE(connect_to != NULL && socket_of != NULL && url != NULL);
+  const int fd = socket_of(connect_to(url));
+  REQUIRE(fd >= 0 && GetHandleInformation((HANDLE)(intptr_t)fd, &flags) && (flags & HANDLE_FLAG_INHERIT) == 0);
+}
+
 static void an_address_resolves_before_the_first_socket(void) {
   struct addrinfo *list = NULL;
   REQUIRE(getaddrinfo("127.0.0.1", NULL, &(struct addrinfo){.ai_flags = AI_NUMERICHOST}, &list) == 0);
@@ -237,6 +248,7 @@ int main(int argc, char **argv) {
   } cases[] = {CASE(aborting_a_duplicate_ends_an_endless_poll),
                CASE(a_peers_orderly_end_is_no_error),
                CASE(a_waker_is_readable_until_it_is_cleared),
+               CASE(no_child_inherits_a_connection_of_libpq),
                CASE(an_address_resolves_before_the_first_socket),
                CASE(a_pipe_reports_input_and_its_end),
                CASE(an_empty_write_does_not_end_a_pipe),

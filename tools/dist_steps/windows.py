@@ -67,6 +67,8 @@ def pq(b: Build) -> None:
              "getenv": ("src/interfaces/libpq/*.c", "getenv"), "SSL_CTX_set_default_verify_paths": ("src/interfaces/libpq/*.c", "trust_system")}
     for old, (pattern, new) in calls.items():
         replace(b, pattern, rf"\b{old}\(", f"({{ extern __typeof__({old}) trilha_pq_{new}; trilha_pq_{new}; }})(")
+    # Otherwise the host's child processes inherit its connections, and keep their transactions and locks after its death.
+    replace(b, "src/interfaces/libpq/fe-connect.c", r"= socket\((.*)\);", r"= WSASocketW(\1, NULL, 0, WSA_FLAG_OVERLAPPED | WSA_FLAG_NO_HANDLE_INHERIT);")
     replace(b, "src/port/win32ntdll.c", r'\{"NtFlushBuffersFileEx".*', "")  # only the server calls it, and Wine 8 lacks it
     replace(b, "src/template/win32", "LDFLAGS=.*", "")  # zig does not know these options
     crypto = b.lib / "libtrilha-openssl.dll.a"
