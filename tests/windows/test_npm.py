@@ -88,6 +88,19 @@ def test_a_temporary_store_that_is_still_open_fails_neither_a_close_nor_the_exit
     assert "EBUSY" not in run("node", "-e", script, cwd=project(), status=5)
 
 
+def test_an_exit_reports_the_publishes_that_it_may_lose() -> None:
+    script = """const types = [{tipo: 'a', versao: '1.0.0', schema: {type: 'object', 'x-redacao': 'manter'}}];
+      require('trilha').openBus({store: 'sqlite:exit.db', migrate: true, types}).then(async (bus) => {
+        const publish = () => bus.publish({tipo: 'a', origem: 'shop', payload: {}});
+        await publish();
+        (globalThis.db = new (require('node:sqlite').DatabaseSync)('exit.db')).exec('PRAGMA busy_timeout = 60000; BEGIN IMMEDIATE');
+        for (let i = 0; i < process.argv[1]; i++) publish();
+        setImmediate(() => process.exit(5));
+      })"""
+    assert "trilha:" not in run("node", "-e", script, "0", cwd=project(), status=5)
+    assert run("node", "-e", script, "3", cwd=project(), status=5).count("publishes that may not be stored: 3") == 1
+
+
 def test_a_removed_file_is_explained() -> None:
     folder = install()
     (folder / PREBUILT / "libtrilha-openssl.dll").unlink()

@@ -8,6 +8,7 @@
 #include "async/async_internal.h"
 #include "base/error.h"
 #include "base/sized.h"
+#include "os/os.h"
 
 enum {
   GATHER_MAX = 32,        /* so many share a commit well enough */
@@ -192,6 +193,7 @@ static void complete_as_unknown(trilha_async *async, const request *r) {
 
 size_t trilha_async_abandon_at_exit(trilha_async *async) {
   enum { LOCK_MS = 200 };
+  if (!trilha_os_has.threads_at_exit) return async->publishes.uncompleted; /* no thread is left to wait for them */
   for (const trilha_deadline end = trilha_deadline_in_ms(LOCK_MS); pthread_mutex_trylock(&async->mutex) != 0;
        trilha_clock_sleep_ms(1))
     if (trilha_deadline_passed(end)) return 0;

@@ -9,6 +9,7 @@
 #include "base/sized.h"
 #include "jobs/jobs.h"
 #include "lib/handle.h"
+#include "os/os.h"
 #include "store/postgres/postgres.h"
 
 /* The only line that the library prints: an exiting host takes no more diagnostics. It avoids stdio's locks. */
@@ -19,7 +20,8 @@ static void report_at_exit(size_t publishes, const char *outcome) {
       snprintf(line, sizeof line, "trilha: the process exited before its handle was drained; publishes %s: %zu\n",
                outcome, publishes);
   struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
-  if (poll(&out, 1, 0) == 1 && out.revents == POLLOUT) (void)!write(out.fd, line, (size_t)size);
+  if (!trilha_os_has.polling_of_files || (poll(&out, 1, 0) == 1 && out.revents == POLLOUT))
+    (void)!write(out.fd, line, (size_t)size);
 }
 
 static void cancel_at_exit(void *async) {

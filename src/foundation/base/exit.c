@@ -91,7 +91,10 @@ static void give_up(void) {
 
 /* Does nothing after OPENSSL_cleanup(), because stopping makes the threads use OpenSSL. */
 static __attribute__((destructor(PRIORITY))) void stop_last(void) {
-  if (!trilha_os_has.threads_at_exit) return; /* the system has killed them, with their locks held */
+  if (!trilha_os_has.threads_at_exit) { /* the system has killed them, with their locks held */
+    if (process.phase == RUNNING) give_up();
+    return;
+  }
   if (process.phase != RUNNING || OPENSSL_init_crypto(0, NULL) != 1) return;
   process.phase = STOPPING;
   if (process.has_key) (void)pthread_setspecific(process.own_thread, NULL); /* a handler may have called exit() */

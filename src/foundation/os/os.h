@@ -25,6 +25,7 @@ typedef struct trilha_os_features {
   bool services;                /* the HTTP server, running other programs, Kafka and the archive */
   bool threads_at_exit;         /* threads still run while a library's exit handlers do */
   bool replacing_of_open_files; /* by rename() */
+  bool polling_of_files;        /* poll() takes more than sockets */
   bool certificate_bundle;      /* the system's certificate authorities are a file */
   bool sqlite_on_network;       /* processes of one host can share a database on a network file system */
 } trilha_os_features;

@@ -18,6 +18,7 @@ enum { ACCOUNT_BYTES = 4096 };
 const trilha_os_features trilha_os_has = {.services = true,
                                           .threads_at_exit = true,
                                           .replacing_of_open_files = true,
+                                          .polling_of_files = true,
                                           .certificate_bundle = true,
                                           .sqlite_on_network = true};
 
