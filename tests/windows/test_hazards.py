@@ -20,6 +20,7 @@ import tty
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
+import servers
 import tap
 from machine import DRIVE, VARIABLES, new_folder, windows_path
 
@@ -128,6 +129,16 @@ def test_advice_sets_a_variable_as_powershell_does():
     project = Project()
     for command in ("init --dev", "doctor"):
         assert '$env:TRILHA_KEYRING="file:trilha.keyring"' in project.run(*command.split())
+
+
+def test_advice_repeats_the_store_and_the_configuration_as_powershell_does():
+    project = Project()
+    project.write("own.yaml", "store: sqlite:own.db\n")
+    for option, value, fix in (("--config", "own.yaml", "$env:TRILHA_CONFIG='own.yaml'; trilha init"),
+                               ("--store", "sqlite:d'água.db", "trilha init --store 'sqlite:d''água.db'"),
+                               ("--store", servers.new_database().geturl(), 'trilha init --store "$env:TRILHA_STORE"')):
+        output = project.run("doctor", option, value, fails=True)
+        assert fix in output, output
 
 
 def test_advice_names_an_editor_of_windows():

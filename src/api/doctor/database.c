@@ -6,6 +6,7 @@
 
 #include "doctor/check.h"
 #include "doctor_fixes.h"
+#include "os/shell.h"
 #include "trilha/inspect.h"
 #include "trilha/sqlite.h"
 
@@ -200,7 +201,7 @@ static void check_transactions(trilha_doctor *d, const fact *facts) {
   }
   snprintf(wal, sizeof wal, "%s-wal", facts[FILE_PATH].detail);
   if (!facts[FILE_PATH].known || stat(wal, &file) != 0 || file.st_size / MIB < LARGE_WAL_MIB) return;
-  trilha_buffer_add_string(&d->fix, "fuser -v");
+  trilha_buffer_add_string(&d->fix, TRILHA_OS_LIST_USERS);
   trilha_doctor_add_word(&d->fix, trilha_text_of(d->options->may_name_places ? facts[FILE_PATH].detail : "FILE"));
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "the -wal file has %lld MiB: a program keeps a read transaction open. End that program",
@@ -223,7 +224,7 @@ static void check_disk(trilha_doctor *d, const fact *facts) {
   if (!facts[FILE_PATH].known || statvfs(facts[FILE_PATH].detail, &disk) != 0) return;
   long long free_mib = (long long)((uint64_t)disk.f_bavail * disk.f_frsize / MIB);
   if (free_mib >= LOW_DISK_MIB) return;
-  trilha_buffer_add_string(&d->fix, "df -h");
+  trilha_buffer_add_string(&d->fix, TRILHA_OS_SHOW_DISK);
   if (d->options->may_name_places) trilha_doctor_add_word(&d->fix, trilha_text_of(facts[FILE_PATH].detail));
   trilha_doctor_report(d, free_mib < FULL_DISK_MIB ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                        "the disk has %lld MiB free, and writes fail when it is full. Free space, purge or archive",

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "doctor/check.h"
+#include "os/shell.h"
 
 static void forget_details(trilha_doctor *d) {
   trilha_buffer_clear(&d->fix);
@@ -172,7 +173,7 @@ void trilha_doctor_add_word(trilha_buffer *command, trilha_text word) {
   trilha_buffer_add_string(command, quote ? " '" : " ");
   for (size_t i = 0; i < word.size; i++) {
     if (word.data[i] == '\'')
-      trilha_buffer_add_string(command, "'\\''");
+      trilha_buffer_add_string(command, TRILHA_OS_QUOTE);
     else
       trilha_buffer_add_char(command, word.data[i]);
   }

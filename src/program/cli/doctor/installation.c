@@ -3,6 +3,7 @@
 
 #include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
+#include "os/shell.h"
 #include "view/words.h"
 
 enum { LEVEL_COLUMNS = 9 };
@@ -16,7 +17,7 @@ static void note_store_flag(trilha_cli_installation *in, const char *url) {
   if (trilha_text_is(trilha_buffer_text(&shown), url))
     trilha_doctor_add_word(&in->store_flag, trilha_text_of(url));
   else
-    trilha_buffer_add_string(&in->store_flag, " \"$TRILHA_STORE\"");
+    trilha_buffer_add_string(&in->store_flag, " " TRILHA_OS_VARIABLE("TRILHA_STORE"));
   in->options.store_flag = trilha_buffer_text(&in->store_flag).data;
 }
 
@@ -24,8 +25,12 @@ static void note_config_variable(trilha_cli_installation *in, const char *path) 
   TRILHA_BUFFER_SCOPED word;
   trilha_buffer_init(&word, 0);
   trilha_doctor_add_word(&word, trilha_text_of(path));
-  if (word.size > 0)
-    trilha_buffer_add_format(&in->config_variable, "TRILHA_CONFIG=%s ", trilha_buffer_text(&word).data + 1);
+  if (word.size > 0) {
+    const char *value = trilha_buffer_text(&word).data + 1,
+               *quote = TRILHA_OS_QUOTE_VALUES && *value != '\'' ? "'" : "";
+    trilha_buffer_add_format(&in->config_variable, TRILHA_OS_SET_BEFORE("TRILHA_CONFIG", "%s%s%s"), quote, value,
+                             quote);
+  }
   in->options.config_variable = trilha_buffer_text(&in->config_variable).data;
 }
 
