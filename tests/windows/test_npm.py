@@ -101,6 +101,14 @@ def test_an_exit_reports_the_publishes_that_it_may_lose() -> None:
     assert run("node", "-e", script, "3", cwd=project(), status=5).count("publishes that may not be stored: 3") == 1
 
 
+def test_on_linux_the_command_of_this_package_becomes_the_program() -> None:
+    package = shutil.copytree(project() / "node_modules/trilha", new_folder("linux") / "trilha", ignore=shutil.ignore_patterns("*.dll", "linux-*"))
+    (package / "prebuilds/linux-x64").mkdir()
+    (package / "prebuilds/linux-x64/trilha").symlink_to("/bin/sh")
+    output = on_linux(ROOT / "build-tools/node-24/bin/node", package / "bin/trilha", "-c", "echo $PPID $WORD", WORD="kept")
+    assert output == f"{os.getpid()} kept\n", output
+
+
 def test_a_removed_file_is_explained() -> None:
     folder = install()
     (folder / PREBUILT / "libtrilha-openssl.dll").unlink()

@@ -1,6 +1,7 @@
 // The package's program, for bin/trilha. Run by itself, this file prints the program's path.
 import { type ChildProcess, spawn } from 'node:child_process';
-import { accessSync, constants } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { WINDOWS_ADVICE, prebuilt } from './platform.js';
 
 const onWindows = process.platform === 'win32';
@@ -35,11 +36,22 @@ function start(words: string[]): ChildProcess {
   }
 }
 
-/** Runs the program as a child, and ends as it does. */
+/** A package with Windows starts from Node on every system. Since 22.15, Node can become the program as a shell does. */
+function becomeProgram(words: string[]): void {
+  if (onWindows || !existsSync(join(__dirname, '../../prebuilds/win-x64'))) return;
+  const { execve } = process as { execve?: (path: string, words: string[], env: NodeJS.ProcessEnv) => never };
+  const path = findProgram();
+  execve?.(path, [path, ...words], process.env);
+}
+
+/** Runs the program, as a child if it must, and ends as it does. */
 export function runProgram(words: string[]): void {
+  becomeProgram(words);
   const child = start(words);
   // A terminal sends SIGINT to the child too, and a second one would stop it at once.
   process.on('SIGINT', () => undefined);
+  // So does Ctrl-Break, and this process's end would kill the child.
+  if (onWindows) process.on('SIGBREAK', () => undefined);
   // Windows can only kill a child, and tells it of a closed console itself.
   if (!onWindows) for (const signal of ['SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
   child.on('exit', (status, signal) => {
