@@ -58,10 +58,10 @@ class Project:
         assert (process.returncode != 0) == fails, (words, process.returncode, output)
         return output
 
-    def write(self, name, text):
+    def write(self, name, text, encoding="utf-8-sig"):
         """As Notepad and PowerShell do."""
         (self.folder / name).parent.mkdir(exist_ok=True)
-        (self.folder / name).write_text(text, encoding="utf-8-sig", newline="\r\n")
+        (self.folder / name).write_text(text, encoding=encoding, newline="\r\n")
 
     def init(self):
         self.write("tipos/pedido é.yaml", TYPE)
@@ -173,6 +173,21 @@ def test_files_from_a_windows_editor_load():
     project.run("config", "check")
     project.init().run("keyring", "add", "chaves", "--kid", "second", "--stage")
     assert "first" in project.run("keyring", "list", "chaves") and (project.folder / "é.db").exists()
+
+
+def test_files_in_the_utf_16_of_powershell_give_the_same_event():
+    payloads, source = [], Project()
+    source.run("keyring", "add", "chaves", "--kid", "first")
+    files = {"chaves": (source.folder / "chaves").read_text(), "trilha.yaml": "store: sqlite:é.db\nkeyring: file:chaves\n",
+             "tipos/A.YAML": TYPE.replace("manter", "hash"), "events": REQUEST.strip()}
+    for encoding in ("utf-8", "utf-16"):
+        project = Project()
+        for name, text in files.items():
+            project.write(name, text, encoding)
+        for command in ("init", "registry apply tipos", "publish --ndjson events"):
+            project.run(*command.split())
+        payloads.append(json.loads(project.run("events", "list", "--json", "--store", "sqlite:é.db"))["linhas"][0]["payload"])
+    assert payloads[0] == payloads[1] and payloads[0]["note"].startswith("h1:"), payloads
 
 
 def test_kills_of_two_writers_lose_no_acknowledged_event():

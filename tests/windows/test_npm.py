@@ -17,6 +17,7 @@ TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"),
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
 PREBUILT = "node_modules/trilha/prebuilds/win-x64"
 OPEN = "require('trilha').openBus({store: process.argv[1], migrate: true}).then((bus) => bus.close().then(() => 'opened'), String).then(console.log)"
+TYPES = "const types = [{tipo: 'a', versao: '1.0.0', schema: {type: 'object', 'x-redacao': 'manter'}}];"
 PART_OF_WINDOWS = r"api-ms-win-(crt|core)-[\w-]+|kernel32|ntdll|advapi32|user32|shell32|ws2_32|crypt32|bcrypt|secur32|iphlpapi"
 
 
@@ -89,7 +90,7 @@ def test_a_temporary_store_that_is_still_open_fails_neither_a_close_nor_the_exit
 
 
 def test_an_exit_reports_the_publishes_that_it_may_lose() -> None:
-    script = """const types = [{tipo: 'a', versao: '1.0.0', schema: {type: 'object', 'x-redacao': 'manter'}}];
+    script = TYPES + """
       require('trilha').openBus({store: 'sqlite:exit.db', migrate: true, types}).then(async (bus) => {
         const publish = () => bus.publish({tipo: 'a', origem: 'shop', payload: {}});
         await publish();
@@ -107,6 +108,14 @@ def test_on_linux_the_command_of_this_package_becomes_the_program() -> None:
     (package / "prebuilds/linux-x64/trilha").symlink_to("/bin/sh")
     output = on_linux(ROOT / "build-tools/node-24/bin/node", package / "bin/trilha", "-c", "echo $PPID $WORD", WORD="kept")
     assert output == f"{os.getpid()} kept\n", output
+
+
+def test_spans_reach_a_collector() -> None:
+    collector, bodies = servers.receiver()
+    script = TYPES + """require('trilha').openBus({store: 'sqlite:spans.db', migrate: true, types})
+      .then((bus) => bus.publish({tipo: 'a', origem: 'shop', payload: {}}).then(() => bus.close()))"""
+    run("node", "-e", script, cwd=project(), OTEL_EXPORTER_OTLP_ENDPOINT=collector, OTEL_METRICS_EXPORTER="none", OTEL_SERVICE_NAME="ação")
+    assert any("ação".encode() in body for body in bodies), bodies
 
 
 def test_a_removed_file_is_explained() -> None:
