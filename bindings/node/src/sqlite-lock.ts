@@ -1,6 +1,7 @@
 // An SQLite file has one write lock. Code that holds it and waits for another writer of that file waits for itself.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { unescape } from 'node:querystring';
 import { TrilhaError } from './errors.js';
 import { clearInterval, setInterval } from './timers.js';
 
@@ -16,9 +17,8 @@ export function sqliteFileOf(url: string): string | undefined {
   const path = /^(?:jdbc:)?(?:sqlite[\w+]*|file):(?:\/\/)?(.*)/.exec(url.trim())?.[1] ?? source;
   if (path === undefined) return undefined;
   const [bare] = path.split('?');
-  const found = [path, bare, bare.replace(/^\/(?=[a-z]:)/i, ''), `./${bare}`, `prisma/${bare}`].find((each) =>
-    existsSync(each),
-  );
+  const spellings = [path, bare, bare.replace(/^\/(?=[a-z]:)/i, ''), `./${bare}`, `prisma/${bare}`];
+  const found = [...spellings, ...spellings.map((each) => unescape(each))].find((each) => existsSync(each));
   const real = process.platform === 'win32' ? realpathSync.native : realpathSync; // only the first equates c: and C:
   return found === undefined ? path : real(found);
 }

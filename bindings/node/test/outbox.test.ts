@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import Database from 'libsql';
 import { Pool } from 'pg';
 import type { InstallOutboxOptions, TrilhaError } from 'trilha';
@@ -175,10 +176,13 @@ if (!onPostgres) {
     );
   });
 
-  test('the same file is recognised in a connection string of .NET', async (t) => {
+  test('the same file is recognised in a connection string of .NET, and in a percent-encoded URL', async (t) => {
     const { store, run } = await openShop(t, {});
-    const { bus } = await freshBus(t, { store: `Cache=Shared;Data Source="${store.slice('sqlite:'.length)}";` });
-    await run(() => assert.rejects(publish(bus, 'a', 1), { code: 'TRANSACTION_DEADLOCK' }));
+    const path = store.slice('sqlite:'.length);
+    for (const spelling of [`Cache=Shared;Data Source="${path}";`, pathToFileURL(path).href.replaceAll('.', '%2E')]) {
+      const { bus } = await freshBus(t, { store: spelling });
+      await run(() => assert.rejects(publish(bus, 'a', 1), { code: 'TRANSACTION_DEADLOCK' }));
+    }
   });
 
   test("in a driver's own transaction an enqueue throws, and a waiting publish is explained", async (t) => {
