@@ -323,7 +323,8 @@ void trilha_relay_accepted(trilha_sending *lane, size_t count) {
   advance(lane, count);
   if (lane->at == lane->count)
     trilha_relay_finish(lane);
-  else if (trilha_clock_monotonic_ns() - lane->group->begun_ns >= TRILHA_RELAY_RUN_MS * INT64_C(1000000))
+  else if (!atomic_load(&lane->round->worker->relay->draining) &&
+           trilha_clock_monotonic_ns() - lane->group->begun_ns >= TRILHA_RELAY_RUN_MS * INT64_C(1000000))
     give_back(lane); /* other lanes may be waiting for its slot */
   else
     trilha_relay_put(&lane->round->waiting, lane);
