@@ -127,14 +127,15 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
   trilha_error cause = {0};
   c->server = (trilha_pg_server){.endpoint = *endpoint};
   *ret_silent = false;
-  trilha_status status = trilha_pg_current_password(target, false, &password, err);
+  trilha_status status = trilha_pg_current_password(target, NULL, &password, err);
   if (status != TRILHA_OK) return status;
   const bool before_exit = trilha_exit_hold_destructors();
   const char *gss_mode = before_exit ? "" : gss_mode_during_exit(target);
   c->pg = start(target, endpoint, attributes, password, gss_mode, c);
   status = await_login(c, password == NULL ? target->password : password, deadline, ret_silent, &cause);
   if (status == TRILHA_OK) trilha_pg_password_accepted(target, password == NULL ? target->password : password);
-  if (may_have_refused_password(c->pg) && trilha_pg_current_password(target, true, &newer, NULL) == TRILHA_OK &&
+  if (may_have_refused_password(c->pg) &&
+      trilha_pg_current_password(target, password == NULL ? "" : password, &newer, NULL) == TRILHA_OK &&
       newer != NULL && (password == NULL || strcmp(newer, password) != 0)) {
     PQfinish(c->pg);
     c->pg = start(target, endpoint, attributes, newer, gss_mode, c);

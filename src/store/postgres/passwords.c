@@ -167,15 +167,17 @@ static trilha_status ask_provider(login *entry, bool refused, trilha_error *err)
   return status;
 }
 
-trilha_status trilha_pg_current_password(const trilha_pg_target *target, bool refused, char **ret_password,
+trilha_status trilha_pg_current_password(const trilha_pg_target *target, const char *refused, char **ret_password,
                                          trilha_error *err) {
   login *entry = find(target, false);
   *ret_password = NULL;
   if (entry == NULL) return TRILHA_OK;
-  trilha_status status = ask_provider(entry, refused, err);
+  trilha_status status = ask_provider(entry, refused != NULL, err);
   lock_list();
   if (status == TRILHA_OK && entry->password != NULL) {
-    *ret_password = strdup(refused && entry->falls_back && entry->accepted != NULL ? entry->accepted : entry->password);
+    /* A login that began before the password changed has yet to try the new one. */
+    const bool falls_back = entry->falls_back && refused != NULL && strcmp(refused, entry->password) == 0;
+    *ret_password = strdup(falls_back && entry->accepted != NULL ? entry->accepted : entry->password);
     if (*ret_password == NULL) status = trilha_error_no_memory(err);
   }
   unlock_list();

@@ -105,8 +105,9 @@ void trilha_pg_free_secret(char *take_secret);
 /* --- passwords.c -------------------------------------------------------------------------------------------------- */
 
 /* The password that was set or provided for the target's login; NULL: the target's own applies. It may run the
- * application's provider. Free it with trilha_pg_free_secret(). */
-trilha_status trilha_pg_current_password(const trilha_pg_target *target, bool refused, char **ret_password,
+ * application's provider. Free it with trilha_pg_free_secret(). `refused` is NULL, or the password that the server
+ * has just refused, which is empty for the target's own. */
+trilha_status trilha_pg_current_password(const trilha_pg_target *target, const char *refused, char **ret_password,
                                          trilha_error *err) TRILHA_MUST_USE;
 bool trilha_pg_password_is_replaced(const trilha_pg_target *target);
 /* Remembers the password of a successful login, which may be NULL, for trilha_password_try(). */

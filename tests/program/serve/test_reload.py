@@ -107,7 +107,7 @@ def test_a_reload_takes_a_new_password_when_the_old_one_is_already_refused() -> 
             postgres.query(owner, f"ALTER ROLE {role} PASSWORD 'S3CRET{n}'")
             postgres.query(owner, f"SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = '{role}'")
             configure(f"S3CRET{n}")
-            assert service.reload()
+            assert service.reload(), service.log("serve.reload_failed")
             site.send(n, n)
             service.until(lambda n=n: n in site.receiver.lanes() and n in [event["payload"]["n"] for event in site.lines("ledger")])
         configure("S3CRET3", "_other")
