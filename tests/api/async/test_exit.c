@@ -330,9 +330,18 @@ static void a_program_that_links_libpq_exits_while_a_library_connects(void **sta
   assert_int_equal(exit_status_of(words), 0);
 }
 
+/* librdkafka starts C11 threads, which ThreadSanitizer does not intercept: it crashes in them. */
+#ifdef __has_feature
+#if __has_feature(thread_sanitizer)
+#define WITHOUT_KAFKA
+#endif
+#endif
+
+#ifndef WITHOUT_KAFKA
 static void an_exit_stops_a_kafka_producer(void **state) {
   expect_clean_exit(*state, "Kafka");
 }
+#endif
 
 static void an_exit_flushes_the_telemetry_of_a_blocking_handle(void **state) {
   expect_clean_exit(with_hashed_type(state), "telemetry");
@@ -355,7 +364,9 @@ int main(int argc, char **argv) {
       LOOP_TEST(an_exit_beside_a_locked_database_counts_its_losses_and_runs_the_older_handlers),
       LOOP_TEST(a_program_that_links_libpq_exits_while_a_library_connects),
       LOOP_TEST(an_exit_flushes_the_telemetry_of_a_blocking_handle),
+#ifndef WITHOUT_KAFKA
       LOOP_TEST(an_exit_stops_a_kafka_producer),
+#endif
       LOOP_TEST(an_exit_stops_the_threads_of_a_blocking_handle),
   };
   return cmocka_run_group_tests_name("async-exit", tests, NULL, NULL);
