@@ -140,6 +140,7 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
     PQfinish(c->pg);
     c->pg = start(target, endpoint, attributes, newer, gss_mode, c);
     status = await_login(c, newer, deadline, ret_silent, err);
+    if (status == TRILHA_OK) trilha_pg_password_accepted(target, newer);
   } else if (status != TRILHA_OK) {
     status = trilha_error_copy(err, &cause);
   }

@@ -111,6 +111,46 @@ static void a_provider_is_asked_again_after_a_refusal_and_its_last_answer_outliv
   store->op->close(store);
 }
 
+static trilha_status try_password(const fixture *f, const char *password) {
+  const address a = url_with(f, "");
+  return trilha_postgres_try_password(trilha_text_of(a.text), password, NULL);
+}
+
+static void assert_retry_uses(const fixture *f, const char *refused, const char *expected) {
+  const address a = url_with(f, "");
+  trilha_pg_target target = {0};
+  char *password = NULL;
+  assert_int_equal(trilha_pg_target_init(&target, a.text, FIXTURE_PATIENCE_MS, NULL), TRILHA_OK);
+  assert_int_equal(trilha_pg_current_password(&target, refused, &password, NULL), TRILHA_OK);
+  assert_string_equal(password, expected);
+  trilha_pg_free_secret(password);
+  trilha_pg_target_done(&target);
+}
+
+static void a_login_falls_back_only_after_the_new_password_was_refused(void **state) {
+  const fixture *f = *state;
+  trilha_store *store = fixture_open(url_with(f, "first").text);
+  store->op->close(store);
+  assert_int_equal(try_password(f, "second"), TRILHA_DENIED);
+  assert_retry_uses(f, "", "second");
+  assert_retry_uses(f, "first", "second");
+  assert_retry_uses(f, "second", "first");
+}
+
+static void a_password_that_a_retry_used_becomes_the_fallback(void **state) {
+  const fixture *f = *state;
+  vault v = {"first", "second"};
+  assert_int_equal(provide(f, from_vault, &v), TRILHA_OK);
+  trilha_store *store = fixture_open(url_with(f, "").text);
+  rotate(f, "second");
+  assert_int_equal(read_end(store), TRILHA_OK);
+  assert_int_equal(provide(f, NULL, NULL), TRILHA_OK);
+  assert_int_equal(try_password(f, "mistyped"), TRILHA_DENIED);
+  fixture_terminate_others(f);
+  assert_int_equal(read_end(store), TRILHA_OK);
+  store->op->close(store);
+}
+
 typedef struct removal {
   const fixture *f;
   pthread_t thread;
@@ -147,6 +187,9 @@ int main(void) {
                                       without_role),
       cmocka_unit_test_setup_teardown(
           a_provider_is_asked_again_after_a_refusal_and_its_last_answer_outlives_its_failure, with_role, without_role),
+      cmocka_unit_test_setup_teardown(a_login_falls_back_only_after_the_new_password_was_refused, with_role,
+                                      without_role),
+      cmocka_unit_test_setup_teardown(a_password_that_a_retry_used_becomes_the_fallback, with_role, without_role),
       cmocka_unit_test_setup_teardown(removing_a_provider_waits_for_its_running_call, with_role, without_role),
   };
   return fixture_skips() ? 0 : fixture_end(cmocka_run_group_tests(tests, NULL, NULL));
