@@ -141,6 +141,13 @@ def test_advice_repeats_the_store_and_the_configuration_as_powershell_does():
         assert fix in output, output
 
 
+def test_advice_says_which_command_needs_linux():
+    project = Project().init()
+    project.write("trilha.yaml", "consumers: [{colony: billing, types: [order.placed], exec: [cmd]}]\n")
+    findings = list(map(json.loads, project.run("doctor", "--json").splitlines()))
+    assert [each["fix"] for each in findings if "needs WSL 2" in each["text"]] == ["trilha serve"], findings
+
+
 def test_advice_names_an_editor_of_windows():
     project = Project().init()
     project.write("trilha.yaml", "keyring: chaves\n")

@@ -102,6 +102,28 @@ def test_an_exit_reports_the_publishes_that_it_may_lose() -> None:
     assert run("node", "-e", script, "3", cwd=project(), status=5).count("publishes that may not be stored: 3") == 1
 
 
+def test_kafka_is_refused_when_the_bus_opens() -> None:
+    settings = {"brokers": ["127.0.0.1:1"], "topics": [{"name": "orders", "types": ["a"]}]}
+    for part in ({"forward": {"types": ["a"]}}, {"consume": {"colonies": ["billing"]}}):
+        script = OPEN.replace("String", "(error) => `${error.code} ${error.message}`")
+        output = run("node", "-e", script, "sqlite:kafka.db", cwd=project(), TRILHA_KAFKA=json.dumps(settings | part))
+        assert "PLATFORM_UNSUPPORTED" in output and "WSL 2" in output and "opened" not in output, output
+
+
+def test_doctor_advises_a_command_that_runs_for_a_stopped_consumer() -> None:
+    script = TYPES + """require('trilha').openBus({store: 'sqlite:stopped.db', migrate: true, types}).then(async (bus) => {
+      const consumer = bus.consume({colonia: 'billing', types: ['a'], handler() {}});
+      await consumer.started();
+      await consumer.stop();
+      await bus.publish({tipo: 'a', origem: 'shop', payload: {}});
+      await bus.close();
+    })"""
+    run("node", "-e", script, cwd=project())
+    findings = map(json.loads, run(*NPX, "trilha", "doctor", "--json", cwd=project(), TRILHA_STORE="sqlite:stopped.db").splitlines())
+    (fix,) = (each["fix"] for each in findings if "no process consumes" in each["text"])
+    assert "billing" in run(*NPX, *fix.split(), cwd=project(), TRILHA_STORE="sqlite:stopped.db")
+
+
 def test_on_linux_the_command_of_this_package_becomes_the_program() -> None:
     package = shutil.copytree(project() / "node_modules/trilha", new_folder("linux") / "trilha", ignore=shutil.ignore_patterns("*.dll", "linux-*"))
     (package / "prebuilds/linux-x64").mkdir()

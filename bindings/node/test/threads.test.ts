@@ -46,15 +46,14 @@ test('worker threads share a store, and each receives its own events', async (t)
 
 test('a terminated worker leaves no descriptor or lease behind', async (t) => {
   const { bus, store } = await freshBus(t);
-  const wakeUps = () =>
-    (process.platform === 'win32' ? [] : readdirSync('/proc/self/fd')).filter(isEventDescriptor).length;
-  const before = wakeUps();
+  const wakeUps = () => readdirSync('/proc/self/fd').filter(isEventDescriptor).length;
+  const before = process.platform === 'win32' ? undefined : wakeUps();
   for (const ending of ['terminate while opening', 'terminate'] as const) {
     const worker = new Worker(BUSY, { workerData: await busy(store, 'w', ending) });
     await once(worker, 'message');
     await worker.terminate();
   }
-  await until(() => wakeUps() === before);
+  if (before !== undefined) await until(() => wakeUps() === before);
   assert.deepEqual(
     (await bus.listConsumers('w-consumer')).map(({ holder }) => holder),
     [null],

@@ -17,6 +17,7 @@ typedef struct trilha_doctor {
   const trilha_doctor_outbox *where;
   const trilha_instances *instances;   /* NULL: not known */
   trilha_buffer fix;                   /* of the next finding */
+  bool fix_needs_linux;                /* likewise */
   trilha_finding_about about;          /* likewise */
   trilha_buffer evidence, evidence_pt; /* likewise */
   size_t reported;                     /* findings of the running check; raise it to report nothing at all */

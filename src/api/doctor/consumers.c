@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/position_name.h"
 #include "doctor/check.h"
+#include "os/os.h"
 #include "trilha/audit.h"
 #include "trilha/browse.h"
 #include "trilha/kafka.h"
@@ -48,6 +49,14 @@ static void begin_consume(trilha_doctor *d, const trilha_consumer_state *c) {
   if (c->grupo[0] != '\0') trilha_doctor_fix_option(d, "group", trilha_text_of(c->grupo));
 }
 
+/* Where a program cannot be a handler, only its application can start a consumer. */
+static void end_consume(trilha_doctor *d) {
+  if (trilha_os_has.services)
+    trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
+  else
+    trilha_doctor_fix(d, "consumers list");
+}
+
 void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
   if (is_forwarder(c) || declared_for(d, c) != NULL) {
     (void)trilha_doctor_fix_by_serving(d);
@@ -55,7 +64,7 @@ void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state
   }
   begin_consume(d, c);
   trilha_doctor_fix_option(d, "type", trilha_text_of(is_kafka(c) ? "TYPE" : c->tipo));
-  trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
+  end_consume(d);
 }
 
 /* --- cursors -------------------------------------------------------------------------------------------------- */
@@ -240,7 +249,8 @@ static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *st
     else if (!is_kafka(other) && strcmp(other->grupo, c->grupo) == 0)
       trilha_doctor_fix_option(d, "type", trilha_text_of(other->tipo));
   }
-  trilha_buffer_add_string(&d->fix, is_kafka(c) ? " --type TYPE --exec PROGRAM" : " --exec PROGRAM");
+  if (is_kafka(c)) trilha_buffer_add_string(&d->fix, " --type TYPE");
+  end_consume(d);
   if (whole) {
     d->about.actions = TRILHA_ACTION_RETIRE_CONSUMER;
   } else {

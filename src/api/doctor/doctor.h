@@ -185,6 +185,8 @@ void trilha_doctor_each_outbox(const trilha_doctor_options *options,
  * was installed. */
 bool trilha_doctor_expects_log(const trilha_doctor_options *options);
 
+/* False for a subcommand that this system refuses, such as "serve --reload" on Windows. */
+bool trilha_doctor_runs_here(const char *subcommand);
 /* Appends a blank and `word`, quoted for a POSIX shell where it needs that. */
 void trilha_doctor_add_word(trilha_buffer *command, trilha_text word);
 

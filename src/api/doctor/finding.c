@@ -3,10 +3,12 @@
 
 #include "base/error.h"
 #include "doctor/check.h"
+#include "os/os.h"
 #include "os/shell.h"
 
 static void forget_details(trilha_doctor *d) {
   trilha_buffer_clear(&d->fix);
+  d->fix_needs_linux = false;
   trilha_buffer_done(&d->evidence);
   trilha_buffer_done(&d->evidence_pt);
   d->evidence = d->evidence_pt = (trilha_buffer){0};
@@ -57,6 +59,10 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
   compose(&headline, &english, &d->evidence, en, d->about.count != 1, arguments);
   compose(&headline_pt, &portuguese, &d->evidence_pt, pt, d->about.count != 1, arguments);
   va_end(arguments);
+  if (d->fix_needs_linux && d->fix.size > 0) {
+    trilha_buffer_add_string(&english, ". The command needs WSL 2 or a Linux container");
+    trilha_buffer_add_string(&portuguese, ". O comando precisa do WSL 2 ou de um contêiner Linux");
+  }
   trilha_finding finding = {.level = level,
                             .check = d->check,
                             .subject = d->subject,
@@ -166,6 +172,14 @@ void trilha_doctor_end(trilha_doctor *d) {
 
 /* --- fixes ---------------------------------------------------------------------------------------------------- */
 
+bool trilha_doctor_runs_here(const char *subcommand) {
+  static const char *const services[] = {"serve", "console", "demo", "archive", "kafka"};
+  const trilha_text word = {subcommand, strcspn(subcommand, " ")};
+  for (size_t i = 0; i < sizeof services / sizeof services[0]; i++)
+    if (trilha_text_is(word, services[i])) return trilha_os_has.services;
+  return true;
+}
+
 void trilha_doctor_add_word(trilha_buffer *command, trilha_text word) {
   static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@%+,";
   bool quote = word.size == 0;
@@ -189,6 +203,7 @@ void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand) {
   trilha_buffer_clear(&d->fix);
   if (d->options->config_variable != NULL) trilha_buffer_add_string(&d->fix, d->options->config_variable);
   trilha_buffer_add_format(&d->fix, "trilha %s", subcommand);
+  d->fix_needs_linux = !trilha_doctor_runs_here(subcommand);
 }
 
 void trilha_doctor_fix(trilha_doctor *d, const char *subcommand) {

@@ -58,6 +58,10 @@ static trilha_status start_with_log(trilha_async *async, trilha_options options,
   options.diagnostics = trilha_async_diagnostics(async);
   const trilha_status status = trilha_handle_open(&options, own->keys, own->lookup, own->lookup_user, &handle, error);
   if (status != TRILHA_OK) return status;
+  if (handle->kafka != NULL && !trilha_os_has.services) { /* a binding starts Kafka's parts in the background */
+    trilha_close(handle);
+    return trilha_error_platform(error, "Kafka, which the option `kafka` or TRILHA_KAFKA turns on");
+  }
   const trilha_reprocessor parts = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
   return trilha_async_start_threads(async, handle, &parts, handle->service, error);
 }

@@ -14,6 +14,7 @@
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/outbox/source_option.h"
+#include "doctor/doctor.h"
 #include "os/os.h"
 
 enum { WIDTH_DEFAULT = 80, WIDTH_LEAST = 40, WIDTH_MOST = 1000 };
@@ -63,17 +64,13 @@ int trilha_cli_done(trilha_cli *cli, int status) {
 
 /* Refuses a subcommand that this system cannot run, before it has read or changed anything. */
 static int check_platform(trilha_cli *cli) {
-  static const char *const services[] = {"serve", "console", "demo", "archive", "kafka"};
   const char *word = cli->verb->noun != NULL ? cli->verb->noun : cli->verb->name;
-  for (size_t i = 0; !trilha_os_has.services && i < sizeof services / sizeof services[0]; i++) {
-    if (strcmp(word, services[i]) != 0) continue;
-    char command[32];
-    trilha_error error = {0};
-    snprintf(command, sizeof command, "`trilha %s`", services[i]);
-    trilha_error_platform(&error, command);
-    return trilha_cli_fail(cli, &error);
-  }
-  return TRILHA_EXIT_OK;
+  if (trilha_doctor_runs_here(word)) return TRILHA_EXIT_OK;
+  char command[32];
+  trilha_error error = {0};
+  snprintf(command, sizeof command, "`trilha %s`", word);
+  trilha_error_platform(&error, command);
+  return trilha_cli_fail(cli, &error);
 }
 
 /* Completes the parsed arguments from the configuration and the store, and runs the subcommand. */
