@@ -112,8 +112,7 @@ def test_kafka_is_refused_when_the_bus_opens() -> None:
 
 def test_doctor_advises_a_command_that_runs_for_a_stopped_consumer() -> None:
     script = TYPES + """require('trilha').openBus({store: 'sqlite:stopped.db', migrate: true, types}).then(async (bus) => {
-      const consumer = bus.consume({colonia: 'billing', types: ['a'], handler() {}});
-      await consumer.started();
+      const consumer = await bus.consume({colonia: 'billing', tipos: ['a'], handler() {}});
       await consumer.stop();
       await bus.publish({tipo: 'a', origem: 'shop', payload: {}});
       await bus.close();
