@@ -40,7 +40,7 @@ def image() -> pathlib.Path:
     shutil.rmtree(source)
     for part in ("host", "shared"):
         shutil.copytree(pathlib.Path(os.environ["DOTNET_ROOT"], part), folder / "runtime" / part)
-    folder.chmod(0o755)
+    shell("chmod -R a+rX .", folder)  # the files keep the modes that the umask gave them in NuGet's cache
     return folder
 
 
