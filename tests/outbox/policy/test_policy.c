@@ -138,7 +138,7 @@ static void an_outage_of_three_days_kills_nothing_even_if_the_receiver_returns_u
     world_run(w, 10 * SECOND + 2 * w->latency + (fault == LIMITED_429 ? RETRY_AFTER_MS : 0));
     assert_int_not_equal(w->tenants[0].last_delivery, 0);
     world_run(w, HOUR);
-    expect_all_delivered(w, SECOND, fault);
+    expect_all_delivered(w, SECOND, (int)fault);
     world_free(w);
   }
 }
