@@ -69,6 +69,36 @@ static void a_waker_is_readable_until_it_is_cleared(void) {
   REQUIRE(input_events(waker.fd, 0) == 0);
 }
 
+enum { WAKING_THREADS = 4, WAKES_EACH = 2500 };
+
+typedef struct waking {
+  trilha_os_waker waker;
+  trilha_os_semaphore turns;
+} waking;
+
+static void *wake_in_turn(void *user) {
+  waking *w = user;
+  for (int i = 0; i < WAKES_EACH; i++) {
+    trilha_os_semaphore_wait(&w->turns);
+    trilha_os_wake(&w->waker);
+  }
+  return NULL;
+}
+
+/* The thread that woke last may still be in its call when the next one wakes. */
+static void no_wake_is_lost_between_threads(void) {
+  waking w = {.waker = trilha_os_waker_open()};
+  pthread_t threads[WAKING_THREADS];
+  trilha_os_semaphore_init(&w.turns);
+  for (int i = 0; i < WAKING_THREADS; i++) REQUIRE(trilha_os_thread_start(&threads[i], wake_in_turn, &w) == 0);
+  for (int i = 0; i < WAKING_THREADS * WAKES_EACH; i++) {
+    trilha_os_semaphore_post(&w.turns);
+    REQUIRE(input_events(w.waker.fd, 20000) == POLLIN);
+    trilha_os_waker_clear(&w.waker);
+  }
+  for (int i = 0; i < WAKING_THREADS; i++) REQUIRE(pthread_join(threads[i], NULL) == 0);
+}
+
 static void no_child_inherits_a_connection_of_libpq(void) {
   HMODULE pq = LoadLibraryW(L"libtrilha-pq.dll");
   void *(*connect_to)(const char *) = (__typeof__(connect_to))(uintptr_t)GetProcAddress(pq, "PQconnectdb");
@@ -248,6 +278,7 @@ int main(int argc, char **argv) {
   } cases[] = {CASE(aborting_a_duplicate_ends_an_endless_poll),
                CASE(a_peers_orderly_end_is_no_error),
                CASE(a_waker_is_readable_until_it_is_cleared),
+               CASE(no_wake_is_lost_between_threads),
                CASE(no_child_inherits_a_connection_of_libpq),
                CASE(an_address_resolves_before_the_first_socket),
                CASE(a_pipe_reports_input_and_its_end),

@@ -80,8 +80,15 @@ trilha_os_waker trilha_os_waker_open(void) {
   return trilha_os_socket_pair(ends) ? (trilha_os_waker){ends[0], ends[1]} : TRILHA_OS_NO_WAKER;
 }
 
+static bool is_empty(int fd) {
+  u_long bytes = 0;
+  return ioctlsocket((SOCKET)fd, (long)FIONREAD, &bytes) == 0 && bytes == 0;
+}
+
+/* A refused send does not prove a full buffer: Wine also refuses one while another thread's is returning. */
 void trilha_os_wake(const trilha_os_waker *waker) {
-  send((SOCKET)waker->write_fd, "", 1, 0); /* fails only when the buffer is full, and so readable */
+  while (send((SOCKET)waker->write_fd, "", 1, 0) < 0 && WSAGetLastError() == WSAEWOULDBLOCK && is_empty(waker->fd))
+    SwitchToThread();
 }
 
 void trilha_os_waker_clear(const trilha_os_waker *waker) {
