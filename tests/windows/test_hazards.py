@@ -144,7 +144,7 @@ def test_advice_repeats_the_store_and_the_configuration_as_powershell_does():
 def test_advice_says_which_command_needs_linux():
     project = Project().init()
     project.write("trilha.yaml", "consumers: [{colony: billing, types: [order.placed], command: [cmd]}]\n")
-    findings = list(map(json.loads, project.run("doctor", "--json").splitlines()))
+    findings = list(map(json.loads, project.run("doctor", "--json", fails=True).splitlines()))
     assert [each["fix"] for each in findings if "needs WSL 2" in each["text"]] == ["trilha serve"], findings
 
 
