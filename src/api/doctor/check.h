@@ -46,6 +46,7 @@ void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
 /* The same for a call whose visitor may have run out of memory, which leaves `error` empty. */
 void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error);
 
+void trilha_doctor_clear_fix(trilha_doctor *d);
 /* Sets the fix to `trilha SUBCOMMAND` on the log or outbox that is being checked. Users' text goes through
  * trilha_doctor_fix_option(), never into `subcommand`. */
 void trilha_doctor_fix(trilha_doctor *d, const char *subcommand);

@@ -467,7 +467,7 @@ void trilha_doctor_cursors(trilha_doctor *d) {
   const bool is_held = d->reported > 0; /* then that finding has the cause of its stall */
   for (const trouble *t = troubles; t != NULL && t < troubles + count; t++)
     if (!is_held || t->condition != STALLED || !is_forwarder(t->first)) report_trouble(d, states, t);
-  trilha_buffer_clear(&d->fix);
+  trilha_doctor_clear_fix(d);
   d->about = (trilha_finding_about){0};
   if (troubles == NULL && trilha_error_no_memory(&error) != TRILHA_OK) trilha_doctor_report_error(d, &error);
   free(troubles);

@@ -6,9 +6,13 @@
 #include "os/os.h"
 #include "os/shell.h"
 
-static void forget_details(trilha_doctor *d) {
+void trilha_doctor_clear_fix(trilha_doctor *d) {
   trilha_buffer_clear(&d->fix);
   d->fix_needs_linux = false;
+}
+
+static void forget_details(trilha_doctor *d) {
+  trilha_doctor_clear_fix(d);
   trilha_buffer_done(&d->evidence);
   trilha_buffer_done(&d->evidence_pt);
   d->evidence = d->evidence_pt = (trilha_buffer){0};
@@ -84,7 +88,7 @@ static void report_denied(trilha_doctor *d) {
   const bool needs_owner = strcmp(d->check, "rights") == 0 || strcmp(d->check, "migrations") == 0 ||
                            strcmp(d->check, "subject keys") == 0 ||
                            (strcmp(d->check, "counters") == 0 && !d->options->quick);
-  trilha_buffer_clear(&d->fix);
+  trilha_doctor_clear_fix(d);
   d->about.kind = "denied";
   if (needs_owner) {
     trilha_doctor_report(d, TRILHA_FINDING_SKIPPED,
@@ -200,7 +204,7 @@ void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text 
 }
 
 void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand) {
-  trilha_buffer_clear(&d->fix);
+  trilha_doctor_clear_fix(d);
   if (d->options->config_variable != NULL) trilha_buffer_add_string(&d->fix, d->options->config_variable);
   trilha_buffer_add_format(&d->fix, "trilha %s", subcommand);
   d->fix_needs_linux = !trilha_doctor_runs_here(subcommand);

@@ -80,7 +80,7 @@ static void add_last_error(trilha_doctor *d, trilha_stall stall) {
 
 static void blame(trilha_doctor *d, const waits *w) {
   char pid[DETAIL_SIZE], who[2 * DETAIL_SIZE];
-  trilha_buffer_clear(&d->fix);
+  trilha_doctor_clear_fix(d);
   if (w->blocker == 0) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_list_prepared, NULL);
     trilha_doctor_evidence(d, "A prepared transaction holds a lock that Trilha needs. Commit it or roll it back",
@@ -158,7 +158,7 @@ void trilha_doctor_explain(trilha_doctor *d, trilha_stall stall) {
   if (w.waiter != 0)
     trilha_doctor_evidence(d, "Trilha's PostgreSQL process %lld waits for %s",
                            "O processo %lld da Trilha no PostgreSQL espera por %s", (long long)w.waiter, w.event);
-  trilha_buffer_clear(&d->fix);
+  trilha_doctor_clear_fix(d);
   take_instance_error(d, stall.part);
   if (d->about.code.data == NULL) {
     explain_without_error(d, stall.part, &w);
