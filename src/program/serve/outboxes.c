@@ -46,6 +46,8 @@ struct trilha_outboxes {
   int64_t checked_ns; /* when the last round that finished began */
   trilha_monitor *monitor;
   trilha_periodic task;
+  pthread_mutex_t round_mutex; /* held during a round, and to replace the sources; taken before `mutex` */
+  atomic_bool replacing;       /* a reload waits for round_mutex */
 };
 
 /* --- looking ----------------------------------------------------------------------------------------------------- */
@@ -172,23 +174,29 @@ static watched *next_hanging(const trilha_outboxes *all, const trilha_round *rou
   return next;
 }
 
+static bool is_interrupted(const trilha_outboxes *all) {
+  return atomic_load(&all->task.stopping) || atomic_load(&all->replacing);
+}
+
 /* Outboxes that are known to hang take turns, so that together they cost a round one timeout. */
 static trilha_interval look_at_all(void *user) {
   trilha_outboxes *all = user;
   trilha_round round;
   int64_t took_ns = 0;
+  pthread_mutex_lock(&all->round_mutex);
   const bool ready = trilha_round_init(&round, all->monitor, NULL) == TRILHA_OK;
-  for (size_t i = 0; ready && i < all->count && !atomic_load(&all->task.stopping); i++)
+  for (size_t i = 0; ready && i < all->count && !is_interrupted(all); i++)
     if (!all->sources[i].hangs) took_ns += check_timed(all, &round, &all->sources[i]);
-  while (ready && !atomic_load(&all->task.stopping)) {
+  while (ready && !is_interrupted(all)) {
     watched *w = next_hanging(all, &round);
     if (w != NULL) took_ns += check_timed(all, &round, w);
     if (w == NULL || w->hangs) break;
   }
   pthread_mutex_lock(&all->mutex);
-  if (ready && !atomic_load(&all->task.stopping)) all->checked_ns = round.began_ns;
+  if (ready && !is_interrupted(all)) all->checked_ns = round.began_ns;
   pthread_mutex_unlock(&all->mutex);
   trilha_round_done(&round);
+  pthread_mutex_unlock(&all->round_mutex);
   return trilha_monitor_interval(took_ns);
 }
 
@@ -217,10 +225,6 @@ static bool copy_sources(trilha_outboxes *all, const trilha_config_source *sourc
   return true;
 }
 
-static trilha_status start_task(trilha_outboxes *all, trilha_error *err) {
-  return trilha_periodic_start(&all->task, 0, "the outboxes cannot be monitored", err);
-}
-
 trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor *monitor,
                                     trilha_outboxes **ret_outboxes, trilha_error *err) {
   size_t count = 0;
@@ -228,10 +232,12 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor 
   trilha_outboxes *all = calloc(1, sizeof *all);
   if (all == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&all->mutex, NULL);
+  pthread_mutex_init(&all->round_mutex, NULL);
   trilha_periodic_init(&all->task, look_at_all, all);
   all->monitor = monitor;
   all->tenants = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_STATUS_TENANT_METRICS), "true");
-  const trilha_status status = copy_sources(all, sources, count) ? start_task(all, err) : trilha_error_no_memory(err);
+  trilha_status status = copy_sources(all, sources, count) ? TRILHA_OK : trilha_error_no_memory(err);
+  if (status == TRILHA_OK) status = trilha_periodic_start(&all->task, 0, "the outboxes cannot be monitored", err);
   if (status == TRILHA_OK)
     *ret_outboxes = all;
   else
@@ -261,26 +267,32 @@ trilha_status trilha_outboxes_replace(trilha_outboxes *all, const trilha_config 
     same = trilha_text_is(sources[i].name, all->sources[i].name) &&
            trilha_text_is(sources[i].store, all->sources[i].url) &&
            trilha_text_equal(sources[i].schema, trilha_text_of(all->sources[i].schema));
-  if (same) return start_task(all, err); /* the last reload may have failed to start it */
+  if (same) return TRILHA_OK;
   trilha_outboxes fresh = {0};
   if (!copy_sources(&fresh, sources, count)) {
     free_sources(&fresh);
     return trilha_error_no_memory(err);
   }
-  trilha_periodic_stop(&all->task);
+  /* The thread stays, because the system might refuse a new one. */
+  atomic_store(&all->replacing, true);
+  pthread_mutex_lock(&all->round_mutex);
   pthread_mutex_lock(&all->mutex);
   trilha_outboxes old = {.sources = all->sources, .count = all->count};
   all->sources = fresh.sources;
   all->count = count;
   pthread_mutex_unlock(&all->mutex);
   free_sources(&old);
-  return start_task(all, err);
+  atomic_store(&all->replacing, false);
+  pthread_mutex_unlock(&all->round_mutex);
+  trilha_periodic_wake(&all->task, true);
+  return TRILHA_OK;
 }
 
 void trilha_outboxes_stop(trilha_outboxes *all) {
   if (all == NULL) return;
   trilha_periodic_done(&all->task);
   free_sources(all);
+  pthread_mutex_destroy(&all->round_mutex);
   pthread_mutex_destroy(&all->mutex);
   free(all);
 }

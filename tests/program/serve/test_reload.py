@@ -1,5 +1,6 @@
 # serve: SIGHUP applies a changed file, and several instances share the work, without losing or reordering a message.
 import base64
+import os
 
 from outboxes import SECRET
 from server import KIND, tap
@@ -86,6 +87,25 @@ def test_a_bad_file_is_refused_and_a_rotated_secret_and_a_new_source_are_taken()
         assert site.receiver.got == [("/a", 1, 1, SECRET), ("/a", 1, 2, rotated)]
         service.until(lambda: service.metric('trilha_outbox_up{source="shop"}') is not None and service.metric("trilha_reload_refused") == 0)
         assert [entry["setting"] for entry in service.log("serve.restart_needed")] == ["serve.limits.workers"]
+
+
+def test_a_reload_monitors_a_new_source_on_the_thread_that_it_has():
+    """A thread that had to be started again could be refused by the system."""
+    with Site() as site:
+        site.configure()
+        service = site.start()
+
+        def threads_once_monitored(source):
+            service.until(lambda: service.metric(f'trilha_outbox_up{{source="{source}"}}') == 1)
+            return set(os.listdir(f"/proc/{service.process.pid}/task"))
+
+        site.run("outbox", "install", "--store", site.url, "--schema", "shop")
+        first = threads_once_monitored("billing")
+        assert service.reload()
+        lasting = first & threads_once_monitored("billing")
+        site.configure(sources=f", {{name: shop, store: '{site.url}', schema: shop}}")
+        assert service.reload()
+        assert lasting <= threads_once_monitored("shop")
 
 
 @tap.only_if(KIND == "postgresql")
