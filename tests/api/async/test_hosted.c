@@ -268,19 +268,80 @@ static void a_message_without_a_handler_goes_to_the_process_that_has_one(void **
 static void a_message_that_nobody_handles_comes_ever_more_rarely_and_is_named(void **state) {
   application *a = *state;
   app_install(a, "erp");
+  const trilha_deadline earliest = trilha_deadline_in_ms(4400);
   app_enqueue(a, "1");
   app_start(a, 1, ",'maxAttempts':1,'initialBackoffMs':1,'maxBackoffMs':1");
-  const trilha_deadline earliest = trilha_deadline_in_ms(900 + 1400 + 2100);
   for (int i = 0; i < 4; i++) app_fail(a, loop_next(a->l, TRILHA_ASYNC_DELIVERY), NO_HANDLER);
   assert_true(trilha_deadline_passed(earliest));
   WAIT_UNTIL(app_health_has(a, "no handler takes `nota.emitida` at erp"));
   app_enqueue(a, "2");
   assert_string_equal(loop_next(a->l, TRILHA_ASYNC_DELIVERY)->envelope->aggregate_key.data, "2");
   assert_int_equal(app_count(a, "SELECT count(*) FROM {p}outbox_delivery"), 0);
-  int tries = 0;
-  for (int64_t now_ms = 0, gap_ms = 1000; now_ms < 400000; now_ms += gap_ms, tries++)
-    gap_ms = trilha_relay_unhandled_pause_ms(gap_ms);
-  assert_in_range(tries, 14, 22);
+}
+
+static void a_long_pause_is_followed_by_an_offer_to_other_processes(void **state) {
+  application *a = *state;
+  app_install(a, "erp");
+  app_enqueue(a, "1");
+  app_start(a, 1, "");
+  app_fail(a, loop_next(a->l, TRILHA_ASYNC_DELIVERY), NO_HANDLER);
+  for (int64_t tries = 0, previous_ns = 0, pause_ns = 0; pause_ns >= previous_ns / 2; tries++) {
+    assert_true(tries < 8);
+    const int64_t refused_ns = trilha_clock_monotonic_ns();
+    app_fail(a, loop_next(a->l, TRILHA_ASYNC_DELIVERY), NO_HANDLER);
+    previous_ns = pause_ns;
+    pause_ns = trilha_clock_monotonic_ns() - refused_ns;
+  }
+}
+
+/* A deployment on a virtual clock, which counts the message's age. */
+typedef struct deployment {
+  int old_workers;     /* they lack the handler, and claim in turn */
+  int64_t first_ms;    /* their first claim */
+  int64_t held_ms;     /* from a claim to its refusal */
+  int64_t deployed_ms; /* from then on, a worker has the handler */
+} deployment;
+
+/* Returns when the new worker gets the message. It loses every race: the lane must stay due for 300 ms. */
+static int64_t handover_ms(deployment d, int *ret_tries) {
+  int64_t yields_until_ms[64] = {0}, due_ms = d.first_ms, failed_ms = 0;
+  for (int tries = 0; due_ms < d.deployed_ms + 100000; tries++) {
+    int64_t *yield_ms = &yields_until_ms[tries % d.old_workers];
+    const int64_t claimed_ms = (due_ms > *yield_ms ? due_ms : *yield_ms) + 10;
+    const int64_t noticed_ms = (due_ms > d.deployed_ms ? due_ms : d.deployed_ms) + 300;
+    if (noticed_ms < claimed_ms) return noticed_ms;
+    const int64_t gap_ms = tries == 0 ? 0 : claimed_ms - failed_ms;
+    failed_ms = claimed_ms + d.held_ms;
+    due_ms = failed_ms + trilha_relay_unhandled_pause_ms(claimed_ms, gap_ms, d.held_ms);
+    *yield_ms = failed_ms + 1000;
+    *ret_tries += claimed_ms < d.deployed_ms;
+  }
+  return INT64_MAX;
+}
+
+static void a_process_that_loses_every_race_gets_the_message_at_the_next_offer(void **state) {
+  (void)state;
+  static const deployment cases[] = {{.old_workers = 1},
+                                     {.old_workers = 3},
+                                     {.old_workers = 1, .held_ms = 2000},
+                                     {.old_workers = 2, .first_ms = 86400123}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (int64_t late_ms = 0; late_ms < 200000; late_ms += 137) {
+      deployment d = cases[i];
+      d.deployed_ms = d.first_ms + late_ms;
+      assert_in_range(handover_ms(d, &(int){0}) - d.deployed_ms, 0, 31000);
+    }
+  }
+}
+
+static void an_offer_ends_however_many_workers_lack_the_handler(void **state) {
+  (void)state;
+  enum { OFFERS = 17 }; /* in 400 s */
+  for (int workers = 1; workers <= 64; workers++) {
+    int tries = 0;
+    handover_ms((deployment){.old_workers = workers, .deployed_ms = 400000}, &tries);
+    assert_in_range(tries, 2 * OFFERS, (workers == 1 ? 2 : 6) * OFFERS);
+  }
 }
 
 int main(void) {
@@ -300,6 +361,9 @@ int main(void) {
       APP_TEST(a_delivery_that_never_begins_is_withdrawn_without_an_attempt),
       APP_TEST(a_message_without_a_handler_goes_to_the_process_that_has_one),
       APP_TEST(a_message_that_nobody_handles_comes_ever_more_rarely_and_is_named),
+      APP_TEST(a_long_pause_is_followed_by_an_offer_to_other_processes),
+      cmocka_unit_test(a_process_that_loses_every_race_gets_the_message_at_the_next_offer),
+      cmocka_unit_test(an_offer_ends_however_many_workers_lack_the_handler),
   };
   return cmocka_run_group_tests_name("async-hosted", tests, NULL, NULL);
 }
