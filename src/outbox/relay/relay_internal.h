@@ -357,7 +357,7 @@ trilha_status trilha_relay_require_routes(const trilha_relay *relay, trilha_erro
 void trilha_relay_defer_unhandled(trilha_sending *lane);
 /* The pause for a message that was claimed `held_ms` ago, at the age `age_ms` and `gap_ms` after its previous try.
  * The gap of the first try is 0. */
-int64_t trilha_relay_unhandled_pause_ms(int64_t age_ms, int64_t gap_ms, int64_t held_ms);
+int64_t trilha_relay_unhandled_pause_ms(int64_t aggregate_id, int64_t age_ms, int64_t gap_ms, int64_t held_ms);
 /* The round's trilha_claim.failed_before_us. */
 int64_t trilha_relay_failed_before_us(const trilha_relay_round *round);
 

@@ -6,25 +6,33 @@
 #include "relay/relay_internal.h"
 #include "relay/sending.h"
 
-enum { OFFER_PAUSE_MS = 50, YIELD_MS = 1000, SECOND_OFFER_MS = 4000 };
+enum {
+  OFFER_PAUSE_MS = 50,
+  YIELD_MS = 1000,
+  SECOND_OFFER_MS = TRILHA_RELAY_DEFER_MS_MAX / 8, /* the earliest; the latest is twice that */
+  SPREAD_MS = SECOND_OFFER_MS * 618 / 1000         /* the golden ratio spreads consecutive ids evenly */
+};
 
 void trilha_sending_set_unhandled(trilha_sending *sending) {
   trilha_sending_defer(sending, 0);
   sending->unhandled = true;
 }
 
-/* The first of the ages 4, 8, 16, 30, 60, 90 s and so on that is above `age_ms`. */
-static int64_t next_offer_ms(int64_t age_ms) {
-  for (int64_t offer_ms = SECOND_OFFER_MS; offer_ms < TRILHA_RELAY_DEFER_MS_MAX; offer_ms *= 2)
-    if (offer_ms > age_ms) return offer_ms;
-  return (age_ms / TRILHA_RELAY_DEFER_MS_MAX + 1) * TRILHA_RELAY_DEFER_MS_MAX;
+/* The message's age at its first offer after `age_ms`. The ages double until they are 30 s apart. They differ between
+ * aggregates, because a busy process can take only a few of the messages that are offered at the same time. */
+static int64_t next_offer_ms(int64_t aggregate_id, int64_t age_ms) {
+  int64_t offer_ms =
+      SECOND_OFFER_MS + (int64_t)((uint64_t)aggregate_id % SECOND_OFFER_MS) * SPREAD_MS % SECOND_OFFER_MS;
+  while (offer_ms <= age_ms && offer_ms < TRILHA_RELAY_DEFER_MS_MAX) offer_ms *= 2;
+  if (offer_ms > age_ms) return offer_ms;
+  return age_ms + TRILHA_RELAY_DEFER_MS_MAX - (age_ms - offer_ms) % TRILHA_RELAY_DEFER_MS_MAX;
 }
 
-int64_t trilha_relay_unhandled_pause_ms(int64_t age_ms, int64_t gap_ms, int64_t held_ms) {
+int64_t trilha_relay_unhandled_pause_ms(int64_t aggregate_id, int64_t age_ms, int64_t gap_ms, int64_t held_ms) {
   /* While workers pass the message on, the pause grows. So an offer ends however many lack the handler. */
   if (gap_ms < YIELD_MS / 2) return OFFER_PAUSE_MS + (gap_ms > 0 ? gap_ms + gap_ms / 2 : 0);
   /* An offer that began in the second before the claim is this worker's to make. */
-  const int64_t pause_ms = next_offer_ms(age_ms - YIELD_MS) - age_ms - held_ms;
+  const int64_t pause_ms = next_offer_ms(aggregate_id, age_ms - YIELD_MS) - age_ms - held_ms;
   if (pause_ms < OFFER_PAUSE_MS) return OFFER_PAUSE_MS;
   return pause_ms < TRILHA_RELAY_DEFER_MS_MAX ? pause_ms : TRILHA_RELAY_DEFER_MS_MAX;
 }
@@ -39,7 +47,7 @@ void trilha_relay_defer_unhandled(trilha_sending *lane) {
   const int64_t claimed_us = round->unhandled_us - held_ms * 1000;
   const int64_t age_ms = (claimed_us - lane->messages[lane->at].created_at_us) / 1000;
   const int64_t gap_ms = again ? (claimed_us - lease->failed_us) / 1000 : 0;
-  lane->outcome.delay_ms = trilha_relay_unhandled_pause_ms(age_ms, gap_ms, held_ms);
+  lane->outcome.delay_ms = trilha_relay_unhandled_pause_ms(lease->aggregate_id, age_ms, gap_ms, held_ms);
 }
 
 int64_t trilha_relay_failed_before_us(const trilha_relay_round *round) {

@@ -296,6 +296,7 @@ static void a_long_pause_is_followed_by_an_offer_to_other_processes(void **state
 
 /* A deployment on a virtual clock, which counts the message's age. */
 typedef struct deployment {
+  int64_t aggregate_id;
   int old_workers;     /* they lack the handler, and claim in turn */
   int64_t first_ms;    /* their first claim */
   int64_t held_ms;     /* from a claim to its refusal */
@@ -312,7 +313,7 @@ static int64_t handover_ms(deployment d, int *ret_tries) {
     if (noticed_ms < claimed_ms) return noticed_ms;
     const int64_t gap_ms = tries == 0 ? 0 : claimed_ms - failed_ms;
     failed_ms = claimed_ms + d.held_ms;
-    due_ms = failed_ms + trilha_relay_unhandled_pause_ms(claimed_ms, gap_ms, d.held_ms);
+    due_ms = failed_ms + trilha_relay_unhandled_pause_ms(d.aggregate_id, claimed_ms, gap_ms, d.held_ms);
     *yield_ms = failed_ms + 1000;
     *ret_tries += claimed_ms < d.deployed_ms;
   }
@@ -328,6 +329,7 @@ static void a_process_that_loses_every_race_gets_the_message_at_the_next_offer(v
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     for (int64_t late_ms = 0; late_ms < 200000; late_ms += 137) {
       deployment d = cases[i];
+      d.aggregate_id = late_ms;
       d.deployed_ms = d.first_ms + late_ms;
       assert_in_range(handover_ms(d, &(int){0}) - d.deployed_ms, 0, 31000);
     }
@@ -342,6 +344,14 @@ static void an_offer_ends_however_many_workers_lack_the_handler(void **state) {
     handover_ms((deployment){.old_workers = workers, .deployed_ms = 400000}, &tries);
     assert_in_range(tries, 2 * OFFERS, (workers == 1 ? 2 : 6) * OFFERS);
   }
+}
+
+static void the_offers_of_a_backlog_are_spread_over_the_whole_pause(void **state) {
+  (void)state;
+  int in_second[31] = {0};
+  for (int64_t aggregate_id = 1; aggregate_id <= 300; aggregate_id++)
+    in_second[trilha_relay_unhandled_pause_ms(aggregate_id, 100000, 1000, 0) / 1000]++;
+  for (int second = 1; second < 29; second++) assert_in_range(in_second[second], 7, 13);
 }
 
 int main(void) {
@@ -364,6 +374,7 @@ int main(void) {
       APP_TEST(a_long_pause_is_followed_by_an_offer_to_other_processes),
       cmocka_unit_test(a_process_that_loses_every_race_gets_the_message_at_the_next_offer),
       cmocka_unit_test(an_offer_ends_however_many_workers_lack_the_handler),
+      cmocka_unit_test(the_offers_of_a_backlog_are_spread_over_the_whole_pause),
   };
   return cmocka_run_group_tests_name("async-hosted", tests, NULL, NULL);
 }
