@@ -111,8 +111,9 @@ def after_an_order(app: Path, **variables: str) -> Iterator[str]:
 
 
 def follow_the_steps(app: Path) -> None:
-    with after_an_order(app):
-        pass
+    with after_an_order(app) as url:
+        refusal = shell(f"""curl {url}/orders --json '{{"total":1,"customer":"Ana"}}'""", app)
+        assert "PAYLOAD_INVALID" in refusal and "order_id" in refusal, refusal
     for command in ("npm test", "npm run test:e2e"):
         assert "1 passed" in shell(command, app)
 
