@@ -13,6 +13,7 @@
 #include "cli/core/ids.h"
 #include "cli/core/language.h"
 #include "cli/core/messages.h"
+#include "cli/core/outbox.h"
 #include "cli/outbox/source_option.h"
 #include "doctor/doctor.h"
 #include "os/os.h"
@@ -80,7 +81,12 @@ static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_config(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
-  return status == TRILHA_EXIT_OK ? cli->verb->run(cli, args) : status;
+  if (status == TRILHA_EXIT_OK) status = cli->verb->run(cli, args);
+  /* `outbox install` gives the hint itself, because it must not connect when it only writes SQL. */
+  if (cli->outbox_not_found && trilha_cli_own_option(cli->verb, "schema") != NULL &&
+      strcmp(cli->verb->name, "install") != 0)
+    trilha_cli_hint_at_outboxes(cli, args);
+  return status;
 }
 
 int trilha_cli_main(int argc, char **argv) {

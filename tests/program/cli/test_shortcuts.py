@@ -39,6 +39,33 @@ def enqueue(store, message_id, key, tenant="acme"):
         db.execute(f"INSERT INTO billing_outbox_enqueue ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", list(values.values()))
 
 
+def test_a_missing_or_wrong_schema_is_answered_with_the_outboxes_of_the_database():
+    with scene() as store:
+        where = ("--store", store.source)
+        assert "already has" not in store.run("outbox", "lanes", *where).err
+        ok(store, "outbox", "install")
+        for words in (("outbox", "lanes"), ("outbox", "status"), ("outbox", "show", IDS[0], "--answers", "--reason", "x"),
+                      ("outbox", "show", "abcd1111"), ("outbox", "probe", "--destination", "erp"), ("worker", "list"), ("inbox", "list")):
+            for schema in ((), ("--schema", "biling")):
+                outcome = store.run(*words, *where, *schema)
+                assert outcome.status != 0 and outcome.err.endswith("already has, pass --schema billing\n"), outcome
+        assert "already has" not in store.run("outbox", "install", *where, "--schema", "shop").err
+        assert "already has" not in store.run("outbox", "install", *where, "--print-sql").err
+        assert "pass --schema billing, --schema shop\n" in store.run("outbox", "install", *where).err
+        if KIND == "sqlite":
+            assert "already has" not in store.run("outbox", "install", *where).err
+            assert "no --schema" in store.run("outbox", "lanes", *where, "--schema", "biling").err
+
+
+def test_a_report_on_the_default_store_names_it():
+    with Store() as store:
+        for command in ("status", "doctor"):
+            assert "about trilha.db" in store.run(command).err
+            assert store.run(command, "--json").err == ""
+            assert store.run(command, "--store", "sqlite:trilha.db").err == ""
+            assert store.run(command, TRILHA_STORE="sqlite:trilha.db").err == ""
+
+
 def test_the_only_source_is_the_default_and_several_must_be_chosen_from():
     with scene() as store:
         ok(store, "outbox", "install")

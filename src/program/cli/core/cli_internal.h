@@ -198,6 +198,7 @@ struct trilha_cli {
   bool json, verbose, dry_run;
   bool results_told;               /* the verb tells every single result, so that no diagnostic has to */
   bool of_outbox;                  /* the verb works on a producer's outbox, whose rights are duties */
+  bool outbox_not_found;           /* an error has said that the outbox is absent, or that its name is missing */
   unsigned width;                  /* columns of the terminal */
   char user[64];                   /* the login, for audit rows */
   const char *store_url, *keyring; /* from a flag, the environment or the configuration file; NULL: default */

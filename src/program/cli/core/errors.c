@@ -274,6 +274,8 @@ static bool is_about_server_certificate(const char *text) {
 
 void trilha_cli_hint_remedy(trilha_cli *cli, const trilha_error *error) {
   const explained *e = explain(error->code);
+  if (strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0 || strcmp(error->code, "SCHEMA_MISSING") == 0)
+    cli->outbox_not_found = true;
   if (strcmp(error->code, "STORE_NOT_INITIALIZED") == 0 && trilha_cli_hint_at_store(cli)) return;
   if (e == NULL || e->remedy.en == NULL) return;
   bool duty = cli->of_outbox && strcmp(error->code, "STORE_DENIED") == 0; /* not the roles of the event log */

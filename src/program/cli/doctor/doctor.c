@@ -92,7 +92,7 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_cli_installation_done(&in);
   if (status != TRILHA_EXIT_OK && status != TRILHA_EXIT_REFUSED) return status;
   if (!cli->json) put_summary(cli, r.counts);
-  trilha_cli_hint_at_store(cli);
+  trilha_cli_hint_at_checked_store(cli);
   return exit_status(&r, args);
 }
 

@@ -63,6 +63,13 @@ void trilha_cli_installation_done(trilha_cli_installation *in) {
   trilha_buffer_done(&in->config_variable);
 }
 
+void trilha_cli_hint_at_checked_store(trilha_cli *cli) {
+  trilha_cli_flush(&cli->out);
+  if (trilha_cli_hint_at_store(cli) || cli->json || cli->store_url != NULL || cli->config_path != NULL) return;
+  trilha_cli_hint(cli, "this report is about trilha.db; for another database, pass --store",
+                  "este relatório é sobre trilha.db; para outro banco, use --store");
+}
+
 static void put_cause(trilha_cli *cli, const trilha_finding *finding) {
   const trilha_text cause = finding->about.cause;
   TRILHA_BUFFER_SCOPED text = {0};

@@ -19,5 +19,7 @@ void trilha_cli_installation_done(trilha_cli_installation *installation);
 
 /* Prints "level  subject: check" and the wrapped text and the cause; with `with_fix` also the command. */
 void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool with_fix);
+/* Ends a report on the default store, which could otherwise pass for one on the application's database. */
+void trilha_cli_hint_at_checked_store(trilha_cli *cli);
 
 #endif

@@ -107,7 +107,7 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) sections[i](&overview);
     trilha_view_close(&json);
     if (cli->json) trilha_cli_put_record(cli, &json);
-    trilha_cli_hint_at_store(cli);
+    trilha_cli_hint_at_checked_store(cli);
   }
   trilha_consumer_states_free(overview.partitions);
   trilha_close(overview.log);

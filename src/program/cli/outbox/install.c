@@ -27,6 +27,7 @@ static int install(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_outbox *outbox = NULL;
   trilha_error error = {0};
   trilha_cli_migrations report = {.cli = cli};
+  if (options.schema == NULL) trilha_cli_hint_at_outboxes(cli, args);
   trilha_status status = trilha_outbox_open(&options, &outbox, &error);
   if (status == TRILHA_OK) status = trilha_outbox_install(outbox, cli->dry_run, on_migration, &report, &error);
   trilha_cli_print_migration_counts(&report);
