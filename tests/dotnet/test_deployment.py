@@ -91,8 +91,8 @@ def test_rolling_two_replicas_fails_no_request_and_uses_no_attempt() -> None:
             assert "fail:" not in old.log(), old.log()[-4000:]
             load.add()
         load.go_on()
+        until(lambda: len(load.acknowledged) >= 0.98 * REQUESTS_A_SECOND * (time.monotonic() - load.started), "the replicas keep up")
         load.end()
-        print(f"# {len(load.acknowledged) / (time.monotonic() - load.started):.0f} requests a second, of {REQUESTS_A_SECOND} offered")
         assert not load.failures, load.failures[:5]
         check_effects(url, load.acknowledged)
         # A lease that a replica left behind would count as an attempt.
