@@ -13,6 +13,7 @@ from deployment import Deployment, records
 from scenario import CORRELATION, identifier
 
 Call = tuple[str, dict[str, Any]]  # the job's name, with a label after a space if it is called again; its arguments
+DAY_MS = 86_400_000
 HANDLER = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p)
 
 
@@ -81,6 +82,38 @@ def calls(site: Deployment) -> list[Call]:
         ("subject report", {**person, "mentions": True}),
         ("subject export", {**person, "withValues": True}),
         ("subject erase", {**person, "erases": True, "dryRun": False, "force": True}),
+        *operating_calls(site, why),
+    ]
+
+
+def operating_calls(site: Deployment, why: dict[str, str]) -> list[Call]:
+    """The jobs that 0.5.0 added. They come last, because they change the rows that the others read."""
+    outbox = {"url": site.url(), "schema": "billing", "lockTimeoutMs": 60000}
+    erp = {**outbox, "destination": "erp"}
+    grant = {**erp, **why, "credential": site.role("relay"), "tenant_id": "globex", "company_id": "globex-br", "operation": "invoice.issued"}
+    correction = {**outbox, **why, "message_id": identifier("failed"), "payload": '{"name": "failed", "text": "fixed"}', "revision": None}
+    resend = {**erp, **why, "retryMs": 86400000, "allowOld": True}
+    retention = {"messagesMs": 30 * DAY_MS, "inboxMs": 60 * DAY_MS, "retryMs": 30 * DAY_MS, "restoreMs": 14 * DAY_MS}
+    return [
+        ("listLanes", {**erp, "tenant_id": "acme", "status": None, "error_code": None, "after": None, "limit": 10}),
+        *((f"inspectMessage {name}", {**outbox, "message_id": identifier(name)}) for name in ("dispatched", "corrected")),
+        ("revealMessage", {**outbox, **why, "message_id": identifier("corrected"), "revision": 1}),
+        ("recordReceipt", {**erp, "message_id": identifier("failed"), "fact": "Unknown", "revision": None, "operation_id": "erp-18",
+                           "stated_at": "2026-12-01T00:00:00Z", "note": "not found", "user": "ana", "callback": False}),
+        ("correctMessage dry", {**correction, "dryRun": True}),
+        ("correctMessage", {**correction, "dryRun": False}),
+        ("discardMessage", {**erp, **why, "message_id": identifier("failed"), "reconciliation": None, "override": True}),
+        ("resendMessages since", {**resend, "since": "2020-01-01T00:00:00Z", "tenant_id": "acme", "dryRun": True}),
+        ("resendMessages one", {**resend, "message_id": identifier("dispatched"), "dryRun": False}),
+        ("grantService", grant),
+        ("revokeService", grant),
+        ("listServiceGrants", outbox),
+        ("pauseDelivery", {**erp, **why, "tenant_id": "acme"}),
+        ("resumeDelivery", {**erp, **why, "tenant_id": "acme"}),
+        ("probeDestination", {**erp, **why}),
+        ("outboxMetrics", {**outbox, "tenants": True}),
+        ("purgeOutbox", {**outbox, **why, "retention": retention, "dryRun": False}),
+        ("resetOutbox", {**outbox, "confirmation": "delete all messages"}),
     ]
 
 

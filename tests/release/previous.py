@@ -89,6 +89,17 @@ def build_package(release):
     return built
 
 
+def build_nuget(release):
+    """Like build(), and returns a folder with the release's NuGet packages. They exist since 0.5.0, and need the SDK on PATH."""
+    built = build(release)
+    with LockedTree(release) as tree:
+        if not (built / "nuget/.complete").exists():
+            tree.make(f"src/api/lib/libtrilha.so.{release}")
+            tree.run(tree.path / "bindings/dotnet/scripts/pack", built, built / "nuget")
+            (built / "nuget/.complete").touch()
+    return built / "nuget"
+
+
 class Previous:
     """The release's program, shared library and examples, and application.c linked with that library."""
 
