@@ -42,7 +42,8 @@ internal sealed partial class InvoiceHandler(ILogger<InvoiceHandler> logger) : I
         {
             if (File.Exists(path))
             {
-                if (File.ReadAllBytes(path).SequenceEqual(message.Payload)) return false;
+                if (File.ReadAllBytes(path).SequenceEqual(message.Payload))
+                    return false;
                 throw new MessageRefusedException("This message was archived with another payload.");
             }
             File.WriteAllBytes(path + ".part", message.Payload);

@@ -1,7 +1,8 @@
 namespace Invoices;
 
 /// <summary>Keeps libtrilha's password current. For a cloud login, fetch the token in RefreshAsync.</summary>
-internal sealed partial class PasswordService(TrilhaOptions options, ILogger<PasswordService> logger) : BackgroundService
+internal sealed partial class PasswordService(TrilhaOptions options, ILogger<PasswordService> logger)
+    : BackgroundService
 {
     public override async Task StartAsync(CancellationToken cancellationToken)
     {

@@ -10,20 +10,24 @@ TrilhaOptions trilha = builder.Configuration.GetSection("Trilha").Get<TrilhaOpti
 builder.Services.AddSingleton(trilha);
 if (trilha is { ConnectionString: "", WebhookSecret: "" })
 {
-    Console.Error.WriteLine("Set Trilha:ConnectionString to run the relay, or Trilha:WebhookSecret to receive webhooks.");
+    Console.Error.WriteLine(
+        "Set Trilha:ConnectionString to run the relay, or Trilha:WebhookSecret to receive webhooks."
+    );
     return 2;
 }
 if (trilha.ConnectionString != "")
 {
     // Services start in this order, so the relay's first connection has the password.
-    if (trilha.PasswordFile != "") builder.Services.AddHostedService<PasswordService>();
+    if (trilha.PasswordFile != "")
+        builder.Services.AddHostedService<PasswordService>();
     builder.Services.AddHostedService<RelayService>();
     health.AddCheck<OutboxHealthCheck>("trilha");
 }
 
 WebApplication app = builder.Build();
 app.MapHealthChecks("/health", new() { ResponseWriter = OutboxHealthCheck.WriteAsync });
-if (trilha.WebhookSecret != "") app.MapPost("/inbox", new WebhookReceiver(trilha.WebhookSecret).ReceiveAsync);
+if (trilha.WebhookSecret != "")
+    app.MapPost("/inbox", new WebhookReceiver(trilha.WebhookSecret).ReceiveAsync);
 try
 {
     await app.RunAsync();

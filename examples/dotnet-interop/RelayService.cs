@@ -4,7 +4,11 @@ namespace Invoices;
 
 /// <summary>Runs the handler for each delivery. Claims, leases, order and retries are libtrilha's.</summary>
 internal sealed partial class RelayService(
-    TrilhaOptions options, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime, ILogger<RelayService> logger) : BackgroundService
+    TrilhaOptions options,
+    IServiceScopeFactory scopes,
+    IHostApplicationLifetime lifetime,
+    ILogger<RelayService> logger
+) : BackgroundService
 {
     private const string Destination = "archive";
     private readonly ConcurrentDictionary<ulong, CancellationTokenSource> running = new();
@@ -12,8 +16,20 @@ internal sealed partial class RelayService(
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
-        string[][] routes = [["invoice.*", Destination]];
-        await Trilha.CallAsync("installOutbox", new { url = options.ConnectionString, schema = options.Schema, routes }, cancellationToken);
+        string[][] routes =
+        [
+            ["invoice.*", Destination],
+        ];
+        await Trilha.CallAsync(
+            "installOutbox",
+            new
+            {
+                url = options.ConnectionString,
+                schema = options.Schema,
+                routes,
+            },
+            cancellationToken
+        );
         relay = Relay.Start(options, Destination);
         await base.StartAsync(cancellationToken);
     }
@@ -60,11 +76,17 @@ internal sealed partial class RelayService(
         catch (Exception error)
         {
             failure = error;
-            if (!abandoned.IsCancellationRequested) LogHandlerFailure(error, delivery.Message.Id);
+            if (!abandoned.IsCancellationRequested)
+                LogHandlerFailure(error, delivery.Message.Id);
         }
         running.TryRemove(delivery.Id, out _);
         // An archive that cannot be written fails every tenant, so the relay should wait and not use up attempts.
-        from.Acknowledge(delivery.Id, failure?.Message, permanent: failure is MessageRefusedException, destinationDown: failure is IOException);
+        from.Acknowledge(
+            delivery.Id,
+            failure?.Message,
+            permanent: failure is MessageRefusedException,
+            destinationDown: failure is IOException
+        );
     }
 
     [LoggerMessage("{Diagnostic}")]

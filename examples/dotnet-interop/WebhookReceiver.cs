@@ -13,16 +13,24 @@ internal sealed class WebhookReceiver(string secret)
         ? bytes
         : throw new ArgumentException("Trilha:WebhookSecret must be whsec_ and at least 24 bytes in base64.");
 
-    public async Task<IResult> ReceiveAsync(HttpRequest request, IMessageHandler handler, CancellationToken cancellationToken)
+    public async Task<IResult> ReceiveAsync(
+        HttpRequest request,
+        IMessageHandler handler,
+        CancellationToken cancellationToken
+    )
     {
         using MemoryStream buffer = new();
         await request.Body.CopyToAsync(buffer, cancellationToken);
         byte[] body = buffer.ToArray();
-        if (!IsSigned(request.Headers, body)) return Results.Unauthorized();
+        if (!IsSigned(request.Headers, body))
+            return Results.Unauthorized();
         // In binary mode the tenant is a header, which the signature does not cover.
         if (request.GetTypedHeaders().ContentType?.MediaType != "application/cloudevents+json")
         {
-            return Results.Problem("Set structured: true on this webhook.", statusCode: StatusCodes.Status415UnsupportedMediaType);
+            return Results.Problem(
+                "Set structured: true on this webhook.",
+                statusCode: StatusCodes.Status415UnsupportedMediaType
+            );
         }
         try
         {
@@ -38,11 +46,15 @@ internal sealed class WebhookReceiver(string secret)
     /// <summary>Standard Webhooks. While the sender rotates its secret, the header has several signatures.</summary>
     private bool IsSigned(IHeaderDictionary headers, byte[] body)
     {
-        if (!uint.TryParse(headers["webhook-timestamp"], CultureInfo.InvariantCulture, out uint sentAt)) return false;
-        if (Math.Abs(DateTimeOffset.UtcNow.ToUnixTimeSeconds() - sentAt) > ToleranceSeconds) return false;
+        if (!uint.TryParse(headers["webhook-timestamp"], CultureInfo.InvariantCulture, out uint sentAt))
+            return false;
+        if (Math.Abs(DateTimeOffset.UtcNow.ToUnixTimeSeconds() - sentAt) > ToleranceSeconds)
+            return false;
         byte[] signed = [.. Encoding.UTF8.GetBytes($"{headers["webhook-id"]}.{sentAt}."), .. body];
         byte[] expected = Encoding.UTF8.GetBytes("v1," + Convert.ToBase64String(HMACSHA256.HashData(key, signed)));
-        return headers["webhook-signature"].ToString().Split(' ')
+        return headers["webhook-signature"]
+            .ToString()
+            .Split(' ')
             .Any(signature => CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(signature), expected));
     }
 
@@ -63,8 +75,10 @@ internal sealed class WebhookReceiver(string secret)
                     return new(id.Value, tenant, body[(int)reader.BytesConsumed..^1]);
                 }
                 reader.Skip();
-                if (name == "id") id = reader.GetGuid();
-                if (name == "tenantid") tenant = reader.GetString();
+                if (name == "id")
+                    id = reader.GetGuid();
+                if (name == "tenantid")
+                    tenant = reader.GetString();
             }
         }
         catch (Exception error) when (error is JsonException or FormatException or InvalidOperationException)

@@ -19,7 +19,8 @@ public sealed class Batch(int size)
     public async Task ApplyAsync(Charge charge, Shop db)
     {
         await released.Task;
-        if (Interlocked.Increment(ref started) == size) lastStart.SetResult(Stopwatch.GetTimestamp());
+        if (Interlocked.Increment(ref started) == size)
+            lastStart.SetResult(Stopwatch.GetTimestamp());
         (await db.Accounts.SingleAsync(account => account.Id == charge.Account)).Charges++;
     }
 

@@ -34,5 +34,6 @@ public sealed class Shop(DbContextOptions<Shop> options) : DbContext(options)
     public DbSet<Account> Accounts => Set<Account>();
     public DbSet<Effect> Effects => Set<Effect>();
 
-    protected override void OnModelCreating(ModelBuilder modelBuilder) => modelBuilder.Entity<Order>().Ignore(order => order.Events);
+    protected override void OnModelCreating(ModelBuilder modelBuilder) =>
+        modelBuilder.Entity<Order>().Ignore(order => order.Events);
 }

@@ -21,7 +21,9 @@ public abstract class Side
     public IHost Build()
     {
         var builder = Host.CreateApplicationBuilder();
-        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace);
+        builder
+            .Logging.SetMinimumLevel(LogLevel.Warning)
+            .AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace);
         Configure(builder);
         return builder.Build();
     }
@@ -32,42 +34,66 @@ public abstract class Side
         Console.SetOut(Console.Error);
         using var host = Build();
         services = host.Services;
-        if (Mode != "producer") Batch.Current.Release();
+        if (Mode != "producer")
+            Batch.Current.Release();
         await StartAsync(host);
         while (await Task.Factory.StartNew(Console.ReadLine, TaskCreationOptions.LongRunning) is { } line)
         {
-            answers.WriteLine(await (line.Split(' ') switch
-            {
-                ["save", var messages, var inTransaction, var callers, var seconds] => SaveForAsync(int.Parse(messages), bool.Parse(inTransaction), int.Parse(callers), double.Parse(seconds)),
-                ["charges", var count] => HoldAsync(Charges(1, int.Parse(count))),
-                ["steps", var accounts, var each] => HoldAsync(Steps(int.Parse(accounts), int.Parse(each))),
-                ["release"] => Task.FromResult(Release()),
-                ["drain"] => DrainAsync(),
-                ["latency"] => LatencyAsync(),
-                _ => throw new ArgumentException($"unknown command: {line}"),
-            }));
+            answers.WriteLine(
+                await (
+                    line.Split(' ') switch
+                    {
+                        ["save", var messages, var inTransaction, var callers, var seconds] => SaveForAsync(
+                            int.Parse(messages),
+                            bool.Parse(inTransaction),
+                            int.Parse(callers),
+                            double.Parse(seconds)
+                        ),
+                        ["charges", var count] => HoldAsync(Charges(1, int.Parse(count))),
+                        ["steps", var accounts, var each] => HoldAsync(Steps(int.Parse(accounts), int.Parse(each))),
+                        ["release"] => Task.FromResult(Release()),
+                        ["drain"] => DrainAsync(),
+                        ["latency"] => LatencyAsync(),
+                        _ => throw new ArgumentException($"unknown command: {line}"),
+                    }
+                )
+            );
         }
         await host.StopAsync();
         return 0;
     }
 
     protected virtual void Configure(HostApplicationBuilder builder) =>
-        builder.Services.AddDbContext<Shop>(options => options.UseNpgsql(Database), optionsLifetime: ServiceLifetime.Singleton);
+        builder.Services.AddDbContext<Shop>(
+            options => options.UseNpgsql(Database),
+            optionsLifetime: ServiceLifetime.Singleton
+        );
 
     protected virtual Task StartAsync(IHost host) => host.StartAsync();
 
     /// <summary>Commits the context's changes together with the messages.</summary>
-    protected virtual async Task CommitAsync(IServiceProvider scope, Shop db, IAccountMessage[] messages, bool inTransaction)
+    protected virtual async Task CommitAsync(
+        IServiceProvider scope,
+        Shop db,
+        IAccountMessage[] messages,
+        bool inTransaction
+    )
     {
         await using var transaction = inTransaction ? await db.Database.BeginTransactionAsync() : null;
         await db.SaveChangesAsync();
-        if (transaction is not null) await transaction.CommitAsync();
+        if (transaction is not null)
+            await transaction.CommitAsync();
     }
 
-    private static IAccountMessage[] Charges(int first, int count) => [.. Enumerable.Range(first, count).Select(account => new Charge(account, Text))];
+    private static IAccountMessage[] Charges(int first, int count) =>
+        [.. Enumerable.Range(first, count).Select(account => new Charge(account, Text))];
 
     private static IAccountMessage[] Steps(int accounts, int each) =>
-        [.. from number in Enumerable.Range(1, each) from account in Enumerable.Range(1, accounts) select new Step(account, number)];
+        [
+            .. from number in Enumerable.Range(1, each)
+            from account in Enumerable.Range(1, accounts)
+            select new Step(account, number),
+        ];
 
     private static double Release()
     {
@@ -87,22 +113,29 @@ public abstract class Side
     private async Task<double> SaveForAsync(int messages, bool inTransaction, int callers, double seconds)
     {
         var (clock, saves) = (Stopwatch.StartNew(), 0);
-        await Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
-        {
-            do
-            {
-                await SaveAsync(Charges(Interlocked.Add(ref lastAccount, messages) - messages, messages), inTransaction);
-                Interlocked.Increment(ref saves);
-            }
-            while (clock.Elapsed.TotalSeconds < seconds);
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, callers)
+                .Select(async _ =>
+                {
+                    do
+                    {
+                        await SaveAsync(
+                            Charges(Interlocked.Add(ref lastAccount, messages) - messages, messages),
+                            inTransaction
+                        );
+                        Interlocked.Increment(ref saves);
+                    } while (clock.Elapsed.TotalSeconds < seconds);
+                })
+        );
         return saves / clock.Elapsed.TotalSeconds;
     }
 
     private async Task<double> HoldAsync(IAccountMessage[] messages)
     {
         Batch.Current = new(messages.Length);
-        foreach (var chunk in messages.Chunk(100)) await SaveAsync(chunk);
+        foreach (var chunk in messages.Chunk(100))
+            await SaveAsync(chunk);
         return messages.Length;
     }
 
@@ -120,6 +153,9 @@ public abstract class Side
         Batch.Current = new(1);
         Release();
         await SaveAsync(Charges(1, 1));
-        return Math.Max(0, Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), await Batch.Current.LastStart).TotalMilliseconds);
+        return Math.Max(
+            0,
+            Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), await Batch.Current.LastStart).TotalMilliseconds
+        );
     }
 }

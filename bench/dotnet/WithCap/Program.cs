@@ -15,13 +15,20 @@ internal sealed class CapSide : Side
         builder.Services.AddSingleton<IDispatcher, NoDispatcher>();
     }
 
-    protected override Task StartAsync(IHost host) => host.Services.GetRequiredService<IStorageInitializer>().InitializeAsync(default);
+    protected override Task StartAsync(IHost host) =>
+        host.Services.GetRequiredService<IStorageInitializer>().InitializeAsync(default);
 
-    protected override async Task CommitAsync(IServiceProvider scope, Shop db, IAccountMessage[] messages, bool inTransaction)
+    protected override async Task CommitAsync(
+        IServiceProvider scope,
+        Shop db,
+        IAccountMessage[] messages,
+        bool inTransaction
+    )
     {
         var publisher = scope.GetRequiredService<ICapPublisher>();
         await using var transaction = db.Database.BeginTransaction(publisher);
-        foreach (var message in messages) await publisher.PublishAsync("shop.charge", message);
+        foreach (var message in messages)
+            await publisher.PublishAsync("shop.charge", message);
         await db.SaveChangesAsync();
         await transaction.CommitAsync();
     }
@@ -31,8 +38,13 @@ internal sealed class CapSide : Side
 internal sealed class NoDispatcher : IDispatcher
 {
     public ValueTask StartAsync(CancellationToken stoppingToken) => default;
+
     public ValueTask EnqueueToPublish(MediumMessage message) => default;
+
     public ValueTask EnqueueToExecute(MediumMessage message, ConsumerExecutorDescriptor? descriptor = null) => default;
-    public Task EnqueueToScheduler(MediumMessage message, DateTime publishTime, object? transaction = null) => Task.CompletedTask;
+
+    public Task EnqueueToScheduler(MediumMessage message, DateTime publishTime, object? transaction = null) =>
+        Task.CompletedTask;
+
     public void Dispose() { }
 }

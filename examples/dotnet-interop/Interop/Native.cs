@@ -5,17 +5,30 @@ namespace Invoices;
 /// <summary>The declarations of include/trilha that this program uses, with their C names. A C bool is a byte.</summary>
 internal static unsafe partial class Native
 {
-    public const int LevelInfo = 1, GuaranteeDurable = 2;
+    public const int LevelInfo = 1,
+        GuaranteeDurable = 2;
     private const string Library = "trilha";
 
-    public enum Kind { Delivery = 2, Abandoned = 3, Diagnostic = 4, Ended = 5, Closed = 6 }
+    public enum Kind
+    {
+        Delivery = 2,
+        Abandoned = 3,
+        Diagnostic = 4,
+        Ended = 5,
+        Closed = 6,
+    }
 
-    public enum Outcome { MessageFailed = 0, DestinationDown = 1 }
+    public enum Outcome
+    {
+        MessageFailed = 0,
+        DestinationDown = 1,
+    }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct Text
     {
-        public nint data, size;
+        public nint data,
+            size;
         public readonly ReadOnlySpan<byte> Bytes => new((void*)data, (int)size);
     }
 
@@ -25,30 +38,41 @@ internal static unsafe partial class Native
         public int status;
         public byte retriable;
         public int os_errno;
-        public fixed byte sqlstate[6], code[48], text[1024];
+        public fixed byte sqlstate[6],
+            code[48],
+            text[1024];
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct Diagnostic
     {
         public int level;
-        public nint name, message, fields, field_count;
+        public nint name,
+            message,
+            fields,
+            field_count;
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct Diagnostics
     {
-        public nint emit, user;
+        public nint emit,
+            user;
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct AsyncOptions
     {
-        public nint size, publishes_max, publish_bytes_max, deliveries_max, delivery_bytes_max;
+        public nint size,
+            publishes_max,
+            publish_bytes_max,
+            deliveries_max,
+            delivery_bytes_max;
         public byte diagnostics;
         public int level;
         public Text keys;
-        public nint lookup, lookup_user;
+        public nint lookup,
+            lookup_user;
         public byte explicit_begin;
     }
 
@@ -62,8 +86,11 @@ internal static unsafe partial class Native
         public nint result;
         public Error* error;
         public Diagnostic* diagnostic;
-        public ulong delivery, queue;
-        public nint colonia, events, event_count;
+        public ulong delivery,
+            queue;
+        public nint colonia,
+            events,
+            event_count;
         public Envelope* envelope;
     }
 
@@ -71,7 +98,9 @@ internal static unsafe partial class Native
     public struct AsyncFailure
     {
         public nint size;
-        public Text message, stack, code;
+        public Text message,
+            stack,
+            code;
         public byte permanent;
         public long retry_after_ms;
         public Outcome outcome;
@@ -80,10 +109,24 @@ internal static unsafe partial class Native
     [StructLayout(LayoutKind.Sequential)]
     public struct Envelope
     {
-        public Text destination, message_id, tenant_id, company_id, aggregate_type, aggregate_key;
-        public long aggregate_sequence, previous_sequence;
-        public Text message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload;
-        public long revision, attempt;
+        public Text destination,
+            message_id,
+            tenant_id,
+            company_id,
+            aggregate_type,
+            aggregate_key;
+        public long aggregate_sequence,
+            previous_sequence;
+        public Text message_type,
+            version,
+            origin,
+            correlation_id,
+            causation_id,
+            traceparent,
+            occurred_at,
+            payload;
+        public long revision,
+            attempt;
         public uint timeout_ms;
         public Text credential;
         public long enqueued_at_us;
@@ -93,18 +136,23 @@ internal static unsafe partial class Native
     public struct Transport
     {
         public Text destination;
-        public nint send, user;
+        public nint send,
+            user;
         public uint at_once;
-        public nint begin, capacity;
+        public nint begin,
+            capacity;
         public int guarantee;
-        public nint holding, because, send_batch;
+        public nint holding,
+            because,
+            send_batch;
         public uint batch_max;
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct OutboxOptions
     {
-        public nint url, schema;
+        public nint url,
+            schema;
         public uint lock_timeout_ms;
         public Diagnostics diagnostics;
     }
@@ -115,8 +163,19 @@ internal static unsafe partial class Native
         public OutboxOptions outbox;
         public Transport* transports;
         public nint transport_count;
-        public uint workers, lanes, run, tenant_quota, timeout_ms, margin_ms, lease_ms, backoff_ms, backoff_max_ms, attempts_max, scan_ms;
-        public long inbox_retention_ms, restore_window_ms;
+        public uint workers,
+            lanes,
+            run,
+            tenant_quota,
+            timeout_ms,
+            margin_ms,
+            lease_ms,
+            backoff_ms,
+            backoff_max_ms,
+            attempts_max,
+            scan_ms;
+        public long inbox_retention_ms,
+            restore_window_ms;
         public byte once;
         public nint credential;
     }
@@ -125,7 +184,15 @@ internal static unsafe partial class Native
     public static partial int trilha_password_set(string url, string password, ref Error error);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial int trilha_async_call(nint handle, string job, string arguments, nint part, nint user, out nint json, ref Error error);
+    public static partial int trilha_async_call(
+        nint handle,
+        string job,
+        string arguments,
+        nint part,
+        nint user,
+        out nint json,
+        ref Error error
+    );
 
     [LibraryImport(Library)]
     public static partial int trilha_async_open_without_log(AsyncOptions* options, out Relay handle, ref Error error);
@@ -171,7 +238,8 @@ internal static unsafe partial class Native
 
     public static void Check(int status, in Error error)
     {
-        if (status != 0) throw ToException(error);
+        if (status != 0)
+            throw ToException(error);
     }
 
     public static TrilhaException ToException(Error error) =>

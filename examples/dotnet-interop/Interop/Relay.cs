@@ -9,10 +9,14 @@ namespace Invoices;
 internal sealed unsafe class Relay() : SafeHandleZeroOrMinusOneIsInvalid(ownsHandle: true)
 {
     internal abstract record Item;
+
     internal sealed record Delivery(ulong Id, Message Message) : Item;
+
     /// <summary>The delivery passed its time limit or the shutdown's, and will come again.</summary>
     internal sealed record Abandoned(ulong Id) : Item;
+
     internal sealed record Diagnostic(LogLevel Level, string Json) : Item;
+
     internal sealed record Failed(TrilhaException Error) : Item;
 
     // The most handlers that run at once. A queue in .NET would use up their time limits.
@@ -27,7 +31,12 @@ internal sealed unsafe class Relay() : SafeHandleZeroOrMinusOneIsInvalid(ownsHan
     public static Relay Start(TrilhaOptions options, string destination)
     {
         Native.Error error = default;
-        Native.AsyncOptions settings = new() { size = sizeof(Native.AsyncOptions), diagnostics = 1, level = Native.LevelInfo };
+        Native.AsyncOptions settings = new()
+        {
+            size = sizeof(Native.AsyncOptions),
+            diagnostics = 1,
+            level = Native.LevelInfo,
+        };
         Native.Check(Native.trilha_async_open_without_log(&settings, out Relay opened, ref error), error);
         try
         {
@@ -75,7 +84,12 @@ internal sealed unsafe class Relay() : SafeHandleZeroOrMinusOneIsInvalid(ownsHan
         Native.Check(Native.trilha_async_transport(this, 0, &transport, ref error), error);
         Native.RelayOptions settings = new()
         {
-            outbox = new() { url = Keep(options.ConnectionString).data, schema = Keep(options.Schema).data, diagnostics = Native.trilha_async_diagnostics(this) },
+            outbox = new()
+            {
+                url = Keep(options.ConnectionString).data,
+                schema = Keep(options.Schema).data,
+                diagnostics = Native.trilha_async_diagnostics(this),
+            },
             transports = &transport,
             transport_count = 1,
             lanes = Lanes,
@@ -96,29 +110,38 @@ internal sealed unsafe class Relay() : SafeHandleZeroOrMinusOneIsInvalid(ownsHan
     /// <summary>No application code runs on this thread, so a handler that blocks cannot stop it.</summary>
     private void TakeItems()
     {
-        for (bool closed = false; !closed;)
+        for (bool closed = false; !closed; )
         {
             _ = Native.trilha_async_wait(this, Timeout.Infinite);
             Native.AsyncItem* first = Native.trilha_async_take(this, 0);
             for (Native.AsyncItem* item = first; item != null; item = item->next)
             {
                 closed |= item->kind == Native.Kind.Closed;
-                if (Copy(item) is Item copy) items.Writer.TryWrite(copy);
+                if (Copy(item) is Item copy)
+                    items.Writer.TryWrite(copy);
             }
             Native.trilha_async_items_free(first);
         }
         items.Writer.Complete();
     }
 
-    private static Item? Copy(Native.AsyncItem* item) => item->kind switch
-    {
-        Native.Kind.Delivery => new Delivery(item->delivery, Copy(item->envelope)),
-        Native.Kind.Abandoned => new Abandoned(item->delivery),
-        Native.Kind.Diagnostic => new Diagnostic(LogLevel.Debug + item->diagnostic->level, Native.TakeString(Native.trilha_diagnostic_to_json(item->diagnostic))),
-        Native.Kind.Ended when item->error != null => new Failed(Native.ToException(*item->error)),
-        _ => null,
-    };
+    private static Item? Copy(Native.AsyncItem* item) =>
+        item->kind switch
+        {
+            Native.Kind.Delivery => new Delivery(item->delivery, Copy(item->envelope)),
+            Native.Kind.Abandoned => new Abandoned(item->delivery),
+            Native.Kind.Diagnostic => new Diagnostic(
+                LogLevel.Debug + item->diagnostic->level,
+                Native.TakeString(Native.trilha_diagnostic_to_json(item->diagnostic))
+            ),
+            Native.Kind.Ended when item->error != null => new Failed(Native.ToException(*item->error)),
+            _ => null,
+        };
 
     private static Message Copy(Native.Envelope* envelope) =>
-        new(Guid.Parse(envelope->message_id.Bytes), Encoding.UTF8.GetString(envelope->tenant_id.Bytes), envelope->payload.Bytes.ToArray());
+        new(
+            Guid.Parse(envelope->message_id.Bytes),
+            Encoding.UTF8.GetString(envelope->tenant_id.Bytes),
+            envelope->payload.Bytes.ToArray()
+        );
 }

@@ -20,10 +20,25 @@ internal static class Trilha
 
     /// <summary>Runs a job that names its own database. Cancelling ends the wait, but not the job.</summary>
     public static Task<JsonElement> CallAsync(string job, object arguments, CancellationToken cancellationToken) =>
-        Task.Run(() =>
-        {
-            Native.Error error = default;
-            Native.Check(Native.trilha_async_call(0, job, JsonSerializer.Serialize(arguments), 0, 0, out nint json, ref error), error);
-            return JsonElement.Parse(Native.TakeString(json));
-        }, cancellationToken).WaitAsync(cancellationToken);
+        Task.Run(
+                () =>
+                {
+                    Native.Error error = default;
+                    Native.Check(
+                        Native.trilha_async_call(
+                            0,
+                            job,
+                            JsonSerializer.Serialize(arguments),
+                            0,
+                            0,
+                            out nint json,
+                            ref error
+                        ),
+                        error
+                    );
+                    return JsonElement.Parse(Native.TakeString(json));
+                },
+                cancellationToken
+            )
+            .WaitAsync(cancellationToken);
 }

@@ -12,13 +12,17 @@ public sealed class Service : IDisposable
     private Service(string name, IEnumerable<string> settings)
     {
         DirectoryInfo own = new(AppContext.BaseDirectory);
-        ProcessStartInfo start = new(Path.GetFullPath("../../../dotnet", RuntimeEnvironment.GetRuntimeDirectory()), [$"{name}.dll", "urls=http://127.0.0.1:0", "environment=Development"])
+        ProcessStartInfo start = new(
+            Path.GetFullPath("../../../dotnet", RuntimeEnvironment.GetRuntimeDirectory()),
+            [$"{name}.dll", "urls=http://127.0.0.1:0", "environment=Development"]
+        )
         {
             WorkingDirectory = Path.Combine(own.Parent!.Parent!.FullName, name, own.Name),
             RedirectStandardOutput = true,
         };
         // In the environment, because other users can read a command line.
-        foreach (var setting in settings.Select(each => each.Split('=', 2))) start.Environment[setting[0].Replace(":", "__")] = setting[1];
+        foreach (var setting in settings.Select(each => each.Split('=', 2)))
+            start.Environment[setting[0].Replace(":", "__")] = setting[1];
         Process = Process.Start(start)!;
         Process.OutputDataReceived += (_, line) => output.Enqueue(line.Data);
         Process.BeginOutputReadLine();
@@ -32,7 +36,9 @@ public sealed class Service : IDisposable
         Service service = new(name, settings);
         try
         {
-            await Wait.UntilAsync(() => service.FindLine("Application started") is not null || service.Process.HasExited);
+            await Wait.UntilAsync(() =>
+                service.FindLine("Application started") is not null || service.Process.HasExited
+            );
             return service.Process.HasExited ? throw new InvalidOperationException($"{name} did not start.") : service;
         }
         catch

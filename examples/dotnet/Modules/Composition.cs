@@ -8,37 +8,69 @@ namespace Purchasing;
 /// <summary>The modules, as the API and the Worker both register them.</summary>
 public static class Composition
 {
-    public const string RequestChangedName = "purchasing.request.changed", OrderEffectiveName = "purchasing.order.effective";
+    public const string RequestChangedName = "purchasing.request.changed",
+        OrderEffectiveName = "purchasing.order.effective";
 
     public static IServiceCollection AddPurchasing(this IServiceCollection services, IConfiguration configuration)
     {
-        var database = configuration.GetConnectionString("Purchasing") ?? throw new InvalidOperationException("Set ConnectionStrings:Purchasing.");
+        var database = configuration.GetConnectionString("Purchasing")
+            ?? throw new InvalidOperationException("Set ConnectionStrings:Purchasing.");
         // Purchasing and the budget share a connection, so that they can share a transaction.
         services.AddScoped(_ => Connect(database));
-        services.AddDbContext<PurchasingDb>((scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false));
-        services.AddDbContext<BudgetDb>((scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false)).AddScoped<BudgetLedger>();
+        services.AddDbContext<PurchasingDb>(
+            (scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false)
+        );
+        services
+            .AddDbContext<BudgetDb>(
+                (scope, options) => Use(options, scope.GetRequiredService<DbConnection>(), owned: false)
+            )
+            .AddScoped<BudgetLedger>();
         services.AddDbContext<NotificationsDb>(options => Use(options, Connect(database), owned: true));
 
-        services.AddMediatR(mediator => mediator.RegisterServicesFromAssemblyContaining<Approvals>()
-            .AddOpenBehaviors([typeof(TenantScopeBehavior<,>), typeof(PermissionBehavior<,>), typeof(ValidationBehavior<,>), typeof(TransactionBehavior<,>)]));
+        services.AddMediatR(mediator =>
+            mediator
+                .RegisterServicesFromAssemblyContaining<Approvals>()
+                .AddOpenBehaviors([
+                    typeof(TenantScopeBehavior<,>),
+                    typeof(PermissionBehavior<,>),
+                    typeof(ValidationBehavior<,>),
+                    typeof(TransactionBehavior<,>),
+                ])
+        );
 
-        services.AddTrilha<PurchasingDb>("purchasing", t => t
-            .CollectFrom<AggregateRoot>(root => root.DomainEvents, root => root.ClearDomainEvents())
-            .TenantFrom(db => db.TenantId)
-            .Message<RequestChanged>(RequestChangedName, to: "notifications")
-            .Map<VersionIssued>(e => new OrderEffective(e.Version.PurchaseOrderId, e.Version.Number, e.Version.Supplier, e.Version.Amount))
-            .Message<OrderEffective>(OrderEffectiveName, to: "erp")
-            .AfterCommit<INotification>((e, context) => context.Services.GetRequiredService<IPublisher>().Publish(e))
-            .WithAudit());
+        services.AddTrilha<PurchasingDb>("purchasing", t =>
+            t.CollectFrom<AggregateRoot>(root => root.DomainEvents, root => root.ClearDomainEvents())
+                .TenantFrom(db => db.TenantId)
+                .Message<RequestChanged>(RequestChangedName, to: "notifications")
+                .Map<VersionIssued>(e => new OrderEffective(
+                    e.Version.PurchaseOrderId,
+                    e.Version.Number,
+                    e.Version.Supplier,
+                    e.Version.Amount
+                ))
+                .Message<OrderEffective>(OrderEffectiveName, to: "erp")
+                .AfterCommit<INotification>(
+                    (e, context) => context.Services.GetRequiredService<IPublisher>().Publish(e)
+                )
+                .WithAudit()
+        );
         return services.AddTrilha<NotificationsDb>("notifications", t => t.Use<RestoreCaller>());
     }
 
     /// <summary>What only the Worker runs.</summary>
     public static IServiceCollection AddDelivery(this IServiceCollection services) =>
-        services.AddTrilha<NotificationsDb>("notifications", t => t.Handle<RequestChanged, NotifyOfRequest>()).AddTrilhaRelay();
+        services
+            .AddTrilha<NotificationsDb>("notifications", t => t.Handle<RequestChanged, NotifyOfRequest>())
+            .AddTrilhaRelay();
 
-    private static DbConnection Connect(string database) => database.StartsWith("Data Source=", StringComparison.OrdinalIgnoreCase) ? new SqliteConnection(database) : new NpgsqlConnection(database);
+    private static DbConnection Connect(string database) =>
+        database.StartsWith("Data Source=", StringComparison.OrdinalIgnoreCase)
+            ? new SqliteConnection(database)
+            : new NpgsqlConnection(database);
 
     private static void Use(DbContextOptionsBuilder options, DbConnection connection, bool owned) =>
-        _ = connection is SqliteConnection ? options.UseSqlite(connection, owned) : options.UseNpgsql(connection, owned);
+        _ =
+            connection is SqliteConnection
+                ? options.UseSqlite(connection, owned)
+                : options.UseNpgsql(connection, owned);
 }

@@ -17,7 +17,13 @@ public class AdoptionTests : Scenario
             foreach (var caller in new[] { new("unknown", "a"), new("acme", "a"), Caller.Current })
             {
                 Caller.Current = caller;
-                refusals.Add((await Assert.ThrowsAsync<DomainException>(() => context.Services.GetRequiredService<ISender>().Send(new PostNotice(default, "")))).Code);
+                refusals.Add(
+                    (
+                        await Assert.ThrowsAsync<DomainException>(() =>
+                            context.Services.GetRequiredService<ISender>().Send(new PostNotice(default, ""))
+                        )
+                    ).Code
+                );
             }
         };
         await SaveAsync(Db(), "a");
@@ -31,7 +37,10 @@ public class AdoptionTests : Scenario
     public async Task A_handler_runs_after_the_commit_with_the_restored_tenant_and_sees_no_other()
     {
         List<string> seen = [];
-        AfterNotice = async (_, context) => seen.Add($"{Caller.Current!.Name} {(await context.Services.GetRequiredService<PurchasingDb>().Requests.SingleAsync()).TenantId}");
+        AfterNotice = async (_, context) =>
+            seen.Add(
+                $"{Caller.Current!.Name} {(await context.Services.GetRequiredService<PurchasingDb>().Requests.SingleAsync()).TenantId}"
+            );
         await StartWorkerAsync();
         var db = Db();
         using var transaction = db.Database.BeginTransaction();
@@ -47,7 +56,9 @@ public class AdoptionTests : Scenario
     public async Task Events_are_collected_from_an_AggregateRoot_that_has_nothing_of_Trilha()
     {
         Type[] model = [typeof(Entity), typeof(AggregateRoot), typeof(ApprovalRequest), typeof(RequestChanged)];
-        var used = model.SelectMany(type => type.GetInterfaces().Concat(type.GetRuntimeFields().Select(field => field.FieldType)).Append(type.BaseType!));
+        var used = model.SelectMany(type =>
+            type.GetInterfaces().Concat(type.GetRuntimeFields().Select(field => field.FieldType)).Append(type.BaseType!)
+        );
         Assert.DoesNotContain(used, type => type.FullName!.Contains("Trilha"));
         var (db, request) = (Db(), Request("a", "b"));
         await db.Add(request).Context.SaveChangesAsync();
@@ -59,8 +70,15 @@ public class AdoptionTests : Scenario
     {
         await AwaitingLastVoteAsync(100);
         await Outbox.PauseAsync("notifications", null, "operator", "test");
-        Own(await Service.StartAsync("Worker", $"ConnectionStrings:Purchasing={Database.ConnectionString}", "Reminders=* * * * * ?",
-            "Trilha:Relay:Webhooks:erp:Url=http://127.0.0.1:1/unused", $"Trilha:Relay:Webhooks:erp:Secret=whsec_{Convert.ToBase64String(new byte[32])}"));
+        Own(
+            await Service.StartAsync(
+                "Worker",
+                $"ConnectionStrings:Purchasing={Database.ConnectionString}",
+                "Reminders=* * * * * ?",
+                "Trilha:Relay:Webhooks:erp:Url=http://127.0.0.1:1/unused",
+                $"Trilha:Relay:Webhooks:erp:Secret=whsec_{Convert.ToBase64String(new byte[32])}"
+            )
+        );
         await Wait.UntilAsync(() => Count("outbox_purchasing.outbox_message") >= 2);
         Assert.Empty(Notices);
         await Outbox.ResumeAsync("notifications", null, "operator", "test");
@@ -68,7 +86,8 @@ public class AdoptionTests : Scenario
     }
 
     [Fact]
-    public void The_impact_on_an_application_fits_on_one_page() => Assert.InRange(Read("../../docs/guide/dotnet-adoption.md").Split('\n').Length, 20, 80);
+    public void The_impact_on_an_application_fits_on_one_page() =>
+        Assert.InRange(Read("../../docs/guide/dotnet-adoption.md").Split('\n').Length, 20, 80);
 
     [Theory]
     [InlineData(Store.Sqlite)]
@@ -76,9 +95,14 @@ public class AdoptionTests : Scenario
     public async Task The_demo_prints_what_the_README_shows(Store store)
     {
         using StringWriter output = new();
-        await Tour.RunAsync(output, store == Store.Sqlite ? null : Own(ScratchDatabase.Create(store)).ConnectionString, Login);
+        await Tour.RunAsync(
+            output,
+            store == Store.Sqlite ? null : Own(ScratchDatabase.Create(store)).ConnectionString,
+            Login
+        );
         Assert.Equal(Regex.Match(Read("README.md"), "(?s)```text\n(.*?)```").Groups[1].Value, output.ToString());
     }
 
-    private static string Read(string path, [CallerFilePath] string own = "") => File.ReadAllText(Path.GetFullPath($"../../{path}", own));
+    private static string Read(string path, [CallerFilePath] string own = "") =>
+        File.ReadAllText(Path.GetFullPath($"../../{path}", own));
 }

@@ -17,11 +17,17 @@ public class BusinessTests : Scenario
     [Fact]
     public async Task Two_last_votes_at_once_cannot_exceed_a_limit_that_they_share()
     {
-        var (office, fleet, holder) = (await AwaitingLastVoteAsync(800), await AwaitingLastVoteAsync(800, "fleet"), Db().Database);
+        var (office, fleet, holder) = (
+            await AwaitingLastVoteAsync(800),
+            await AwaitingLastVoteAsync(800, "fleet"),
+            Db().Database
+        );
         using var held = holder.BeginTransaction();
         holder.ExecuteSqlRaw("SELECT FROM budget_limits FOR UPDATE");
         var votes = Task.WhenAll(LastVoteAsync(office), LastVoteAsync(fleet));
-        await Wait.UntilAsync(() => Count("pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == 2);
+        await Wait.UntilAsync(() =>
+            Count("pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == 2
+        );
         held.Rollback();
         Assert.Equal([VoteOutcome.Approved, VoteOutcome.ReturnedForBudget], (await votes).Order());
         Assert.Equal(("Approved2 Returned2", "800", "200 700 1000"), (States, Entries, Available));
@@ -34,10 +40,14 @@ public class BusinessTests : Scenario
         Assert.Equal("VOTE_ALREADY_EXISTS", await CodeOf(LastVoteAsync(id, "manager")));
         Assert.Equal("REVISION_CONFLICT", await CodeOf(SendAsync(new CastVote(id, 2, 2), "director")));
         Assert.Equal("REQUEST_NOT_FOUND", await CodeOf(SendAsync(new CastVote(id, 1, 2), "director", "globex")));
-        Assert.Equal("VERSION_CONFLICT", await CodeOf(Task.WhenAll(LastVoteAsync(id), LastVoteAsync(id, "controller"))));
+        Assert.Equal(
+            "VERSION_CONFLICT",
+            await CodeOf(Task.WhenAll(LastVoteAsync(id), LastVoteAsync(id, "controller")))
+        );
         Assert.Equal(("Approved2", "100", "approved"), (States, Entries, Messages));
 
-        static async Task<string> CodeOf(Task refused) => (await Assert.ThrowsAsync<DomainException>(() => refused)).Code;
+        static async Task<string> CodeOf(Task refused) =>
+            (await Assert.ThrowsAsync<DomainException>(() => refused)).Code;
     }
 
     [Fact]
@@ -54,11 +64,18 @@ public class BusinessTests : Scenario
     {
         var id = await AwaitingLastVoteAsync(100);
         await LastVoteAsync(id);
-        foreach (var amount in new[] { 120, 90 }) await SendAsync(new IssueOrder(id, "paper-mill", amount));
+        foreach (var amount in new[] { 120, 90 })
+            await SendAsync(new IssueOrder(id, "paper-mill", amount));
         BreakOutbox();
-        Assert.Contains("division by zero", (await Record.ExceptionAsync(() => SendAsync(new IssueOrder(id, "paper-mill", 500)))).Message);
+        Assert.Contains(
+            "division by zero",
+            (await Record.ExceptionAsync(() => SendAsync(new IssueOrder(id, "paper-mill", 500)))).Message
+        );
         Assert.Equal(("-30 20 100", 2), (Entries, Count("order_versions")));
-        Assert.Equal("120 90", Column("payload::json ->> 'amount'", "outbox_purchasing.outbox_message", "aggregate_sequence"));
+        Assert.Equal(
+            "120 90",
+            Column("payload::json ->> 'amount'", "outbox_purchasing.outbox_message", "aggregate_sequence")
+        );
     }
 
     [Fact]

@@ -27,9 +27,17 @@ public class DeliveryTests : Scenario
         await DeliveredAsync();
         await Outbox.PauseAsync("notifications", null, "operator", "test");
         await Outbox.ResendAsync(id, "notifications", "operator", "test");
-        await Outbox.CorrectAsync(id, (await Outbox.RevealAsync(id, "operator", "test")).Replace("first", "other"), "operator", "test");
+        await Outbox.CorrectAsync(
+            id,
+            (await Outbox.RevealAsync(id, "operator", "test")).Replace("first", "other"),
+            "operator",
+            "test"
+        );
         await Outbox.ResumeAsync("notifications", null, "operator", "test");
-        await Wait.UntilAsync(() => Outbox.ListLanesAsync(), lanes => lanes is [{ Status: MessageStatus.DeadLettered, ErrorCode: "INBOX_CONFLICT" }]);
+        await Wait.UntilAsync(
+            () => Outbox.ListLanesAsync(),
+            lanes => lanes is [{ Status: MessageStatus.DeadLettered, ErrorCode: "INBOX_CONFLICT" }]
+        );
         Assert.Equal("first", Notices);
     }
 
@@ -39,14 +47,18 @@ public class DeliveryTests : Scenario
     [InlineData(MessageStatus.DeadLettered)]
     public async Task An_unfinished_message_blocks_the_next_one_of_its_aggregate_only(MessageStatus status)
     {
-        AfterNotice = (text, _) => text != "head" ? Task.CompletedTask : status switch
-        {
-            MessageStatus.Failed => throw new InvalidOperationException(),
-            MessageStatus.DeadLettered => throw new MessageRejectedException("no"),
-            _ => Task.Delay(Timeout.Infinite),
-        };
+        AfterNotice = (text, _) =>
+            text != "head"
+                ? Task.CompletedTask
+                : status switch
+                {
+                    MessageStatus.Failed => throw new InvalidOperationException(),
+                    MessageStatus.DeadLettered => throw new MessageRejectedException("no"),
+                    _ => Task.Delay(Timeout.Infinite),
+                };
         await SaveAsync(Db(), "head", "next");
-        for (var worker = 0; worker < 2; worker++) await StartWorkerAsync(relay => relay.InitialBackoff = relay.MaxBackoff = TimeSpan.FromHours(1));
+        for (var worker = 0; worker < 2; worker++)
+            await StartWorkerAsync(relay => relay.InitialBackoff = relay.MaxBackoff = TimeSpan.FromHours(1));
         await Wait.UntilAsync(() => Outbox.ListLanesAsync(status), lanes => lanes is [{ Behind: 1 }]);
         await SaveAsync(Db(), "other");
         await Wait.UntilAsync(() => Statuses.EndsWith("Dispatched"));
@@ -57,7 +69,8 @@ public class DeliveryTests : Scenario
     public async Task A_tenant_with_a_backlog_runs_concurrently_and_does_not_keep_another_waiting()
     {
         var (release, running, db) = (new TaskCompletionSource(), 0, Db());
-        AfterNotice = (text, _) => text == "small" || Interlocked.Increment(ref running) < 0 ? Task.CompletedTask : release.Task;
+        AfterNotice = (text, _) =>
+            text == "small" || Interlocked.Increment(ref running) < 0 ? Task.CompletedTask : release.Task;
         db.AddRange(Enumerable.Range(0, 200).Select(_ => Request("large")));
         await db.SaveChangesAsync();
         await StartWorkerAsync();
@@ -66,7 +79,10 @@ public class DeliveryTests : Scenario
         await Wait.UntilAsync(() => Notices == "small");
         release.SetResult();
         await DeliveredAsync();
-        Assert.Equal((200, 0), (Count("notices WHERE \"TenantId\" = 'acme'"), Count("outbox_purchasing.outbox_attempt")));
+        Assert.Equal(
+            (200, 0),
+            (Count("notices WHERE \"TenantId\" = 'acme'"), Count("outbox_purchasing.outbox_attempt"))
+        );
     }
 
     [Fact]
@@ -77,18 +93,31 @@ public class DeliveryTests : Scenario
         AfterNotice = async (text, context) =>
         {
             var db = context.Services.GetRequiredService<NotificationsDb>();
-            var left = await db.Database.SqlQuery<string?>($"SELECT current_setting('app.leftover', true) AS \"Value\"").SingleAsync();
-            seen.Enqueue($"{Caller.Current!.TenantId} sees {string.Concat(db.Notices.Select(notice => notice.Text).ToList().Order())}{left}");
+            var left = await db
+                .Database.SqlQuery<string?>($"SELECT current_setting('app.leftover', true) AS \"Value\"")
+                .SingleAsync();
+            seen.Enqueue(
+                $"{Caller.Current!.TenantId} sees {string.Concat(db.Notices.Select(notice => notice.Text).ToList().Order())}{left}"
+            );
             sessions.Add(((Npgsql.NpgsqlConnection)db.Database.GetDbConnection()).ProcessID);
             await db.Database.ExecuteSqlRawAsync("SET app.leftover = ' and a leak'");
             Caller.Current = new("leak", "leak");
-            if (text == "c") throw new MessageRejectedException("no");
+            if (text == "c")
+                throw new MessageRejectedException("no");
         };
         var shared = Database;
         Database = shared.With("Maximum Pool Size=1");
         await StartWorkerAsync();
         Database = shared;
-        foreach (var (index, (tenant, text)) in new[] { ("acme", "a"), ("globex", "b"), ("globex", "c"), ("acme", "d") }.Index())
+        foreach (
+            var (index, (tenant, text)) in new[]
+            {
+                ("acme", "a"),
+                ("globex", "b"),
+                ("globex", "c"),
+                ("acme", "d"),
+            }.Index()
+        )
         {
             await SaveAsync(Db(tenant), text);
             await Wait.UntilAsync(() => seen.Count > index);
@@ -102,18 +131,31 @@ public class DeliveryTests : Scenario
     public async Task A_missing_tenant_is_refused_and_an_unknown_one_never_runs()
     {
         var db = Own(Api.Services.CreateScope()).ServiceProvider.GetRequiredService<PurchasingDb>();
-        Assert.Equal("TENANT_MISSING", Assert.Throws<TrilhaException>(() => db.Enqueue(new RequestChanged(default, "a"), new AggregateKey("a", "1"))).Code);
+        Assert.Equal(
+            "TENANT_MISSING",
+            Assert
+                .Throws<TrilhaException>(() => db.Enqueue(new RequestChanged(default, "a"), new AggregateKey("a", "1")))
+                .Code
+        );
         db.Enqueue(new RequestChanged(default, "a"), new AggregateKey("a", "1"), new() { TenantId = "unknown" });
         await db.SaveChangesAsync();
         await StartWorkerAsync();
-        await Wait.UntilAsync(() => Outbox.ListLanesAsync(), lanes => lanes is [{ Status: MessageStatus.DeadLettered, ErrorCode: "SERVICE_FORBIDDEN" }]);
+        await Wait.UntilAsync(
+            () => Outbox.ListLanesAsync(),
+            lanes => lanes is [{ Status: MessageStatus.DeadLettered, ErrorCode: "SERVICE_FORBIDDEN" }]
+        );
         Assert.Empty(Notices);
     }
 
     [Fact]
     public async Task A_revoked_credential_stops_the_next_message_of_a_running_worker()
     {
-        AfterNotice = (_, _) => Outbox.RevokeAsync(new(Login, "notifications", "acme", Composition.RequestChangedName), "operator", "contract ended");
+        AfterNotice = (_, _) =>
+            Outbox.RevokeAsync(
+                new(Login, "notifications", "acme", Composition.RequestChangedName),
+                "operator",
+                "contract ended"
+            );
         await SaveAsync(Db(), "before", "after");
         await StartWorkerAsync();
         await Wait.UntilAsync(() => Statuses == "Dispatched DeadLettered");

@@ -15,13 +15,15 @@ public class RecoveryTests : Scenario
     private ScratchDatabase books = null!;
     private bool answersAtOnce;
 
-    private string AtErp => Column("status", "outbox_purchasing.producer_outbox WHERE destination = 'erp'", "aggregate_sequence");
+    private string AtErp =>
+        Column("status", "outbox_purchasing.producer_outbox WHERE destination = 'erp'", "aggregate_sequence");
 
     [Fact]
     public async Task After_a_crash_between_the_send_and_its_acknowledgement_the_lease_is_recovered_and_the_effect_is_not_repeated()
     {
         var id = await OrderAsync();
-        using (await StartWorkerProcessAsync()) await Wait.UntilAsync(() => answers.Count == 1);
+        using (await StartWorkerProcessAsync())
+            await Wait.UntilAsync(() => answers.Count == 1);
         Assert.Equal("Dispatching", AtErp);
         answersAtOnce = true;
         ExpireLeases();
@@ -54,20 +56,34 @@ public class RecoveryTests : Scenario
         var backup = books.Name + ".dump";
         Run("pg_dump", "--format=custom", "--file", backup, Url());
         answersAtOnce = true;
-        using (await StartWorkerProcessAsync()) await DeliveredAsync();
+        using (await StartWorkerProcessAsync())
+            await DeliveredAsync();
 
         (Database, Api) = (Own(ScratchDatabase.Create(Store.Postgres)), null!);
         Run("pg_restore", "--exit-on-error", "--dbname", Url(), backup);
         Assert.Equal(("Pending", ""), (AtErp, Notices));
         Run(trilha, "restore", "begin", "--reason", "drill", "--store", Url());
-        string[] reconcile = ["restore", "reconcile", "--store", Url(), "--schema", "outbox_purchasing", "--destination"];
+        string[] reconcile =
+        [
+            "restore",
+            "reconcile",
+            "--store",
+            Url(),
+            "--schema",
+            "outbox_purchasing",
+            "--destination",
+        ];
         Run(trilha, [.. reconcile, "erp", "--inbox", books.ConnectionString, "--inbox-schema", "outbox_erp"]);
         Run(trilha, [.. reconcile, "notifications", "--inbox", Url(), "--inbox-schema", "outbox_notifications"]);
         Run(trilha, "restore", "finish", "--grants", "confirm", "--reason", "drill", "--store", Url());
         await StartWorkerProcessAsync();
         await AssertBookedOnceAsync(id);
 
-        string Url() => new UriBuilder(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")!) { Path = Database.Name }.ToString();
+        string Url() =>
+            new UriBuilder(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")!)
+            {
+                Path = Database.Name,
+            }.ToString();
     }
 
     private void ExpireLeases() => Database.Execute("UPDATE outbox_purchasing.outbox_lane SET due_at = now()");
@@ -77,12 +93,28 @@ public class RecoveryTests : Scenario
         await SendAsync(new IssueOrder(id, "paper-mill", 120));
         await DeliveredAsync();
         var client = Own(new HttpClient());
-        Assert.Equal(["version 1 for 100", "version 2 for 120"], (await Wait.UntilAsync(() => client.GetFromJsonAsync<string[]>($"{erp.Urls.Single()}/books/acme"), booked => booked!.Length > 1))!);
+        Assert.Equal(
+            ["version 1 for 100", "version 2 for 120"],
+            (
+                await Wait.UntilAsync(
+                    () => client.GetFromJsonAsync<string[]>($"{erp.Urls.Single()}/books/acme"),
+                    booked => booked!.Length > 1
+                )
+            )!
+        );
         Assert.Equal((3, "approved"), (answers.Count, Notices));
     }
 
-    private async Task<Service> StartWorkerProcessAsync() => Own(await Service.StartAsync("Worker", $"ConnectionStrings:Purchasing={Database.ConnectionString}",
-        $"Trilha:Relay:Webhooks:erp:Url={erp.Urls.Single()}/orders", $"Trilha:Relay:Webhooks:erp:Secret={Secret}", "Trilha:Relay:HandlerTimeout=00:05:00"));
+    private async Task<Service> StartWorkerProcessAsync() =>
+        Own(
+            await Service.StartAsync(
+                "Worker",
+                $"ConnectionStrings:Purchasing={Database.ConnectionString}",
+                $"Trilha:Relay:Webhooks:erp:Url={erp.Urls.Single()}/orders",
+                $"Trilha:Relay:Webhooks:erp:Secret={Secret}",
+                "Trilha:Relay:HandlerTimeout=00:05:00"
+            )
+        );
 
     private async Task<Guid> OrderAsync()
     {
@@ -90,15 +122,27 @@ public class RecoveryTests : Scenario
         customer.MapPost("/", () => { });
         await customer.StartAsync();
         books = Own(ScratchDatabase.Create(Store.Sqlite));
-        erp = Own(Erp.ErpHost.Build(["urls=http://127.0.0.1:0", "Logging:LogLevel:Default=None", $"ConnectionStrings:Erp={books.ConnectionString}", $"Erp:Secret={Secret}", $"Erp:ReceiptsUrl={customer.Urls.Single()}"]));
-        erp.Use(async (http, next) =>
-        {
-            await next(http);
-            if (http.Response.StatusCode != 204) return;
-            TaskCompletionSource answer = new();
-            answers.Enqueue(answer);
-            if (!answersAtOnce) await answer.Task.WaitAsync(http.RequestAborted);
-        });
+        erp = Own(
+            Erp.ErpHost.Build([
+                "urls=http://127.0.0.1:0",
+                "Logging:LogLevel:Default=None",
+                $"ConnectionStrings:Erp={books.ConnectionString}",
+                $"Erp:Secret={Secret}",
+                $"Erp:ReceiptsUrl={customer.Urls.Single()}",
+            ])
+        );
+        erp.Use(
+            async (http, next) =>
+            {
+                await next(http);
+                if (http.Response.StatusCode != 204)
+                    return;
+                TaskCompletionSource answer = new();
+                answers.Enqueue(answer);
+                if (!answersAtOnce)
+                    await answer.Task.WaitAsync(http.RequestAborted);
+            }
+        );
         await erp.StartAsync();
         var id = await AwaitingLastVoteAsync(100);
         await LastVoteAsync(id);

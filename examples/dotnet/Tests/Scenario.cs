@@ -21,7 +21,16 @@ public abstract class Scenario : IAsyncLifetime
     private readonly ConcurrentStack<IDisposable> owned = [];
 
     protected ScratchDatabase Database { get; set; } = null!;
-    protected IHost Api { get => field ??= Own(Build(Database, services => services.AddSingleton<INotificationHandler<RequestChanged>>(new Probe(this)))); set; }
+    protected IHost Api
+    {
+        get =>
+            field ??= Own(
+                Build(Database, services =>
+                    services.AddSingleton<INotificationHandler<RequestChanged>>(new Probe(this))
+                )
+            );
+        set;
+    }
     protected string Login => new NpgsqlConnectionStringBuilder(Database.ConnectionString).Username!;
     protected OutboxOperator Outbox => Api.Services.GetRequiredService<TrilhaOperator>().ForAllTenants("purchasing");
 
@@ -32,14 +41,16 @@ public abstract class Scenario : IAsyncLifetime
     protected Func<string, MessageContext, Task> AfterNotice { get; set; } = (_, _) => Task.CompletedTask;
 
     protected string Messages => Column("payload::json ->> 'text'", "outbox_purchasing.outbox_message");
-    protected string Statuses => Column("status", "outbox_purchasing.producer_outbox", "aggregate_key, aggregate_sequence");
+    protected string Statuses =>
+        Column("status", "outbox_purchasing.producer_outbox", "aggregate_key, aggregate_sequence");
     protected string Notices => Column("\"Text\"", "notices", "xmin::text::bigint");
 
     public async Task InitializeAsync() => Database = Own(ScratchDatabase.Create(Store.Postgres, await Template.Value));
 
     public Task DisposeAsync()
     {
-        foreach (var each in owned) each.Dispose();
+        foreach (var each in owned)
+            each.Dispose();
         return Task.CompletedTask;
     }
 
@@ -54,11 +65,13 @@ public abstract class Scenario : IAsyncLifetime
     protected static ApprovalRequest Request(params string[] notices)
     {
         ApprovalRequest request = new() { CostCenter = "office" };
-        foreach (var text in notices) request.Announce(text);
+        foreach (var text in notices)
+            request.Announce(text);
         return request;
     }
 
-    protected static Task SaveAsync(DbContext db, params string[] notices) => db.Add(Request(notices)).Context.SaveChangesAsync();
+    protected static Task SaveAsync(DbContext db, params string[] notices) =>
+        db.Add(Request(notices)).Context.SaveChangesAsync();
 
     protected T Own<T>(T resource)
         where T : IDisposable
@@ -76,7 +89,8 @@ public abstract class Scenario : IAsyncLifetime
 
     protected PurchasingDb Db(string tenant = "acme") => Scope(tenant).GetRequiredService<PurchasingDb>();
 
-    protected Task<T> SendAsync<T>(IRequest<T> command, string user = "manager", string tenant = "acme") => Scope(tenant, user).GetRequiredService<ISender>().Send(command);
+    protected Task<T> SendAsync<T>(IRequest<T> command, string user = "manager", string tenant = "acme") =>
+        Scope(tenant, user).GetRequiredService<ISender>().Send(command);
 
     protected async Task<Guid> AwaitingLastVoteAsync(long amount, string costCenter = "office")
     {
@@ -85,19 +99,33 @@ public abstract class Scenario : IAsyncLifetime
         return id;
     }
 
-    protected Task<VoteOutcome> LastVoteAsync(Guid id, string user = "director") => SendAsync(new CastVote(id, 1, 2), user);
+    protected Task<VoteOutcome> LastVoteAsync(Guid id, string user = "director") =>
+        SendAsync(new CastVote(id, 1, 2), user);
 
-    protected Task StartWorkerAsync(Action<RelayOptions>? configure = null) => Own(Build(Database, services => services.AddDelivery().AddTrilhaRelay(configure)
-        .AddSingleton(new Probe(this)).AddTrilha<NotificationsDb>("notifications", t => t.Handle<RequestChanged, Probe>()))).StartAsync();
+    protected Task StartWorkerAsync(Action<RelayOptions>? configure = null) =>
+        Own(
+                Build(Database, services =>
+                    services
+                        .AddDelivery()
+                        .AddTrilhaRelay(configure)
+                        .AddSingleton(new Probe(this))
+                        .AddTrilha<NotificationsDb>("notifications", t => t.Handle<RequestChanged, Probe>())
+                )
+            )
+            .StartAsync();
 
     protected Task DeliveredAsync() => Wait.UntilAsync(() => Statuses.Split(' ').All(status => status == "Dispatched"));
 
-    protected string Column(string value, string from, string? order = null) => $"{Database.Execute($"SELECT string_agg(({value})::text, ' ' ORDER BY {order ?? value}) FROM {from}")}";
+    protected string Column(string value, string from, string? order = null) =>
+        $"{Database.Execute($"SELECT string_agg(({value})::text, ' ' ORDER BY {order ?? value}) FROM {from}")}";
 
     protected long Count(string from) => (long)Database.Execute($"SELECT count(*) FROM {from}")!;
 
     /// <summary>Makes every new message fail in the database, after its rows were written.</summary>
-    protected void BreakOutbox() => Database.Execute("ALTER TABLE outbox_purchasing.outbox_message ADD CONSTRAINT broken CHECK (1 / (aggregate_id * 0) = 1) NOT VALID");
+    protected void BreakOutbox() =>
+        Database.Execute(
+            "ALTER TABLE outbox_purchasing.outbox_message ADD CONSTRAINT broken CHECK (1 / (aggregate_id * 0) = 1) NOT VALID"
+        );
 
     private static IHost Build(ScratchDatabase database, Action<IServiceCollection> register)
     {
@@ -115,6 +143,7 @@ public abstract class Scenario : IAsyncLifetime
             return Task.CompletedTask;
         }
 
-        public Task HandleAsync(RequestChanged message, MessageContext context, CancellationToken cancellationToken) => test.AfterNotice(message.Text, context).WaitAsync(cancellationToken);
+        public Task HandleAsync(RequestChanged message, MessageContext context, CancellationToken cancellationToken) =>
+            test.AfterNotice(message.Text, context).WaitAsync(cancellationToken);
     }
 }

@@ -53,11 +53,16 @@ public class TransactionTests : Scenario
     public async Task A_cancellation_before_the_commit_leaves_nothing()
     {
         var (db, cancellation) = (Db(), Own(new CancellationTokenSource()));
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => db.ExecuteInTransactionAsync(async _ =>
-        {
-            await SaveAsync(db, "a");
-            await cancellation.CancelAsync();
-        }, cancellation.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            db.ExecuteInTransactionAsync(
+                async _ =>
+                {
+                    await SaveAsync(db, "a");
+                    await cancellation.CancelAsync();
+                },
+                cancellation.Token
+            )
+        );
         Assert.Equal((0, "", 0), (Count("approval_requests"), Messages, Events.Count));
     }
 
@@ -71,6 +76,9 @@ public class TransactionTests : Scenario
         proxy.CutNext(cut);
         var error = await Record.ExceptionAsync(() => SaveAsync(Db(), "a"));
         Assert.True(proxy.HasCut);
-        Assert.Equal((stored == 1, stored, stored, stored), (error is null, Count("approval_requests"), Count("outbox_purchasing.outbox_message"), Events.Count));
+        Assert.Equal(
+            (stored == 1, stored, stored, stored),
+            (error is null, Count("approval_requests"), Count("outbox_purchasing.outbox_message"), Events.Count)
+        );
     }
 }

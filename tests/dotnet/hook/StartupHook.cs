@@ -11,15 +11,21 @@ internal static class StartupHook
     {
         while (Console.ReadLine() is string command)
         {
-            if (command == "exit") Environment.Exit(0);
-            if (command == "layout") File.WriteAllLines("layout.c", LayoutAssertions());
+            if (command == "exit")
+                Environment.Exit(0);
+            if (command == "layout")
+                File.WriteAllLines("layout.c", LayoutAssertions());
         }
     }
 
     /// <summary>C that compiles if the structs match the headers. One that begins with its size may have grown there.</summary>
     private static IEnumerable<string> LayoutAssertions()
     {
-        foreach (Type type in Type.GetType("Invoices.Native, Invoices", throwOnError: true)!.GetNestedTypes().Where(type => !type.IsEnum))
+        foreach (
+            Type type in Type.GetType("Invoices.Native, Invoices", throwOnError: true)!
+                .GetNestedTypes()
+                .Where(type => !type.IsEnum)
+        )
         {
             string name = "trilha_" + JsonNamingPolicy.SnakeCaseLower.ConvertName(type.Name);
             FieldInfo[] fields = type.GetFields();

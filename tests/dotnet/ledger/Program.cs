@@ -5,8 +5,12 @@ using Trilha;
 var builder = WebApplication.CreateBuilder(args);
 var database = builder.Configuration["Database"]!;
 builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Information);
-builder.Services.AddDbContext<Ledger>(o => _ = database.StartsWith("Data Source") ? o.UseSqlite(database) : o.UseNpgsql(database));
-builder.Services.AddTrilha<Ledger>("ledger", t => t.Message<Posted>("ledger.posted", to: "ledger").Handle<Posted, RecordEffect>());
+builder.Services.AddDbContext<Ledger>(o =>
+    _ = database.StartsWith("Data Source") ? o.UseSqlite(database) : o.UseNpgsql(database)
+);
+builder.Services.AddTrilha<Ledger>("ledger", t =>
+    t.Message<Posted>("ledger.posted", to: "ledger").Handle<Posted, RecordEffect>()
+);
 builder.Services.AddTrilhaRelay();
 var app = builder.Build();
 
@@ -15,21 +19,24 @@ app.MapPost("/install", (Ledger db) => db.Database.EnsureCreatedAsync());
 // A client may repeat it after a failure.
 app.MapPost("/entries/{account}/{number}", async (Ledger db, int account, int number) =>
 {
-    if (await db.Entries.FindAsync(account, number) is null) db.Post(new(account, number, WorkMs: 50));
+    if (await db.Entries.FindAsync(account, number) is null)
+        db.Post(new(account, number, WorkMs: 50));
     return await db.SaveChangesAsync();
 });
 
 app.MapPost("/entries-at-shutdown/{account}", async (Ledger db, int account, HttpResponse response) =>
 {
     await response.Body.FlushAsync();
-    await Task.Delay(Timeout.Infinite, app.Lifetime.ApplicationStopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    await Task.Delay(Timeout.Infinite, app.Lifetime.ApplicationStopping)
+        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     db.Post(new(account, 1, WorkMs: 50));
     await response.WriteAsync($"{await db.SaveChangesAsync()}");
 });
 
 app.MapPost("/accounts/{first}/{accounts}/{entries}", (Ledger db, int first, int accounts, int entries) =>
 {
-    for (var i = 0; i < accounts * entries; i++) db.Post(new(first + i / entries, 1 + i % entries, WorkMs: 0));
+    for (var i = 0; i < accounts * entries; i++)
+        db.Post(new(first + i / entries, 1 + i % entries, WorkMs: 0));
     return db.SaveChangesAsync();
 });
 

@@ -8,8 +8,12 @@ using XunitTestFramework framework = new(new NullMessageSink());
 Sink sink = new();
 framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, new DefaultOptions());
 await sink.Discovered.Task;
-var chosen = sink.Cases.Where(test => !args.Any(test.DisplayName.Contains) && !(test.Traits.TryGetValue("Suite", out var suites) && suites.Contains("processes")));
+var chosen = sink.Cases.Where(test =>
+    !args.Any(test.DisplayName.Contains)
+    && !(test.Traits.TryGetValue("Suite", out var suites) && suites.Contains("processes"))
+);
 var first = await RunAsync(chosen, sink);
+
 // In about one PostgreSQL case of 100, Wine 8 ends an asynchronous read of Npgsql early, also without Trilha's DLL.
 var repeated = sink.Failed.Where(test => !test.DisplayName.Contains("Sqlite")).ToList();
 var failed = first.TestsFailed - repeated.Count + (await RunAsync(repeated, new())).TestsFailed;
@@ -27,20 +31,32 @@ internal sealed class Sink : IMessageSink
     public List<ITestCase> Cases { get; } = [];
     public List<ITestCase> Failed { get; } = [];
     public TaskCompletionSource Discovered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    public TaskCompletionSource<ITestAssemblyFinished> Finished { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    public TaskCompletionSource<ITestAssemblyFinished> Finished { get; } =
+        new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public bool OnMessage(IMessageSinkMessage message)
     {
         switch (message)
         {
-            case ITestCaseDiscoveryMessage found: Cases.Add(found.TestCase); break;
-            case IDiscoveryCompleteMessage: Discovered.SetResult(); break;
-            case ITestStarting started: Console.WriteLine($"started: {started.Test.DisplayName}"); break;
-            case IFailureInformation failure:
-                if (message is ITestFailed test) Failed.Add(test.TestCase);
-                Console.WriteLine($"failed: {(message as ITestFailed)?.Test.DisplayName}: {string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ")}");
+            case ITestCaseDiscoveryMessage found:
+                Cases.Add(found.TestCase);
                 break;
-            case ITestAssemblyFinished finished: Finished.SetResult(finished); break;
+            case IDiscoveryCompleteMessage:
+                Discovered.SetResult();
+                break;
+            case ITestStarting started:
+                Console.WriteLine($"started: {started.Test.DisplayName}");
+                break;
+            case IFailureInformation failure:
+                if (message is ITestFailed test)
+                    Failed.Add(test.TestCase);
+                Console.WriteLine(
+                    $"failed: {(message as ITestFailed)?.Test.DisplayName}: {string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ")}"
+                );
+                break;
+            case ITestAssemblyFinished finished:
+                Finished.SetResult(finished);
+                break;
         }
         return true;
     }

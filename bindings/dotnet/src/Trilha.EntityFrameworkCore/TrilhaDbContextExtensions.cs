@@ -10,7 +10,11 @@ public static class TrilhaDbContextExtensions
     private static readonly ConditionalWeakTable<Delegate, ModuleDefinition> Definitions = [];
 
     /// <summary>Adds a module to options that <c>AddTrilha</c> does not reach, as in a design-time factory or another container. Pass the same name and definition.</summary>
-    public static DbContextOptionsBuilder UseTrilha<TContext>(this DbContextOptionsBuilder options, string module, Action<TrilhaBuilder<TContext>> configure)
+    public static DbContextOptionsBuilder UseTrilha<TContext>(
+        this DbContextOptionsBuilder options,
+        string module,
+        Action<TrilhaBuilder<TContext>> configure
+    )
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -26,7 +30,11 @@ public static class TrilhaDbContextExtensions
     }
 
     /// <inheritdoc cref="UseTrilha{TContext}(DbContextOptionsBuilder, string, Action{TrilhaBuilder{TContext}})"/>
-    public static DbContextOptionsBuilder<TContext> UseTrilha<TContext>(this DbContextOptionsBuilder<TContext> options, string module, Action<TrilhaBuilder<TContext>> configure)
+    public static DbContextOptionsBuilder<TContext> UseTrilha<TContext>(
+        this DbContextOptionsBuilder<TContext> options,
+        string module,
+        Action<TrilhaBuilder<TContext>> configure
+    )
         where TContext : DbContext =>
         (DbContextOptionsBuilder<TContext>)((DbContextOptionsBuilder)options).UseTrilha(module, configure);
 
@@ -35,8 +43,12 @@ public static class TrilhaDbContextExtensions
     /// <param name="message">A declared message, or an event that has a <c>Map</c>.</param>
     /// <param name="aggregate">An entity, whose key may still be ungenerated, or an <see cref="AggregateKey"/>.</param>
     /// <param name="options">A due time, or another tenant.</param>
-    public static void Enqueue(this DbContext context, object message, object aggregate, EnqueueOptions? options = null) =>
-        ContextLink.OutboxOf(context).Enqueue(message, aggregate, options);
+    public static void Enqueue(
+        this DbContext context,
+        object message,
+        object aggregate,
+        EnqueueOptions? options = null
+    ) => ContextLink.OutboxOf(context).Enqueue(message, aggregate, options);
 
     /// <summary>Adds an audit entry to the next save, with the tenant that a message would get. One module of the database must call <c>WithAudit</c>.</summary>
     public static void Audit(this DbContext context, AuditEntry entry) => ContextLink.OutboxOf(context).Audit(entry);
@@ -47,32 +59,61 @@ public static class TrilhaDbContextExtensions
     /// <param name="aggregate">An entity that has its key, or an <see cref="AggregateKey"/>.</param>
     /// <param name="options">A due time, or another tenant.</param>
     /// <param name="cancellationToken">Cancels the write.</param>
-    public static Task EnqueueNowAsync(this DbContext context, object message, object aggregate, EnqueueOptions? options = null, CancellationToken cancellationToken = default) =>
-        ContextLink.OutboxOf(context).EnqueueNowAsync(message, aggregate, options, cancellationToken);
+    public static Task EnqueueNowAsync(
+        this DbContext context,
+        object message,
+        object aggregate,
+        EnqueueOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => ContextLink.OutboxOf(context).EnqueueNowAsync(message, aggregate, options, cancellationToken);
 
     /// <summary>Cancels the tenant's delayed message with this key, at once and in the context's open transaction.</summary>
     /// <returns>Whether it was still waiting. If so, it is never delivered once the transaction commits.</returns>
-    public static Task<bool> CancelDelayedAsync(this DbContext context, string delayKey, string? tenantId = null, CancellationToken cancellationToken = default) =>
-        ContextLink.OutboxOf(context).CancelDelayedAsync(delayKey, tenantId, cancellationToken);
+    public static Task<bool> CancelDelayedAsync(
+        this DbContext context,
+        string delayKey,
+        string? tenantId = null,
+        CancellationToken cancellationToken = default
+    ) => ContextLink.OutboxOf(context).CancelDelayedAsync(delayKey, tenantId, cancellationToken);
 
     /// <summary>Runs work in a transaction, saves, and commits. Inside another transaction it joins and commits nothing, and its failure dooms that transaction.</summary>
     /// <remarks>With <c>EnableRetryOnFailure</c> the work may run again, so load and create its entities inside it.</remarks>
-    public static async Task<TResult> ExecuteInTransactionAsync<TResult>(this DbContext context, Func<CancellationToken, Task<TResult>> work, CancellationToken cancellationToken = default)
+    public static async Task<TResult> ExecuteInTransactionAsync<TResult>(
+        this DbContext context,
+        Func<CancellationToken, Task<TResult>> work,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(work);
         TResult result = default!;
-        await ManagedTransaction.RunAsync(ContextLink.OutboxOf(context), retry: true, async _ => result = await work(cancellationToken).ConfigureAwait(false), cancellationToken)
+        await ManagedTransaction
+            .RunAsync(
+                ContextLink.OutboxOf(context),
+                retry: true,
+                async _ => result = await work(cancellationToken).ConfigureAwait(false),
+                cancellationToken
+            )
             .ConfigureAwait(false);
         return result;
     }
 
     /// <inheritdoc cref="ExecuteInTransactionAsync{TResult}"/>
-    public static Task ExecuteInTransactionAsync(this DbContext context, Func<CancellationToken, Task> work, CancellationToken cancellationToken = default)
+    public static Task ExecuteInTransactionAsync(
+        this DbContext context,
+        Func<CancellationToken, Task> work,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(work);
-        return ManagedTransaction.RunAsync(ContextLink.OutboxOf(context), retry: true, _ => work(cancellationToken), cancellationToken);
+        return ManagedTransaction.RunAsync(
+            ContextLink.OutboxOf(context),
+            retry: true,
+            _ => work(cancellationToken),
+            cancellationToken
+        );
     }
 
     /// <summary>Lets a second context write inside a handler, in a transaction of its own. Its writes survive the handler's failure, and a retry repeats them.</summary>
-    public static void AllowSeparateTransaction(this DbContext context) => ContextLink.OutboxOf(context).AllowsSeparateTransaction = true;
+    public static void AllowSeparateTransaction(this DbContext context) =>
+        ContextLink.OutboxOf(context).AllowsSeparateTransaction = true;
 }

@@ -16,12 +16,18 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
     /// <param name="services">The application's services.</param>
     /// <param name="module">The module's name: lower-case letters, digits and hyphens. It is stored, so do not change it later.</param>
     /// <param name="configure">Declares the module's messages and handlers.</param>
-    public static IServiceCollection AddTrilha<TContext>(this IServiceCollection services, string module, Action<TrilhaBuilder<TContext>> configure)
+    public static IServiceCollection AddTrilha<TContext>(
+        this IServiceCollection services,
+        string module,
+        Action<TrilhaBuilder<TContext>> configure
+    )
         where TContext : DbContext
     {
         services.AddModule(module, new ContextDatabase<TContext>(), configure);
         // As an open generic it survives the usual test set-up, which removes the context's own configuration to change its provider.
-        services.TryAddEnumerable(ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(OptionsConfiguration<>)));
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(OptionsConfiguration<>))
+        );
         return services;
     }
 
@@ -29,20 +35,29 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
     public static IServiceCollection AddEntityFrameworkTrilha(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);
-        if (services.Any(service => service.ServiceType == typeof(ContextLink))) return services;
-        services.AddScoped<ContextLink>().AddScoped<IResettableService>(Link).AddScoped<IInterceptor, SaveInterceptor>();
+        if (services.Any(service => service.ServiceType == typeof(ContextLink)))
+            return services;
+        services
+            .AddScoped<ContextLink>()
+            .AddScoped<IResettableService>(Link)
+            .AddScoped<IInterceptor, SaveInterceptor>();
         services.Decorate<IDatabase>((inner, provider) => new OutboxDatabase(inner, Link(provider)));
         OutboxChangeTracker.Register(services);
         if (!services.Any(service => service.ServiceType == typeof(IRelationalConnection)))
         {
             // The InMemory provider's creator casts the database to its own class.
-            return services.Decorate<IDatabaseCreator>((inner, provider) => provider.GetService<IDatabase>() is OutboxDatabase database
-                ? (IDatabaseCreator)ActivatorUtilities.CreateInstance(provider, inner.GetType(), database.Inner)
-                : inner);
+            return services.Decorate<IDatabaseCreator>(
+                (inner, provider) =>
+                    provider.GetService<IDatabase>() is OutboxDatabase database
+                        ? (IDatabaseCreator)ActivatorUtilities.CreateInstance(provider, inner.GetType(), database.Inner)
+                        : inner
+            );
         }
 
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
-        services.Decorate<IDbContextTransactionManager>((inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider)));
+        services.Decorate<IDbContextTransactionManager>(
+            (inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider))
+        );
         services.AddScoped<IConventionSetPlugin, SchemaConvention>();
         services.Decorate<IModelCacheKeyFactory>((inner, _) => new SchemaCacheKeyFactory(inner));
         services.Decorate<IMigrationsModelDiffer>((inner, provider) => new SchemaDiffer(inner, Link(provider)));
@@ -52,14 +67,30 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
         static ContextLink Link(IServiceProvider provider) => provider.GetRequiredService<ContextLink>();
     }
 
-    private static IServiceCollection Decorate<TService>(this IServiceCollection services, Func<TService, IServiceProvider, TService> wrap)
+    private static IServiceCollection Decorate<TService>(
+        this IServiceCollection services,
+        Func<TService, IServiceProvider, TService> wrap
+    )
         where TService : class
     {
         var inner = services.LastOrDefault(service => service.ServiceType == typeof(TService))
-            ?? throw new InvalidOperationException("Call AddEntityFrameworkTrilha() after AddEntityFrameworkNpgsql() or AddEntityFrameworkSqlite().");
+            ?? throw new InvalidOperationException(
+                "Call AddEntityFrameworkTrilha() after AddEntityFrameworkNpgsql() or AddEntityFrameworkSqlite()."
+            );
         var construct = inner.ImplementationType is { } type ? ActivatorUtilities.CreateFactory(type, []) : null;
         services[services.IndexOf(inner)] = new(
-            typeof(TService), provider => wrap((TService)(inner.ImplementationInstance ?? construct?.Invoke(provider, null) ?? inner.ImplementationFactory!(provider)), provider), inner.Lifetime);
+            typeof(TService),
+            provider =>
+                wrap(
+                    (TService)(
+                        inner.ImplementationInstance
+                        ?? construct?.Invoke(provider, null)
+                        ?? inner.ImplementationFactory!(provider)
+                    ),
+                    provider
+                ),
+            inner.Lifetime
+        );
         return services;
     }
 }

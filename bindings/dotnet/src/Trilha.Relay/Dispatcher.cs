@@ -4,7 +4,12 @@ using System.Diagnostics;
 namespace Trilha;
 
 /// <summary>Runs the deliveries that the C library offers, and reports how they ended. Claims, leases, order and retries are the library's.</summary>
-internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyDictionary<string, HandlerSlots> slots, CancellationToken stopping)
+internal sealed class Dispatcher(
+    TrilhaHost host,
+    RelayHandle handle,
+    IReadOnlyDictionary<string, HandlerSlots> slots,
+    CancellationToken stopping
+)
 {
     private readonly ConcurrentDictionary<ulong, Call> calls = new();
 
@@ -16,41 +21,56 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         var destination = host.Destinations[message.Destination];
         if (!destination.Takes(message))
         {
-            handle.Acknowledge(id, new($"no handler for {message.Name} {message.Version}", Outcome: Native.Outcome.NoHandler));
-            if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
+            handle.Acknowledge(
+                id,
+                new($"no handler for {message.Name} {message.Version}", Outcome: Native.Outcome.NoHandler)
+            );
+            if (host.IsFirstReport((destination.Name, message.Name, message.Version)))
+                host.Logger.NoHandler($"{message.Name} {message.Version}", destination.Name);
             return;
         }
         var call = calls[id] = new(new(), new(), new(TaskCreationOptions.RunContinuationsAsynchronously));
-        _ = Task.Run(async () =>
-        {
-            try
+        _ = Task.Run(
+            async () =>
             {
-                await RunInSlotAsync(id, destination, message, call).ConfigureAwait(false);
-            }
-            finally
-            {
-                calls.TryRemove(id, out _);
-                call.Ended.SetResult();
-            }
-        }, CancellationToken.None);
+                try
+                {
+                    await RunInSlotAsync(id, destination, message, call).ConfigureAwait(false);
+                }
+                finally
+                {
+                    calls.TryRemove(id, out _);
+                    call.Ended.SetResult();
+                }
+            },
+            CancellationToken.None
+        );
     }
 
     /// <summary>Cancels a handler's token. Its callbacks run on the thread pool.</summary>
     public void Cancel(ulong id, bool abandoned)
     {
-        if (!calls.TryGetValue(id, out var call)) return;
-        if (abandoned) _ = call.Abandoned.CancelAsync();
+        if (!calls.TryGetValue(id, out var call))
+            return;
+        if (abandoned)
+            _ = call.Abandoned.CancelAsync();
         _ = call.Cancellation.CancelAsync();
     }
 
     private static Failure Describe(Exception error, MessageContext message, bool overdue)
     {
         var masked = MaskedException.Of(error, message.Payload.Span);
-        var text = masked.InnerException is null ? masked.Message : $"{masked.Message} ---> {masked.GetBaseException().Message}";
+        var text = masked.InnerException is null
+            ? masked.Message
+            : $"{masked.Message} ---> {masked.GetBaseException().Message}";
         return error switch
         {
             MessageRejectedException rejected => new(text, rejected.Code, Permanent: true),
-            DestinationUnavailableException down => new(text, Outcome: Native.Outcome.DestinationDown, RetryAfter: down.RetryAfter),
+            DestinationUnavailableException down => new(
+                text,
+                Outcome: Native.Outcome.DestinationDown,
+                RetryAfter: down.RetryAfter
+            ),
             TrilhaException known => new(text, known.Code),
             _ => new(text, overdue ? "HANDLER_TIMED_OUT" : null),
         };
@@ -61,7 +81,10 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         var slot = slots[destination.Name];
         using (var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopping, call.Cancellation.Token))
         {
-            if (stopping.IsCancellationRequested || !await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
+            if (
+                stopping.IsCancellationRequested
+                || !await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false)
+            )
             {
                 handle.Withdraw(id);
                 return;
@@ -76,12 +99,18 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
 
     private async Task HandleAsync(ulong id, Destination destination, MessageContext message, Call call)
     {
-        if (!handle.Begin(id, unlimited: Debugger.IsAttached)) return;
+        if (!handle.Begin(id, unlimited: Debugger.IsAttached))
+            return;
         Failure? failure = null;
         try
         {
-            Delivery delivery = new(host, destination, message, call.Cancellation.Token) { Abandoned = call.Abandoned.Token };
-            await delivery.RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested).ConfigureAwait(false);
+            Delivery delivery = new(host, destination, message, call.Cancellation.Token)
+            {
+                Abandoned = call.Abandoned.Token,
+            };
+            await delivery
+                .RunAsync(() => stopping.IsCancellationRequested && call.Abandoned.IsCancellationRequested)
+                .ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -90,5 +119,9 @@ internal sealed class Dispatcher(TrilhaHost host, RelayHandle handle, IReadOnlyD
         handle.Acknowledge(id, failure);
     }
 
-    private sealed record Call(CancellationTokenSource Cancellation, CancellationTokenSource Abandoned, TaskCompletionSource Ended);
+    private sealed record Call(
+        CancellationTokenSource Cancellation,
+        CancellationTokenSource Abandoned,
+        TaskCompletionSource Ended
+    );
 }

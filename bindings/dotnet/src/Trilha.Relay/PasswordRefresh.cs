@@ -4,9 +4,15 @@ using Microsoft.Extensions.Logging;
 namespace Trilha;
 
 /// <summary>Gives the C library the current passwords. They are pushed, so that its threads never wait for the application's code.</summary>
-internal sealed class PasswordRefresh(Func<RelaySource, CancellationToken, ValueTask<string>> provider, IReadOnlyList<RelayArguments> relays, ILogger logger)
+internal sealed class PasswordRefresh(
+    Func<RelaySource, CancellationToken, ValueTask<string>> provider,
+    IReadOnlyList<RelayArguments> relays,
+    ILogger logger
+)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1), CallTimeout = TimeSpan.FromSeconds(30), Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1),
+        CallTimeout = TimeSpan.FromSeconds(30),
+        Pause = TimeSpan.FromSeconds(1);
 
     private readonly Channel<bool> requests = Channel.CreateBounded<bool>(1);
 
@@ -22,15 +28,26 @@ internal sealed class PasswordRefresh(Func<RelaySource, CancellationToken, Value
         }
     }
 
-    public Task RefreshAsync(CancellationToken stopping) => Task.WhenAll(relays.DistinctBy(relay => relay.Url).Select(async relay =>
-    {
-        try
-        {
-            RelayHandle.SetPassword(relay.Url, await provider(new(relay.Schema, relay.Url), stopping).AsTask().WaitAsync(CallTimeout, stopping).ConfigureAwait(false));
-        }
-        catch (Exception error) when (!stopping.IsCancellationRequested)
-        {
-            logger.PasswordFailed(error, relay.Schema);
-        }
-    }));
+    public Task RefreshAsync(CancellationToken stopping) =>
+        Task.WhenAll(
+            relays
+                .DistinctBy(relay => relay.Url)
+                .Select(async relay =>
+                {
+                    try
+                    {
+                        RelayHandle.SetPassword(
+                            relay.Url,
+                            await provider(new(relay.Schema, relay.Url), stopping)
+                                .AsTask()
+                                .WaitAsync(CallTimeout, stopping)
+                                .ConfigureAwait(false)
+                        );
+                    }
+                    catch (Exception error) when (!stopping.IsCancellationRequested)
+                    {
+                        logger.PasswordFailed(error, relay.Schema);
+                    }
+                })
+        );
 }

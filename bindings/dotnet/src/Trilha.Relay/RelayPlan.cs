@@ -6,7 +6,10 @@ namespace Trilha;
 /// <summary>Derives from the modules which outboxes this process reads, and how many handlers it runs.</summary>
 internal sealed class RelayPlan
 {
-    private const int DefaultConcurrency = 16, DefaultPoolSize = 100, LanesMin = 16, LanesMax = 256;
+    private const int DefaultConcurrency = 16,
+        DefaultPoolSize = 100,
+        LanesMin = 16,
+        LanesMax = 256;
 
     // One tenant gets half of the lanes, and a lane spends longer in its claim and settlement than in a short handler.
     private const int LanesPerHandler = 8;
@@ -20,26 +23,52 @@ internal sealed class RelayPlan
     public RelayPlan(TrilhaHost host, Dictionary<ModuleDefinition, DatabaseAddress> addresses, RelayOptions options)
     {
         (this.host, this.addresses, this.options) = (host, addresses, options);
-        if (host.Modules.Count == 0) throw new InvalidOperationException("AddTrilhaRelay() has no module to deliver to. Call AddTrilha.");
+        if (host.Modules.Count == 0)
+            throw new InvalidOperationException("AddTrilhaRelay() has no module to deliver to. Call AddTrilha.");
         RelayOptions.Positive(options.MaxConcurrency, nameof(options.MaxConcurrency));
         if (host.Destinations.Keys.FirstOrDefault(options.Webhooks.ContainsKey) is { } both)
         {
-            throw new InvalidOperationException($"\"{both}\" is a webhook, and also has handlers or a transport in this process. Keep one of them.");
+            throw new InvalidOperationException(
+                $"\"{both}\" is a webhook, and also has handlers or a transport in this process. Keep one of them."
+            );
         }
-        var unsourced = host.Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema)).ToList();
-        if (unsourced.Find(module => module.Routes.Count == 0 && options.Of(host, module.Schema).SetsDelivery) is { } consumer)
+        var unsourced = host
+            .Modules.Where(module => !options.Sources.Any(source => source.Schema == module.Schema))
+            .ToList();
+        if (
+            unsourced.Find(module => module.Routes.Count == 0 && options.Of(host, module.Schema).SetsDelivery) is
+            { } consumer
+        )
         {
-            throw new InvalidOperationException($"Outboxes:{consumer.Name} can only have Retention, because that module sends nothing. Move its other settings to the module that produces the messages.");
+            throw new InvalidOperationException(
+                $"Outboxes:{consumer.Name} can only have Retention, because that module sends nothing. Move its other settings to the module that produces the messages."
+            );
         }
         AssignSlots();
         var own = unsourced.Where(module => RetentionOf(module.Schema) is not null || RoutedHere(module).Any());
-        Relays = [.. own.Select(SourceOf).Concat(options.Sources).Select(Describe).DistinctBy(relay => (relay.Url, relay.Schema))
-            .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null)];
-        var served = Relays.SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination))).Concat(host.WebhookInboxes);
-        if (host.Destinations.Keys.Concat(options.Webhooks.Keys).Except(served, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } unserved)
+        Relays =
+        [
+            .. own.Select(SourceOf)
+                .Concat(options.Sources)
+                .Select(Describe)
+                .DistinctBy(relay => (relay.Url, relay.Schema))
+                .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null),
+        ];
+        var served = Relays
+            .SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination)))
+            .Concat(host.WebhookInboxes);
+        if (
+            host
+                .Destinations.Keys.Concat(options.Webhooks.Keys)
+                .Except(served, StringComparer.OrdinalIgnoreCase)
+                .FirstOrDefault() is
+            { } unserved
+        )
         {
-            throw new InvalidOperationException($"No outbox sends to \"{unserved}\". Route a message there with Message<T>(name, to: \"{unserved}\"), "
-                + "or add its producer's outbox to RelayOptions.Sources in AddTrilhaRelay, with that name in Destinations.");
+            throw new InvalidOperationException(
+                $"No outbox sends to \"{unserved}\". Route a message there with Message<T>(name, to: \"{unserved}\"), "
+                    + "or add its producer's outbox to RelayOptions.Sources in AddTrilhaRelay, with that name in Destinations."
+            );
         }
     }
 
@@ -49,13 +78,16 @@ internal sealed class RelayPlan
     public Dictionary<string, HandlerSlots> Slots { get; } = [];
 
     /// <summary>The file or database that a connection string names, for comparing two of them.</summary>
-    public static string DatabaseOf(string connectionString) => FileOf(connectionString) ?? Setting(connectionString, "Database", "DB") ?? "";
+    public static string DatabaseOf(string connectionString) =>
+        FileOf(connectionString) ?? Setting(connectionString, "Database", "DB") ?? "";
 
-    public static bool LacksPassword(string connectionString) => FileOf(connectionString) is null && Setting(connectionString, "Password", "PWD", "PSW") is null;
+    public static bool LacksPassword(string connectionString) =>
+        FileOf(connectionString) is null && Setting(connectionString, "Password", "PWD", "PSW") is null;
 
     private static string? Setting(string connectionString, params string[] keywords)
     {
-        if (!connectionString.Contains('=', StringComparison.Ordinal)) return null; // a URL
+        if (!connectionString.Contains('=', StringComparison.Ordinal))
+            return null; // a URL
         DbConnectionStringBuilder settings = new() { ConnectionString = connectionString };
         return keywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).FirstOrDefault();
     }
@@ -64,52 +96,87 @@ internal sealed class RelayPlan
     private static string? FileOf(string connectionString)
     {
         var file = Setting(connectionString, FileKeywords);
-        if (file is null or "" or ":memory:" || file.StartsWith("file:", StringComparison.OrdinalIgnoreCase)) return file;
-        return Path.GetFullPath(AppDomain.CurrentDomain.GetData("DataDirectory") is string { Length: > 0 } folder
-            ? Path.Combine(folder, file.Replace("|DataDirectory|", "", StringComparison.OrdinalIgnoreCase))
-            : file);
+        if (file is null or "" or ":memory:" || file.StartsWith("file:", StringComparison.OrdinalIgnoreCase))
+            return file;
+        return Path.GetFullPath(
+            AppDomain.CurrentDomain.GetData("DataDirectory") is string { Length: > 0 } folder
+                ? Path.Combine(folder, file.Replace("|DataDirectory|", "", StringComparison.OrdinalIgnoreCase))
+                : file
+        );
     }
 
     public static string UrlOf(RelaySource source)
     {
-        if (FileOf(source.ConnectionString) is not { } file) return source.ConnectionString;
-        if (file.Contains(":memory:", StringComparison.Ordinal) || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase))
+        if (FileOf(source.ConnectionString) is not { } file)
+            return source.ConnectionString;
+        if (
+            file.Contains(":memory:", StringComparison.Ordinal)
+            || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase)
+        )
         {
-            throw new NotSupportedException("The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay.");
+            throw new NotSupportedException(
+                "The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay."
+            );
         }
         DbConnectionStringBuilder settings = new() { ConnectionString = source.ConnectionString };
-        foreach (var keyword in FileKeywords.Where(settings.ContainsKey)) settings[keyword] = file;
+        foreach (var keyword in FileKeywords.Where(settings.ContainsKey))
+            settings[keyword] = file;
         return settings.ConnectionString;
     }
 
-    private IEnumerable<string> RoutedHere(ModuleDefinition module) => module.Routes.Select(route => route.Destination).Where(IsHere);
+    private IEnumerable<string> RoutedHere(ModuleDefinition module) =>
+        module.Routes.Select(route => route.Destination).Where(IsHere);
 
-    private bool IsHere(string destination) => host.Destinations.ContainsKey(destination) || options.Webhooks.ContainsKey(destination);
+    private bool IsHere(string destination) =>
+        host.Destinations.ContainsKey(destination) || options.Webhooks.ContainsKey(destination);
 
     private RetentionOptions? RetentionOf(string schema) => options.Of(host, schema).Retention ?? options.Retention;
 
-    private RelaySource SourceOf(ModuleDefinition module) => addresses[module].ConnectionString is { Length: > 0 } connectionString
-        ? new(module.Schema, connectionString)
-        : throw new InvalidOperationException($"{module.ContextType.Name} has no connection string outside a request, so the relay cannot find its outbox. "
-            + $"In AddTrilhaRelay, call Sources.Add(new(\"{module.Schema}\", connectionString)) for each of its databases.", addresses[module].Fault);
+    private RelaySource SourceOf(ModuleDefinition module) =>
+        addresses[module].ConnectionString is { Length: > 0 } connectionString
+            ? new(module.Schema, connectionString)
+            : throw new InvalidOperationException(
+                $"{module.ContextType.Name} has no connection string outside a request, so the relay cannot find its outbox. "
+                    + $"In AddTrilhaRelay, call Sources.Add(new(\"{module.Schema}\", connectionString)) for each of its databases.",
+                addresses[module].Fault
+            );
 
     private RelayArguments Describe(RelaySource source)
     {
-        var owners = host.Modules.Where(module => module.Schema == source.Schema && (module.Routes.Count > 0 || !options.Sources.Contains(source))).ToList();
-        var named = host.Modules.Where(module => module.Handlers.Exists(handler => handler.Named is not null)).Select(module => module.Name);
-        List<string> destinations = [.. (source.Destinations ?? (owners.Count > 0 ? owners.SelectMany(RoutedHere) : named)).Distinct()];
+        var owners = host
+            .Modules.Where(module =>
+                module.Schema == source.Schema && (module.Routes.Count > 0 || !options.Sources.Contains(source))
+            )
+            .ToList();
+        var named = host
+            .Modules.Where(module => module.Handlers.Exists(handler => handler.Named is not null))
+            .Select(module => module.Name);
+        List<string> destinations =
+        [
+            .. (source.Destinations ?? (owners.Count > 0 ? owners.SelectMany(RoutedHere) : named)).Distinct(),
+        ];
         if (destinations.Find(name => !IsHere(name)) is { } unknown)
         {
-            throw new InvalidOperationException($"The source {source.Schema} names the destination \"{unknown}\", which has no Handle, Transport or webhook in this process.");
+            throw new InvalidOperationException(
+                $"The source {source.Schema} names the destination \"{unknown}\", which has no Handle, Transport or webhook in this process."
+            );
         }
         var own = options.Of(host, source.Schema);
-        var lanes = destinations.Select(name => Slots.TryGetValue(name, out var slots) ? (long)slots.Count * LanesPerHandler : 0).DefaultIfEmpty().Max();
+        var lanes = destinations
+            .Select(name => Slots.TryGetValue(name, out var slots) ? (long)slots.Count * LanesPerHandler : 0)
+            .DefaultIfEmpty()
+            .Max();
         return new(
             UrlOf(source),
             source.Schema,
             destinations.FindAll(Slots.ContainsKey),
-            [.. destinations.Where(options.Webhooks.ContainsKey).Select(name => options.Webhooks[name].ToArguments(name))],
-            RelayOptions.Positive(own.MaxLanes ?? options.MaxLanes, nameof(own.MaxLanes)) ?? Math.Clamp(lanes, LanesMin, LanesMax),
+            [
+                .. destinations
+                    .Where(options.Webhooks.ContainsKey)
+                    .Select(name => options.Webhooks[name].ToArguments(name)),
+            ],
+            RelayOptions.Positive(own.MaxLanes ?? options.MaxLanes, nameof(own.MaxLanes))
+                ?? Math.Clamp(lanes, LanesMin, LanesMax),
             RelayOptions.Positive(own.MaxLanesPerTenant ?? options.MaxLanesPerTenant, nameof(own.MaxLanesPerTenant)),
             RelayOptions.Milliseconds(own.HandlerTimeout ?? options.HandlerTimeout, nameof(own.HandlerTimeout)),
             RelayOptions.Milliseconds(own.LeaseDuration ?? options.LeaseDuration, nameof(own.LeaseDuration)),
@@ -118,18 +185,31 @@ internal sealed class RelayPlan
             RelayOptions.Milliseconds(own.MaxBackoff ?? options.MaxBackoff, nameof(own.MaxBackoff)),
             RelayOptions.Milliseconds(own.PollInterval ?? options.PollInterval, nameof(own.PollInterval)),
             RelayOptions.NullIfEmpty(own.Credential ?? options.Credential),
-            RetentionOf(source.Schema)?.ToArguments());
+            RetentionOf(source.Schema)?.ToArguments()
+        );
     }
 
     // Destinations with one connection string share its pool, or its file's write lock.
     private void AssignSlots()
     {
-        foreach (var sharers in host.Destinations.Values.GroupBy(destination => destination.Transport is null ? addresses[destination.Module].ConnectionString : null))
+        foreach (
+            var sharers in host.Destinations.Values.GroupBy(destination =>
+                destination.Transport is null ? addresses[destination.Module].ConnectionString : null
+            )
+        )
         {
-            var oneWriter = sharers.Key is not null && FileOf(sharers.Key) is not null ? new HandlerSlots(1, holdsWriteLock: true) : null;
-            var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size ? int.Parse(size, CultureInfo.InvariantCulture) : DefaultPoolSize;
-            var share = sharers.Key is null ? DefaultConcurrency : Math.Clamp(pool / 2 / sharers.Count(), 1, DefaultConcurrency);
-            foreach (var destination in sharers) Slots[destination.Name] = oneWriter ?? new(options.MaxConcurrency ?? share);
+            var oneWriter =
+                sharers.Key is not null && FileOf(sharers.Key) is not null
+                    ? new HandlerSlots(1, holdsWriteLock: true)
+                    : null;
+            var pool = Setting(sharers.Key ?? "", "Maximum Pool Size", "MaxPoolSize") is { } size
+                ? int.Parse(size, CultureInfo.InvariantCulture)
+                : DefaultPoolSize;
+            var share = sharers.Key is null
+                ? DefaultConcurrency
+                : Math.Clamp(pool / 2 / sharers.Count(), 1, DefaultConcurrency);
+            foreach (var destination in sharers)
+                Slots[destination.Name] = oneWriter ?? new(options.MaxConcurrency ?? share);
         }
     }
 }

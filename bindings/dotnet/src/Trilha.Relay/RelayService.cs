@@ -7,42 +7,65 @@ using Microsoft.Extensions.Options;
 namespace Trilha;
 
 /// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
-internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options) : IHostedLifecycleService, IRelay, IDisposable
+internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options)
+    : IHostedLifecycleService,
+        IRelay,
+        IDisposable
 {
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource stopping = new();
     private readonly TaskCompletionSource closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ConcurrentDictionary<(string Schema, string Database, string DataSource), long[]> relaysOfProducers = new();
+    private readonly ConcurrentDictionary<
+        (string Schema, string Database, string DataSource),
+        long[]
+    > relaysOfProducers = new();
     private RelayPlan? plan;
     private Started? started;
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        if (host.Recorder is { KeepsRelay: false } || TrilhaHost.IsBuildTool) return;
-        ArgumentOutOfRangeException.ThrowIfLessThan(options.Value.ShutdownTimeout, TimeSpan.Zero, nameof(RelayOptions.ShutdownTimeout));
+        if (host.Recorder is { KeepsRelay: false } || TrilhaHost.IsBuildTool)
+            return;
+        ArgumentOutOfRangeException.ThrowIfLessThan(
+            options.Value.ShutdownTimeout,
+            TimeSpan.Zero,
+            nameof(RelayOptions.ShutdownTimeout)
+        );
         plan = new(host, await host.AddressesAsync().ConfigureAwait(false), options.Value);
     }
 
     // After the other hosted services, which may migrate the database or prepare what handlers need.
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (plan is null) return;
-        var passwords = options.Value.PasswordProvider is { } provider ? new PasswordRefresh(provider, plan.Relays, host.Logger) : null;
+        if (plan is null)
+            return;
+        var passwords = options.Value.PasswordProvider is { } provider
+            ? new PasswordRefresh(provider, plan.Relays, host.Logger)
+            : null;
         var handle = RelayHandle.Open();
         try
         {
-            if (passwords is not null) await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
-            started = new(handle, plan.Relays.ToDictionary(handle.StartRelay), new(host, handle, plan.Slots, stopping.Token), passwords);
+            if (passwords is not null)
+                await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            started = new(
+                handle,
+                plan.Relays.ToDictionary(handle.StartRelay),
+                new(host, handle, plan.Slots, stopping.Token),
+                passwords
+            );
         }
         catch (Exception error)
         {
             handle.Dispose();
-            if (SettingAdvice((error as TrilhaException)?.Code) is { } advice) throw new InvalidOperationException(error.Message + advice, error);
+            if (SettingAdvice((error as TrilhaException)?.Code) is { } advice)
+                throw new InvalidOperationException(error.Message + advice, error);
             throw;
         }
         _ = passwords?.RunAsync(stopping.Token);
@@ -53,43 +76,67 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (started is null) return;
+        if (started is null)
+            return;
         Shutdown(options.Value.ShutdownTimeout);
         using (cancellationToken.Register(() => Shutdown(TimeSpan.Zero)))
         {
             await closed.Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (cancellationToken.IsCancellationRequested) Shutdown(TimeSpan.Zero);
+            if (cancellationToken.IsCancellationRequested)
+                Shutdown(TimeSpan.Zero);
         }
-        await Task.WhenAll([closed.Task, .. started.Dispatcher.Running]).WaitAsync(RollbackTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (started.Dispatcher.Running.Count is > 0 and var count) host.Logger.HandlersStillRun(count);
+        await Task.WhenAll([closed.Task, .. started.Dispatcher.Running])
+            .WaitAsync(RollbackTimeout, CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (started.Dispatcher.Running.Count is > 0 and var count)
+            host.Logger.HandlersStillRun(count);
     }
 
     public void Dispose()
     {
-        if (started is null) return;
+        if (started is null)
+            return;
         Shutdown(TimeSpan.Zero);
         closed.Task.Wait(RollbackTimeout);
     }
 
     public void Wake(ModuleDefinition module, DbConnection connection)
     {
-        foreach (var id in relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ => FindRelays(module, connection))) started!.Handle.Wake(id);
+        foreach (
+            var id in relaysOfProducers.GetOrAdd((module.Schema, connection.Database, connection.DataSource), _ =>
+                FindRelays(module, connection)
+            )
+        )
+            started!.Handle.Wake(id);
     }
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 
-    public bool Reads(RelaySource source) => started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source)) == true;
+    public bool Reads(RelaySource source) =>
+        started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source))
+        == true;
 
     public IReadOnlyList<RelayFinding> CheckHealth()
     {
-        if (host.Recorder is { KeepsRelay: false }) return [];
+        if (host.Recorder is { KeepsRelay: false })
+            return [];
         try
         {
             if (started is not null)
             {
-                return [.. started.Relays.Values.SelectMany(
-                    relay => started.Handle.Call<HealthResult>("checkHealth", new HealthArguments(relay.Url, relay.Schema, "AddTrilhaRelay(o => o.Purge())")).Findings,
-                    (relay, finding) => finding with { Schema = relay.Schema })];
+                return
+                [
+                    .. started.Relays.Values.SelectMany(
+                        relay =>
+                            started
+                                .Handle.Call<HealthResult>(
+                                    "checkHealth",
+                                    new HealthArguments(relay.Url, relay.Schema, "AddTrilhaRelay(o => o.Purge())")
+                                )
+                                .Findings,
+                        (relay, finding) => finding with { Schema = relay.Schema }
+                    ),
+                ];
             }
         }
         catch (ObjectDisposedException)
@@ -109,8 +156,16 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
     {
         var database = RelayPlan.DatabaseOf(connection.ConnectionString);
         var ofSchema = started!.Relays.Where(relay => relay.Value.Schema == module.Schema).ToList();
-        long[] found = [.. ofSchema.Where(relay => RelayPlan.DatabaseOf(relay.Value.Url) is var read && (read == database || read.Length == 0)).Select(relay => relay.Key)];
-        if (ofSchema.Count > 0 && found.Length == 0) host.Logger.DatabaseNotServed(module.Name, database);
+        long[] found =
+        [
+            .. ofSchema
+                .Where(relay =>
+                    RelayPlan.DatabaseOf(relay.Value.Url) is var read && (read == database || read.Length == 0)
+                )
+                .Select(relay => relay.Key),
+        ];
+        if (ofSchema.Count > 0 && found.Length == 0)
+            host.Logger.DatabaseNotServed(module.Name, database);
         return found;
     }
 
@@ -148,31 +203,49 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
                 host.Logger.RelayEnded(error, schema);
                 break;
             case RelayItem.Logged(var level, var (name, text, fields)):
-                if (name is "relay.failed" or "relay.store_away") relay.Passwords?.Request();
-                var (advised, json) = (text + Advice(Field(fields, "code"), Field(fields, "schema"), relay), fields.GetRawText());
+                if (name is "relay.failed" or "relay.store_away")
+                    relay.Passwords?.Request();
+                var (advised, json) = (
+                    text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
+                    fields.GetRawText()
+                );
                 host.Logger.RelayDiagnostic(level, name, advised, json);
                 break;
         }
     }
 
-    private static string? Field(JsonElement fields, string name) => fields.TryGetProperty(name, out var value) ? value.ToString() : null;
+    private static string? Field(JsonElement fields, string name) =>
+        fields.TryGetProperty(name, out var value) ? value.ToString() : null;
 
     // The library's own advice names its command line.
-    private static string Advice(string? code, string? schema, Started relay) => code switch
-    {
-        "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" => $". In .NET: {DatabaseErrors.Migrate}",
-        "STORE_UNAVAILABLE" when relay.Passwords is null && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
-            ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
-        "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" => $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
-        _ => SettingAdvice(code) ?? "",
-    };
+    private static string Advice(string? code, string? schema, Started relay) =>
+        code switch
+        {
+            "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" =>
+                $". In .NET: {DatabaseErrors.Migrate}",
+            "STORE_UNAVAILABLE"
+                when relay.Passwords is null
+                    && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
+                ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
+            "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" =>
+                $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
+            _ => SettingAdvice(code) ?? "",
+        };
 
-    private static string? SettingAdvice(string? code) => code switch
-    {
-        "WEBHOOK_ADDRESS" => ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.",
-        "WINDOW_INVALID" => ". In .NET, the lease is LeaseDuration, the send timeout is HandlerTimeout, and Retention has Messages, Inbox, Receipts, RetryWindow and RestoreWindow.",
-        _ => null,
-    };
+    private static string? SettingAdvice(string? code) =>
+        code switch
+        {
+            "WEBHOOK_ADDRESS" =>
+                ". In .NET, add its range to the webhook's AllowedNetworks, such as 10.0.0.0/8, or 127.0.0.0/8 and ::1/128 for localhost.",
+            "WINDOW_INVALID" =>
+                ". In .NET, the lease is LeaseDuration, the send timeout is HandlerTimeout, and Retention has Messages, Inbox, Receipts, RetryWindow and RestoreWindow.",
+            _ => null,
+        };
 
-    private sealed record Started(RelayHandle Handle, Dictionary<long, RelayArguments> Relays, Dispatcher Dispatcher, PasswordRefresh? Passwords);
+    private sealed record Started(
+        RelayHandle Handle,
+        Dictionary<long, RelayArguments> Relays,
+        Dispatcher Dispatcher,
+        PasswordRefresh? Passwords
+    );
 }

@@ -8,7 +8,10 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class TrilhaRelayServiceCollectionExtensions
 {
     /// <summary>Delivers messages to this process's handlers, transports and webhooks. Any number of replicas may run it. It waits for a database that is down or not yet migrated.</summary>
-    public static IServiceCollection AddTrilhaRelay(this IServiceCollection services, Action<RelayOptions>? configure = null)
+    public static IServiceCollection AddTrilhaRelay(
+        this IServiceCollection services,
+        Action<RelayOptions>? configure = null
+    )
     {
         services.AddTrilhaOperator(configure).TryAddSingleton<RelayService>();
         services.TryAddSingleton<IRelay>(provider => provider.GetRequiredService<RelayService>());
@@ -17,11 +20,17 @@ public static class TrilhaRelayServiceCollectionExtensions
     }
 
     /// <summary>Adds <see cref="TrilhaOperator"/> and the outboxes' health and metrics to a process that does not deliver. <see cref="AddTrilhaRelay"/> includes it.</summary>
-    public static IServiceCollection AddTrilhaOperator(this IServiceCollection services, Action<RelayOptions>? configure = null)
+    public static IServiceCollection AddTrilhaOperator(
+        this IServiceCollection services,
+        Action<RelayOptions>? configure = null
+    )
     {
         var options = services.AddTrilhaHost().AddOptions<RelayOptions>();
-        if (configure is not null) options.Configure(configure);
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IPostConfigureOptions<RelayOptions>, RelayConfiguration>());
+        if (configure is not null)
+            options.Configure(configure);
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IPostConfigureOptions<RelayOptions>, RelayConfiguration>()
+        );
         services.TryAddSingleton<OutboxJobs>();
         services.TryAddSingleton<IOutboxJobs>(provider => provider.GetRequiredService<OutboxJobs>());
         services.TryAddSingleton(provider => new TrilhaOperator(provider.GetRequiredService<OutboxJobs>()));

@@ -8,22 +8,37 @@ namespace Trilha;
 internal static partial class Program
 {
     // As in a shell, so that they differ from the program's own statuses.
-    private const int CannotExecute = 126, NotFound = 127;
+    private const int CannotExecute = 126,
+        NotFound = 127;
 
     private static int Main(string[] arguments)
     {
-        var program = Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? @"win-x64\trilha.exe" : $"{LinuxRuntime()}/trilha");
-        if (OperatingSystem.IsWindows() && File.Exists(program)) return RunAsChild(program, arguments);
+        var program = Path.Combine(
+            AppContext.BaseDirectory,
+            OperatingSystem.IsWindows() ? @"win-x64\trilha.exe" : $"{LinuxRuntime()}/trilha"
+        );
+        if (OperatingSystem.IsWindows() && File.Exists(program))
+            return RunAsChild(program, arguments);
         if (!OperatingSystem.IsLinux() || !File.Exists(program))
         {
-            Console.Error.WriteLine($"trilha: this package has no program for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess}");
+            Console.Error.WriteLine(
+                $"trilha: this package has no program for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess}"
+            );
             return NotFound;
         }
         // A package stores no permissions. If this fails and matters, execv reports it.
-        _ = chmod(program, File.GetUnixFileMode(program) | UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute);
+        _ = chmod(
+            program,
+            File.GetUnixFileMode(program)
+                | UnixFileMode.UserExecute
+                | UnixFileMode.GroupExecute
+                | UnixFileMode.OtherExecute
+        );
         DeleteDiagnosticEndpoints();
         _ = execv(program, [program, .. arguments, null]);
-        Console.Error.WriteLine($"trilha: cannot run {program}: {Marshal.GetLastPInvokeErrorMessage()}. Let its owner run `chmod a+x` on it, on a file system that allows programs.");
+        Console.Error.WriteLine(
+            $"trilha: cannot run {program}: {Marshal.GetLastPInvokeErrorMessage()}. Let its owner run `chmod a+x` on it, on a file system that allows programs."
+        );
         return CannotExecute;
     }
 
@@ -36,7 +51,8 @@ internal static partial class Program
             using var child = Process.Start(program, arguments);
             child.WaitForExit();
             // Windows' statuses for a DLL that is missing, damaged, or blocked by policy.
-            if ((uint)child.ExitCode is not (0xC0000135 or 0xC000007B or 0xC0E90002)) return child.ExitCode;
+            if ((uint)child.ExitCode is not (0xC0000135 or 0xC000007B or 0xC0E90002))
+                return child.ExitCode;
             reason = $"status 0x{child.ExitCode:x}";
         }
         catch (Win32Exception error)
@@ -59,8 +75,13 @@ internal static partial class Program
     {
         try
         {
-            string[] patterns = [$"dotnet-diagnostic-{Environment.ProcessId}-*", $"clr-debug-pipe-{Environment.ProcessId}-*"];
-            foreach (var path in patterns.SelectMany(pattern => Directory.GetFiles(Path.GetTempPath(), pattern))) File.Delete(path);
+            string[] patterns =
+            [
+                $"dotnet-diagnostic-{Environment.ProcessId}-*",
+                $"clr-debug-pipe-{Environment.ProcessId}-*",
+            ];
+            foreach (var path in patterns.SelectMany(pattern => Directory.GetFiles(Path.GetTempPath(), pattern)))
+                File.Delete(path);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -13,7 +13,11 @@ public static class TrilhaServiceCollectionExtensions
     /// <param name="createConnection">Creates a closed connection of Npgsql or Microsoft.Data.Sqlite, which Trilha opens and disposes.</param>
     /// <param name="configure">Declares the module's messages and handlers.</param>
     public static IServiceCollection AddTrilha(
-        this IServiceCollection services, string module, Func<IServiceProvider, DbConnection> createConnection, Action<TrilhaBuilder<DbConnection>> configure)
+        this IServiceCollection services,
+        string module,
+        Func<IServiceProvider, DbConnection> createConnection,
+        Action<TrilhaBuilder<DbConnection>> configure
+    )
     {
         ArgumentNullException.ThrowIfNull(createConnection);
         return services.AddModule(module, new AdoDatabase(createConnection), configure);
@@ -25,7 +29,10 @@ public static class TrilhaServiceCollectionExtensions
     public static IServiceCollection AddTrilhaTesting(this IServiceCollection services, bool keepRelay = false)
     {
         services.AddTrilhaHost().Replace(ServiceDescriptor.Singleton(_ => new MessageRecorder(keepRelay)));
-        services.TryAddSingleton(provider => new TrilhaTester(provider.GetRequiredService<TrilhaHost>(), provider.GetRequiredService<MessageRecorder>()));
+        services.TryAddSingleton(provider => new TrilhaTester(
+            provider.GetRequiredService<TrilhaHost>(),
+            provider.GetRequiredService<MessageRecorder>()
+        ));
         return services;
     }
 
@@ -38,23 +45,36 @@ public static class TrilhaServiceCollectionExtensions
         return services.AddHostedService<StartupCheck>();
     }
 
-    internal static IServiceCollection AddModule<TContext>(this IServiceCollection services, string name, IModuleDatabase database, Action<TrilhaBuilder<TContext>> configure)
+    internal static IServiceCollection AddModule<TContext>(
+        this IServiceCollection services,
+        string name,
+        IModuleDatabase database,
+        Action<TrilhaBuilder<TContext>> configure
+    )
         where TContext : class
     {
         ArgumentNullException.ThrowIfNull(configure);
-        var module = services.AddTrilhaHost().Select(service => service.ImplementationInstance).OfType<ModuleDefinition>()
-            .FirstOrDefault(other => other.Name == name || (database is not AdoDatabase && other.ContextType == typeof(TContext)));
+        var module = services
+            .AddTrilhaHost()
+            .Select(service => service.ImplementationInstance)
+            .OfType<ModuleDefinition>()
+            .FirstOrDefault(other =>
+                other.Name == name || (database is not AdoDatabase && other.ContextType == typeof(TContext))
+            );
         if (module is null)
         {
             services.AddSingleton(module = new ModuleDefinition(name, typeof(TContext), database));
         }
         else if (module.Name != name || module.ContextType != typeof(TContext))
         {
-            throw new InvalidOperationException($"AddTrilha<{typeof(TContext).Name}>(\"{name}\") conflicts with AddTrilha<{module.ContextType.Name}>(\"{module.Name}\"). "
-                + "Give each context one module, with a name of its own.");
+            throw new InvalidOperationException(
+                $"AddTrilha<{typeof(TContext).Name}>(\"{name}\") conflicts with AddTrilha<{module.ContextType.Name}>(\"{module.Name}\"). "
+                    + "Give each context one module, with a name of its own."
+            );
         }
         configure(new TrilhaBuilder<TContext>(module));
-        foreach (var type in module.Components) services.TryAddScoped(type);
+        foreach (var type in module.Components)
+            services.TryAddScoped(type);
         return services;
     }
 }

@@ -4,7 +4,11 @@ using Npgsql;
 
 namespace Trilha;
 
-public enum Store { Sqlite, Postgres }
+public enum Store
+{
+    Sqlite,
+    Postgres,
+}
 
 /// <summary>A database on the tests' private server, or a file in a temporary folder.</summary>
 public sealed record ScratchDatabase(Store Store, string Name, string ConnectionString) : IDisposable
@@ -14,7 +18,8 @@ public sealed record ScratchDatabase(Store Store, string Name, string Connection
         if (store == Store.Sqlite)
         {
             var file = Path.Combine(Directory.CreateTempSubdirectory("trilha").FullName, "app.db");
-            if (template is not null) File.Copy(template.Name, file);
+            if (template is not null)
+                File.Copy(template.Name, file);
             return new(store, file, $"Data Source={file}");
         }
         var database = OnServer($"dotnet_{Guid.NewGuid():N}");
@@ -24,9 +29,11 @@ public sealed record ScratchDatabase(Store Store, string Name, string Connection
 
     public ScratchDatabase With(string setting) => this with { ConnectionString = $"{ConnectionString};{setting}" };
 
-    public DbConnection Connect() => Store == Store.Sqlite ? new SqliteConnection(ConnectionString) : new NpgsqlConnection(ConnectionString);
+    public DbConnection Connect() =>
+        Store == Store.Sqlite ? new SqliteConnection(ConnectionString) : new NpgsqlConnection(ConnectionString);
 
-    public DbContextOptionsBuilder Use(DbContextOptionsBuilder options) => Store == Store.Sqlite ? options.UseSqlite(ConnectionString) : options.UseNpgsql(ConnectionString);
+    public DbContextOptionsBuilder Use(DbContextOptionsBuilder options) =>
+        Store == Store.Sqlite ? options.UseSqlite(ConnectionString) : options.UseNpgsql(ConnectionString);
 
     /// <summary>The full name of a table or view of a module's outbox.</summary>
     public string Outbox(string module, string table) => $"outbox_{module}{(Store == Store.Sqlite ? '_' : '.')}{table}";
@@ -44,15 +51,24 @@ public sealed record ScratchDatabase(Store Store, string Name, string Connection
 
     public void Dispose()
     {
-        if (Store == Store.Sqlite) Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
-        else OnServer().Execute($"DROP DATABASE {Name} WITH (FORCE)");
+        if (Store == Store.Sqlite)
+            Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
+        else
+            OnServer().Execute($"DROP DATABASE {Name} WITH (FORCE)");
     }
 
     private static ScratchDatabase OnServer(string? name = null)
     {
-        Uri url = new(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL") ?? throw new InvalidOperationException("Run the tests with `make test`, which starts PostgreSQL."));
+        Uri url = new(
+            Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")
+                ?? throw new InvalidOperationException("Run the tests with `make test`, which starts PostgreSQL.")
+        );
         var login = url.UserInfo.Split(':');
         name ??= url.AbsolutePath[1..];
-        return new(Store.Postgres, name, $"Host={url.Host};Port={url.Port};Username={login[0]};Password={login[1]};Database={name};SSL Mode=Disable;GSS Encryption Mode=Disable");
+        return new(
+            Store.Postgres,
+            name,
+            $"Host={url.Host};Port={url.Port};Username={login[0]};Password={login[1]};Database={name};SSL Mode=Disable;GSS Encryption Mode=Disable"
+        );
     }
 }

@@ -7,7 +7,8 @@ public sealed class Dice(int seed)
 
     public int Next(int below = int.MaxValue)
     {
-        lock (random) return random.Next(below);
+        lock (random)
+            return random.Next(below);
     }
 
     public bool OneIn(int count) => Next(count) == 0;
@@ -17,7 +18,9 @@ public sealed class Dice(int seed)
     /// <summary>Calls the synchronous or the asynchronous form of a method.</summary>
     public async Task Either(Action sync, Func<Task> async)
     {
-        if (OneIn(2)) sync();
-        else await async();
+        if (OneIn(2))
+            sync();
+        else
+            await async();
     }
 }

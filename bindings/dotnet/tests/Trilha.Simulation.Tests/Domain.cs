@@ -44,7 +44,9 @@ public sealed class Effect : Entity
 
 public sealed class BankDb(DbContextOptions<BankDb> options) : DbContext(options)
 {
-    public const string Module = "bank", PostedName = "bank.posted", BookedName = "bank.booked";
+    public const string Module = "bank",
+        PostedName = "bank.posted",
+        BookedName = "bank.booked";
 
     /// <summary>How many accounts exist from the start. All clients compete for them.</summary>
     public const int SharedAccounts = 16;
@@ -53,5 +55,6 @@ public sealed class BankDb(DbContextOptions<BankDb> options) : DbContext(options
     public DbSet<Entry> Entries => Set<Entry>();
     public DbSet<Effect> Effects => Set<Effect>();
 
-    protected override void OnModelCreating(ModelBuilder modelBuilder) => modelBuilder.Entity<Account>().Property(account => account.Version).IsConcurrencyToken();
+    protected override void OnModelCreating(ModelBuilder modelBuilder) =>
+        modelBuilder.Entity<Account>().Property(account => account.Version).IsConcurrencyToken();
 }

@@ -13,7 +13,8 @@ public sealed class TransientFailure : DbException
 }
 
 /// <summary>EnableRetryOnFailure for both stores.</summary>
-public sealed class Retries(ExecutionStrategyDependencies dependencies, Action<Note> record) : ExecutionStrategy(dependencies, 3, TimeSpan.FromMilliseconds(5))
+public sealed class Retries(ExecutionStrategyDependencies dependencies, Action<Note> record)
+    : ExecutionStrategy(dependencies, 3, TimeSpan.FromMilliseconds(5))
 {
     protected override bool ShouldRetryOn(Exception exception) => exception is DbException { IsTransient: true };
 
@@ -27,19 +28,31 @@ public sealed class CommitFaults(Dice dice) : DbTransactionInterceptor
 
     public void KillSoon() => armed = true;
 
-    public override InterceptionResult TransactionCommitting(DbTransaction transaction, TransactionEventData eventData, InterceptionResult result)
+    public override InterceptionResult TransactionCommitting(
+        DbTransaction transaction,
+        TransactionEventData eventData,
+        InterceptionResult result
+    )
     {
         MaybeKill();
         return dice.OneIn(15) ? throw new TransientFailure() : result;
     }
 
-    public override void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) => MaybeKill();
+    public override void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) =>
+        MaybeKill();
 
     public override ValueTask<InterceptionResult> TransactionCommittingAsync(
-        DbTransaction transaction, TransactionEventData eventData, InterceptionResult result, CancellationToken cancellationToken = default) =>
-        new(TransactionCommitting(transaction, eventData, result));
+        DbTransaction transaction,
+        TransactionEventData eventData,
+        InterceptionResult result,
+        CancellationToken cancellationToken = default
+    ) => new(TransactionCommitting(transaction, eventData, result));
 
-    public override Task TransactionCommittedAsync(DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default)
+    public override Task TransactionCommittedAsync(
+        DbTransaction transaction,
+        TransactionEndEventData eventData,
+        CancellationToken cancellationToken = default
+    )
     {
         MaybeKill();
         return Task.CompletedTask;
@@ -47,6 +60,7 @@ public sealed class CommitFaults(Dice dice) : DbTransactionInterceptor
 
     private void MaybeKill()
     {
-        if (armed && dice.OneIn(4)) Process.GetCurrentProcess().Kill();
+        if (armed && dice.OneIn(4))
+            Process.GetCurrentProcess().Kill();
     }
 }

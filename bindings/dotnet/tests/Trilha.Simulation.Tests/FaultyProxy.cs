@@ -6,7 +6,9 @@ namespace Trilha.Simulation.Tests;
 /// <summary>Passes connections on to the tests' PostgreSQL server, and cuts them at random bytes, most often around COMMIT and savepoints.</summary>
 public sealed class FaultyProxy : IDisposable
 {
-    private const int PacketsPerCut = 400, CleanupsPerCut = 8, CommitsPerCut = 10;
+    private const int PacketsPerCut = 400,
+        CleanupsPerCut = 8,
+        CommitsPerCut = 10;
     private static readonly Fact[] CommitCuts = [Fact.CutBeforeCommit, Fact.CutDuringCommit, Fact.CutAfterCommit];
 
     private readonly TcpListener listener = new(IPAddress.Loopback, 0);
@@ -21,7 +23,8 @@ public sealed class FaultyProxy : IDisposable
         var serverPort = new Npgsql.NpgsqlConnectionStringBuilder(database.ConnectionString).Port;
         _ = Task.Run(async () =>
         {
-            while (true) _ = ServeAsync(await listener.AcceptSocketAsync(), serverPort, dice.Fork());
+            while (true)
+                _ = ServeAsync(await listener.AcceptSocketAsync(), serverPort, dice.Fork());
         });
     }
 
@@ -33,19 +36,25 @@ public sealed class FaultyProxy : IDisposable
     private static bool HasCommit(ReadOnlyMemory<byte> packet) => packet.Span.IndexOf("COMMIT\0"u8) >= 0;
 
     // Libraries tend to swallow the errors of these statements.
-    private static bool IsCleanup(ReadOnlySpan<byte> packet) => packet.IndexOf("ROLLBACK TO"u8) >= 0 || packet.IndexOf("RELEASE SAVEPOINT \""u8) >= 0;
+    private static bool IsCleanup(ReadOnlySpan<byte> packet) =>
+        packet.IndexOf("ROLLBACK TO"u8) >= 0 || packet.IndexOf("RELEASE SAVEPOINT \""u8) >= 0;
 
     private async Task ServeAsync(Socket accepted, int serverPort, Dice dice)
     {
-        using Socket client = accepted, server = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        using Socket client = accepted,
+            server = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         client.NoDelay = true;
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Fact? cut = null;
-        await Task.WhenAny(CopyAsync(client, server, dice.Fork(), PassesRequestAsync), CopyAsync(server, client, dice.Fork(), answer => new(cut is null || !HasCommit(answer))));
+        await Task.WhenAny(
+            CopyAsync(client, server, dice.Fork(), PassesRequestAsync),
+            CopyAsync(server, client, dice.Fork(), answer => new(cut is null || !HasCommit(answer)))
+        );
 
         async ValueTask<bool> PassesRequestAsync(ReadOnlyMemory<byte> request)
         {
-            if (!HasCommit(request) || !dice.OneIn(CommitsPerCut)) return true;
+            if (!HasCommit(request) || !dice.OneIn(CommitsPerCut))
+                return true;
             cut = CommitCuts[Interlocked.Increment(ref commitCuts) % CommitCuts.Length];
             record(new(cut.Value));
             if (cut == Fact.CutDuringCommit)
@@ -66,7 +75,8 @@ public sealed class FaultyProxy : IDisposable
         {
             var cuts = dice.OneIn(IsCleanup(buffer.AsSpan(0, size)) ? CleanupsPerCut : PacketsPerCut);
             await output.WriteAsync(buffer.AsMemory(0, cuts ? dice.Next(size + 1) : size));
-            if (!cuts) continue;
+            if (!cuts)
+                continue;
             record(new(Fact.Cut));
             return;
         }

@@ -5,9 +5,11 @@ namespace Trilha.Simulation.Tests;
 /// <summary>Stores one effect for each message, and often fails after it has saved.</summary>
 public sealed class Handler(BankDb db, Dice dice) : IMessageHandler<Posted>, IMessageHandler<Booked>
 {
-    public Task HandleAsync(Posted message, MessageContext context, CancellationToken cancellationToken) => ApplyAsync(message.Token, context);
+    public Task HandleAsync(Posted message, MessageContext context, CancellationToken cancellationToken) =>
+        ApplyAsync(message.Token, context);
 
-    public Task HandleAsync(Booked message, MessageContext context, CancellationToken cancellationToken) => ApplyAsync(message.Token, context);
+    public Task HandleAsync(Booked message, MessageContext context, CancellationToken cancellationToken) =>
+        ApplyAsync(message.Token, context);
 
     private async Task ApplyAsync(string token, MessageContext context)
     {
@@ -20,7 +22,8 @@ public sealed class Handler(BankDb db, Dice dice) : IMessageHandler<Posted>, IMe
             db.ChangeTracker.Clear();
         }
         Add(token, context);
-        if (dice.OneIn(2)) await dice.Either(() => db.SaveChanges(), () => db.SaveChangesAsync());
+        if (dice.OneIn(2))
+            await dice.Either(() => db.SaveChanges(), () => db.SaveChangesAsync());
         switch (dice.Next(40))
         {
             case 0:
@@ -36,9 +39,17 @@ public sealed class Handler(BankDb db, Dice dice) : IMessageHandler<Posted>, IMe
 
     private void Add(string token, MessageContext context)
     {
-        var effect = db.Add(new Effect { Message = context.Name, Account = context.Aggregate.Key, Token = token }).Entity;
+        var effect = db.Add(
+            new Effect
+            {
+                Message = context.Name,
+                Account = context.Aggregate.Key,
+                Token = token,
+            }
+        ).Entity;
         effect.Events.Add(new Applied(effect.Attempt));
-        if (context.Name == BankDb.PostedName) db.Enqueue(new Booked(token), new AggregateKey("book", effect.Account));
+        if (context.Name == BankDb.PostedName)
+            db.Enqueue(new Booked(token), new AggregateKey("book", effect.Account));
     }
 }
 
@@ -48,7 +59,8 @@ public sealed class LostAcknowledgements(Dice dice, Action<Note> record) : IMess
     public async Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken)
     {
         await next();
-        if (!dice.OneIn(25)) return;
+        if (!dice.OneIn(25))
+            return;
         record(new(Fact.AcknowledgementLost));
         throw new PlannedFailure();
     }

@@ -13,20 +13,29 @@ public sealed class NodeProcess : IAsyncDisposable
 
     public NodeProcess(Node node, Action<Note> record)
     {
-        process = Process.Start(new ProcessStartInfo(Environment.ProcessPath!, [typeof(Node).Assembly.Location, JsonSerializer.Serialize(node)])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            // A short life does not repay optimised code, and a killed runtime would leave its diagnostic sockets behind.
-            Environment = { ["DOTNET_TC_CallCountThreshold"] = "FFFF", ["DOTNET_EnableDiagnostics"] = "0" },
-        })!;
+        process = Process.Start(
+            new ProcessStartInfo(
+                Environment.ProcessPath!,
+                [typeof(Node).Assembly.Location, JsonSerializer.Serialize(node)]
+            )
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+                // A short life does not repay optimised code, and a killed runtime would leave its diagnostic sockets behind.
+                Environment = { ["DOTNET_TC_CallCountThreshold"] = "FFFF", ["DOTNET_EnableDiagnostics"] = "0" },
+            }
+        )!;
         ended = Task.Run(async () =>
         {
             var errors = process.StandardError.ReadToEndAsync();
-            while (await process.StandardOutput.ReadLineAsync() is { } line) record(JsonSerializer.Deserialize<Note>(line)!);
+            while (await process.StandardOutput.ReadLineAsync() is { } line)
+                record(JsonSerializer.Deserialize<Note>(line)!);
             await process.WaitForExitAsync();
-            Assert.True(process.ExitCode == KilledStatus, $"{node.Name} ended with status {process.ExitCode}: {await errors}");
+            Assert.True(
+                process.ExitCode == KilledStatus,
+                $"{node.Name} ended with status {process.ExitCode}: {await errors}"
+            );
             record(new(Fact.Killed, node.Name));
         });
     }

@@ -38,5 +38,6 @@ public sealed record Note(Fact Fact, string Subject = "", string Detail = "", Wr
     /// <summary>A token is the name of its operation, a slash and a number.</summary>
     public static string OperationOf(string token) => token.Split('/')[0];
 
-    public override string ToString() => $"{Fact} {Subject} {Detail} {string.Join(' ', Writes?.Select(write => write.Token) ?? [])}";
+    public override string ToString() =>
+        $"{Fact} {Subject} {Detail} {string.Join(' ', Writes?.Select(write => write.Token) ?? [])}";
 }

@@ -8,7 +8,8 @@ public abstract class SimulationTests(Store store, ITestOutputHelper output)
 {
     private const int DefaultSteps = 2 * Scenario.StepsPerRound;
 
-    private static readonly int Seed = Setting("TRILHA_TEST_SEED") ?? 1, Steps = Setting("TRILHA_TEST_STEPS") ?? DefaultSteps;
+    private static readonly int Seed = Setting("TRILHA_TEST_SEED") ?? 1,
+        Steps = Setting("TRILHA_TEST_STEPS") ?? DefaultSteps;
 
     [Fact]
     public async Task Rows_messages_effects_and_events_agree()
@@ -16,27 +17,45 @@ public abstract class SimulationTests(Store store, ITestOutputHelper output)
         using var database = ScratchDatabase.Create(store);
         Scenario scenario = new(database, new(Seed));
         List<string> violations = [];
-        if (await Record.ExceptionAsync(() => Task.Run(async () => violations = await scenario.RunAsync(Steps))) is { } error) violations.Add($"{error}");
+        if (
+            await Record.ExceptionAsync(() => Task.Run(async () => violations = await scenario.RunAsync(Steps))) is
+            { } error
+        )
+            violations.Add($"{error}");
 
         var counts = scenario.History.CountBy(note => note.Fact).ToDictionary();
-        if (Steps >= DefaultSteps) violations.AddRange(ExpectedFacts().Except(counts.Keys).Select(fact => $"The run had no {fact}, so it proves too little."));
+        if (Steps >= DefaultSteps)
+            violations.AddRange(
+                ExpectedFacts().Except(counts.Keys).Select(fact => $"The run had no {fact}, so it proves too little.")
+            );
         // The server stays up, so only a second fault can hide an outcome.
-        if (counts.GetValueOrDefault(Fact.Unknown) > Steps / Scenario.StepsPerRound) violations.Add("Too many commits had an unknown outcome.");
+        if (counts.GetValueOrDefault(Fact.Unknown) > Steps / Scenario.StepsPerRound)
+            violations.Add("Too many commits had an unknown outcome.");
 
-        var summary = $"TRILHA_TEST_SEED={Seed} TRILHA_TEST_STEPS={Steps} on {store}: {string.Join(", ", counts.OrderBy(count => count.Key).Select(count => $"{count.Value} {count.Key}"))}";
+        var summary =
+            $"TRILHA_TEST_SEED={Seed} TRILHA_TEST_STEPS={Steps} on {store}: {string.Join(", ", counts.OrderBy(count => count.Key).Select(count => $"{count.Value} {count.Key}"))}";
         output.WriteLine(summary);
-        Assert.True(violations.Count == 0, $"{summary}\n{violations.Count} violations:\n{string.Join('\n', violations.Take(8))}");
+        Assert.True(
+            violations.Count == 0,
+            $"{summary}\n{violations.Count} violations:\n{string.Join('\n', violations.Take(8))}"
+        );
     }
 
-    private static int? Setting(string name) => Environment.GetEnvironmentVariable(name) switch
-    {
-        null or "" => null,
-        var text => int.TryParse(text, out var value) && value > 0 ? value : throw new InvalidOperationException($"Set {name} to a whole number from 1 to {int.MaxValue}."),
-    };
+    private static int? Setting(string name) =>
+        Environment.GetEnvironmentVariable(name) switch
+        {
+            null or "" => null,
+            var text => int.TryParse(text, out var value) && value > 0
+                ? value
+                : throw new InvalidOperationException($"Set {name} to a whole number from 1 to {int.MaxValue}."),
+        };
 
-    private IEnumerable<Fact> ExpectedFacts() => Enum.GetValues<Fact>()
-        .Except([Fact.Unknown, Fact.UnexpectedError])
-        .Except(store == Store.Sqlite ? [Fact.Cut, Fact.CutBeforeCommit, Fact.CutDuringCommit, Fact.CutAfterCommit] : []);
+    private IEnumerable<Fact> ExpectedFacts() =>
+        Enum.GetValues<Fact>()
+            .Except([Fact.Unknown, Fact.UnexpectedError])
+            .Except(
+                store == Store.Sqlite ? [Fact.Cut, Fact.CutBeforeCommit, Fact.CutDuringCommit, Fact.CutAfterCommit] : []
+            );
 
     // Classes run in parallel.
     public class OnSqlite(ITestOutputHelper output) : SimulationTests(Store.Sqlite, output);

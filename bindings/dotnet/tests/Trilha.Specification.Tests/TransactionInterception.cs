@@ -4,7 +4,9 @@ using Microsoft.EntityFrameworkCore.Diagnostics;
 namespace Trilha.Specification.Tests;
 
 /// <summary>This suite never saves, so its message is written just before each commit.</summary>
-public abstract class TransactionInterception<TSetup>(TransactionInterception<TSetup>.Data fixture) : TransactionInterceptionTestBase(fixture), IClassFixture<TransactionInterception<TSetup>.Data>
+public abstract class TransactionInterception<TSetup>(TransactionInterception<TSetup>.Data fixture)
+    : TransactionInterceptionTestBase(fixture),
+        IClassFixture<TransactionInterception<TSetup>.Data>
     where TSetup : Setup, new()
 {
     private static readonly TSetup Setup = new();
@@ -19,21 +21,41 @@ public abstract class TransactionInterception<TSetup>(TransactionInterception<TS
 
     public sealed class Data : InterceptionData<TSetup>
     {
-        public override DbContextOptions CreateOptions(IEnumerable<IInterceptor> appInterceptors, IEnumerable<IInterceptor> injectedInterceptors) =>
-            base.CreateOptions(Setup.HasMessages ? [.. appInterceptors, new MessageBeforeCommit()] : appInterceptors, injectedInterceptors);
+        public override DbContextOptions CreateOptions(
+            IEnumerable<IInterceptor> appInterceptors,
+            IEnumerable<IInterceptor> injectedInterceptors
+        ) =>
+            base.CreateOptions(
+                Setup.HasMessages ? [.. appInterceptors, new MessageBeforeCommit()] : appInterceptors,
+                injectedInterceptors
+            );
     }
 
     private sealed class MessageBeforeCommit : DbTransactionInterceptor
     {
-        public override InterceptionResult TransactionCommitting(DbTransaction transaction, TransactionEventData eventData, InterceptionResult result) =>
-            TransactionCommittingAsync(transaction, eventData, result).AsTask().GetAwaiter().GetResult();
+        public override InterceptionResult TransactionCommitting(
+            DbTransaction transaction,
+            TransactionEventData eventData,
+            InterceptionResult result
+        ) => TransactionCommittingAsync(transaction, eventData, result).AsTask().GetAwaiter().GetResult();
 
         public override async ValueTask<InterceptionResult> TransactionCommittingAsync(
-            DbTransaction transaction, TransactionEventData eventData, InterceptionResult result, CancellationToken cancellationToken = default)
+            DbTransaction transaction,
+            TransactionEventData eventData,
+            InterceptionResult result,
+            CancellationToken cancellationToken = default
+        )
         {
             try
             {
-                await eventData.Context!.EnqueueNowAsync(new Saved(Guid.NewGuid()), new AggregateKey("commit", "1"), null, cancellationToken).ConfigureAwait(false);
+                await eventData
+                    .Context!.EnqueueNowAsync(
+                        new Saved(Guid.NewGuid()),
+                        new AggregateKey("commit", "1"),
+                        null,
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
             }
             catch (InvalidOperationException refusal) when (refusal.Message.Contains("needs an open transaction"))
             {

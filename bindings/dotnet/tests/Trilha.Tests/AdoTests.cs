@@ -10,37 +10,56 @@ public class AdoTests
     {
         using var database = TestDatabase.Empty(store);
         database.Query("CREATE TABLE notes (note text)");
-        using var producer = Build(services => services.AddTrilha("sales", _ => database.Connect(), t => t.Message<Approved>("sale.approved", to: "stock")));
-        using var consumer = Build(services => services
-            .AddTrilha("stock", _ => database.Connect(), t => t.Handle<Exported, WriteNote>("sale.approved"))
-            .AddTrilhaRelay(options => options.Sources.Add(new("outbox_sales", database.ConnectionString))));
-        foreach (var host in new[] { producer, consumer, producer }) await host.Services.GetRequiredService<TrilhaOutbox>().InstallAsync();
+        using var producer = Build(services =>
+            services.AddTrilha("sales", _ => database.Connect(), t => t.Message<Approved>("sale.approved", to: "stock"))
+        );
+        using var consumer = Build(services =>
+            services
+                .AddTrilha("stock", _ => database.Connect(), t => t.Handle<Exported, WriteNote>("sale.approved"))
+                .AddTrilhaRelay(options => options.Sources.Add(new("outbox_sales", database.ConnectionString)))
+        );
+        foreach (var host in new[] { producer, consumer, producer })
+            await host.Services.GetRequiredService<TrilhaOutbox>().InstallAsync();
         await consumer.StartAsync();
 
         var (outbox, key) = (producer.Services.GetRequiredService<TrilhaOutbox>(), new AggregateKey("sale", "1"));
         using var connection = database.Connect();
         connection.Open();
-        using (var undone = connection.BeginTransaction()) await outbox.EnqueueAsync(undone, new Approved("undone"), key);
+        using (var undone = connection.BeginTransaction())
+            await outbox.EnqueueAsync(undone, new Approved("undone"), key);
         using var transaction = connection.BeginTransaction();
         await outbox.EnqueueAsync(transaction, new Approved("kept"), key);
-        await outbox.EnqueueAsync(transaction, new Approved("cancelled"), key, new() { DueAt = DateTimeOffset.UtcNow, DelayKey = "k" });
+        await outbox.EnqueueAsync(
+            transaction,
+            new Approved("cancelled"),
+            key,
+            new() { DueAt = DateTimeOffset.UtcNow, DelayKey = "k" }
+        );
         Assert.True(await outbox.CancelDelayedAsync<Approved>(transaction, "k"));
         transaction.Commit();
         await outbox.EnqueueAsync(transaction, new Approved("late"), key).IsRefused("has ended");
 
-        await new App(database).UntilAsync(() => database.Query("SELECT status FROM outbox_sales.producer_outbox") is ["Dispatched"]);
+        await new App(database).UntilAsync(() =>
+            database.Query("SELECT status FROM outbox_sales.producer_outbox") is ["Dispatched"]
+        );
         Assert.Equal(["kept"], database.Query("SELECT note FROM notes"));
         await consumer.StopAsync();
     }
 
-    private static IHost Build(Action<IServiceCollection> register) => new HostBuilder().ConfigureServices(register).Build();
+    private static IHost Build(Action<IServiceCollection> register) =>
+        new HostBuilder().ConfigureServices(register).Build();
 
     private sealed class WriteNote : IMessageHandler<Exported>
     {
         public async Task HandleAsync(Exported message, MessageContext context, CancellationToken cancellationToken)
         {
-            await context.Transaction.Connection!.ExecuteAsync("INSERT INTO notes VALUES (@Note)", message, context.Transaction);
-            if (context.Attempt == 1) throw new TimeoutException();
+            await context.Transaction.Connection!.ExecuteAsync(
+                "INSERT INTO notes VALUES (@Note)",
+                message,
+                context.Transaction
+            );
+            if (context.Attempt == 1)
+                throw new TimeoutException();
         }
     }
 }

@@ -15,7 +15,15 @@ public class AuditTests
         await using var app = Audited(store);
         var db = app.Db();
         Order order = new();
-        db.Audit(AuditEntry.Builder("Order", () => order.Id).WithChangeType(EntityChangeType.Created).WithAction(Granted).WithUser(7).WithMetadata("Quorum", "2/3 'ação'").Build());
+        db.Audit(
+            AuditEntry
+                .Builder("Order", () => order.Id)
+                .WithChangeType(EntityChangeType.Created)
+                .WithAction(Granted)
+                .WithUser(7)
+                .WithMetadata("Quorum", "2/3 'ação'")
+                .Build()
+        );
         await db.Save(order, async);
         using (db.Database.BeginTransaction())
         {
@@ -31,9 +39,28 @@ public class AuditTests
 
         var rows = await Query(app);
         Assert.Equal(["without a row", "1"], rows.Select(row => row.EntityId));
-        Assert.Equal(("Order", EntityChangeType.Created, Granted, "7", "2/3 'ação'"), (rows[1].Entity, rows[1].ChangeType, rows[1].Action, rows[1].User, rows[1].Metadata.GetProperty("Quorum").GetString()));
+        Assert.Equal(
+            ("Order", EntityChangeType.Created, Granted, "7", "2/3 'ação'"),
+            (
+                rows[1].Entity,
+                rows[1].ChangeType,
+                rows[1].Action,
+                rows[1].User,
+                rows[1].Metadata.GetProperty("Quorum").GetString()
+            )
+        );
         Assert.Single(app.Orders);
-        Assert.Contains("without a row", TestDatabase.Run($"{TestDatabase.Folder("Build")}/trilha", "audit", "list", "--json", "--store", app.Database.ConnectionString));
+        Assert.Contains(
+            "without a row",
+            TestDatabase.Run(
+                $"{TestDatabase.Folder("Build")}/trilha",
+                "audit",
+                "list",
+                "--json",
+                "--store",
+                app.Database.ConnectionString
+            )
+        );
     }
 
     [Theory, EveryCase]
@@ -60,7 +87,10 @@ public class AuditTests
     }
 
     [Theory, EveryCase]
-    public async Task An_entry_of_a_change_that_was_given_up_is_neither_stored_nor_dropped_in_silence(bool rowIsDeleted, bool detaches)
+    public async Task An_entry_of_a_change_that_was_given_up_is_neither_stored_nor_dropped_in_silence(
+        bool rowIsDeleted,
+        bool detaches
+    )
     {
         await using var app = Audited(Store.Sqlite);
         var (db, order) = (app.Db(), new Order());
@@ -69,8 +99,10 @@ public class AuditTests
         order.Name = "approved";
         db.Audit(Entry("1"));
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
-        if (detaches) db.Entry(order).State = EntityState.Detached;
-        else db.Entry(order).Reload();
+        if (detaches)
+            db.Entry(order).State = EntityState.Detached;
+        else
+            db.Entry(order).Reload();
         await db.SaveChangesAsync().FailsWith("TRANSACTION_NOT_REPEATABLE");
         db.Audit(Entry("next"));
         await db.Save(new Order()).FailsWith("TRANSACTION_NOT_REPEATABLE");
@@ -85,7 +117,8 @@ public class AuditTests
         await using var app = Audited(Store.Sqlite);
         var (db, order) = (app.Db(), new Order());
         db.Audit(Entry("1"));
-        using (db.Database.BeginTransaction()) await db.Save(order);
+        using (db.Database.BeginTransaction())
+            await db.Save(order);
         await db.Save(order).FailsWith("TRANSACTION_NOT_REPEATABLE");
         db.Audit(Entry("1"));
         await db.SaveChangesAsync();
@@ -98,9 +131,12 @@ public class AuditTests
         await using var app = Audited(store);
         app.Handle = async call =>
         {
-            await call.Context.Services.GetRequiredService<TrilhaAudit>().WriteAsync(call.Context.Transaction, Entry("at once"));
+            await call
+                .Context.Services.GetRequiredService<TrilhaAudit>()
+                .WriteAsync(call.Context.Transaction, Entry("at once"));
             call.Db.Audit(Entry("with the save"));
-            if (app.Calls.Count == 1) throw new InvalidOperationException();
+            if (app.Calls.Count == 1)
+                throw new InvalidOperationException();
         };
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"), tenant: "acme");
@@ -112,7 +148,11 @@ public class AuditTests
     [Theory, EveryCase]
     public async Task A_missing_trail_fails_the_save_and_names_the_call_that_adds_it(Store store)
     {
-        await using App app = new(store) { Purchasing = t => t.WithAudit(), Register = services => services.AddTrilhaTesting().AddHealthChecks().AddTrilha() };
+        await using App app = new(store)
+        {
+            Purchasing = t => t.WithAudit(),
+            Register = services => services.AddTrilhaTesting().AddHealthChecks().AddTrilha(),
+        };
         var db = app.Db();
         db.Audit(Entry("1"));
         Assert.Contains("WithAudit()", (await Assert.ThrowsAsync<TrilhaException>(() => db.Save(new Order()))).Message);
@@ -120,12 +160,17 @@ public class AuditTests
         Assert.Empty(app.Orders);
         var health = app.Get<HealthCheckService>();
         Assert.Equal(HealthStatus.Unhealthy, (await health.CheckHealthAsync()).Status);
-        for (var run = 0; run < 2; run++) await app.Get<TrilhaOutbox>().InstallAsync();
+        for (var run = 0; run < 2; run++)
+            await app.Get<TrilhaOutbox>().InstallAsync();
         await app.UntilAsync(async () => (await health.CheckHealthAsync()).Status == HealthStatus.Healthy);
         await db.SaveChangesAsync();
         Assert.Single(await Query(app));
 
-        var tables = app.Database.Query(store == Store.Sqlite ? "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB 'core_*'" : "SELECT tablename FROM pg_tables WHERE schemaname = 'core'");
+        var tables = app.Database.Query(
+            store == Store.Sqlite
+                ? "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB 'core_*'"
+                : "SELECT tablename FROM pg_tables WHERE schemaname = 'core'"
+        );
         Assert.Empty(tables.Except((await app.Tester.GetTablesAsync()).Select(table => table.Name)));
     }
 
@@ -134,12 +179,31 @@ public class AuditTests
     {
         await using var app = Audited(store);
         app.Register = Web.AddUsers;
-        app.Map = web => web.MapGroup("").AllowAnonymous().MapTrilhaAuditLogs("auditor", http => http.User.FindFirst("tenant")?.Value);
+        app.Map = web =>
+            web.MapGroup("")
+                .AllowAnonymous()
+                .MapTrilhaAuditLogs("auditor", http => http.User.FindFirst("tenant")?.Value);
         await app.Host.StartAsync();
         var db = app.Db();
-        foreach (var (id, tenant, action) in new[] { (1, "acme", Granted), (2, "globex", Granted), (3, "acme", "nexio.approval.revoked"), (4, "acme", Granted) })
+        foreach (
+            var (id, tenant, action) in new[]
+            {
+                (1, "acme", Granted),
+                (2, "globex", Granted),
+                (3, "acme", "nexio.approval.revoked"),
+                (4, "acme", Granted),
+            }
+        )
         {
-            db.Audit(AuditEntry.Builder("Order", id).WithAction(action).WithTenant(tenant).WithUser($"u{id}").WithMetadata("tenant_id", "acme").Build());
+            db.Audit(
+                AuditEntry
+                    .Builder("Order", id)
+                    .WithAction(action)
+                    .WithTenant(tenant)
+                    .WithUser($"u{id}")
+                    .WithMetadata("tenant_id", "acme")
+                    .Build()
+            );
         }
         await db.SaveChangesAsync();
 
@@ -151,44 +215,86 @@ public class AuditTests
         var at = first.Items[0].CreatedAt.ToOffset(TimeSpan.FromHours(3));
         (string, string)[] cases =
         [
-            ("action=&limit=", "431"), ($"action={Granted}&from=2026-09-01", "41"), ("entityId=2", ""), ("entity=Order&user=u3", "3"), ("action=' OR 1=1 --", ""), ("to=2026-09-01T00:00:00Z", ""),
-            ($"before={first.Next}", "1"), ($"entityId=4&from={at:O}&to={at:O}", "4"), ($"from={at.AddTicks(1):O}", ""), ($"entityId=4&to={at.AddTicks(-1):O}", ""),
+            ("action=&limit=", "431"),
+            ($"action={Granted}&from=2026-09-01", "41"),
+            ("entityId=2", ""),
+            ("entity=Order&user=u3", "3"),
+            ("action=' OR 1=1 --", ""),
+            ("to=2026-09-01T00:00:00Z", ""),
+            ($"before={first.Next}", "1"),
+            ($"entityId=4&from={at:O}&to={at:O}", "4"),
+            ($"from={at.AddTicks(1):O}", ""),
+            ($"entityId=4&to={at.AddTicks(-1):O}", ""),
         ];
-        foreach (var (query, ids) in cases) Assert.Equal((query, ids), (query, string.Concat((await Page(query)).Items.Select(row => row.EntityId))));
+        foreach (var (query, ids) in cases)
+            Assert.Equal((query, ids), (query, string.Concat((await Page(query)).Items.Select(row => row.EntityId))));
         Assert.Null((await Page("limit=3")).Next);
-        foreach (var wrong in new[] { "tenant=globex", "from=01/09/2026", "from=2026-09-01T08:00:00", "limit=501", "before=x", "user=%00", "user=a&user=b" }) Assert.Equal(HttpStatusCode.BadRequest, await Status(wrong));
+        foreach (
+            var wrong in new[]
+            {
+                "tenant=globex",
+                "from=01/09/2026",
+                "from=2026-09-01T08:00:00",
+                "limit=501",
+                "before=x",
+                "user=%00",
+                "user=a&user=b",
+            }
+        )
+            Assert.Equal(HttpStatusCode.BadRequest, await Status(wrong));
 
-        async Task<HttpStatusCode> Status(string query) => (await app.Client.GetAsync($"/api/v1/audit-logs?{query}")).StatusCode;
-        async Task<AuditPage> Page(string query) => (await app.Client.GetFromJsonAsync<AuditPage>($"/api/v1/audit-logs?{query}"))!;
+        async Task<HttpStatusCode> Status(string query) =>
+            (await app.Client.GetAsync($"/api/v1/audit-logs?{query}")).StatusCode;
+        async Task<AuditPage> Page(string query) =>
+            (await app.Client.GetFromJsonAsync<AuditPage>($"/api/v1/audit-logs?{query}"))!;
     }
 
     [Fact]
     public void The_convention_check_names_every_wrong_action()
     {
         AuditConvention.Check(typeof(AuditTests).Assembly);
-        var faults = Assert.Throws<InvalidOperationException>(() => AuditConvention.Check(typeof(Wrong), typeof(NexioAuditActions))).Message;
-        Assert.Equal(["Wrong.Present", "Wrong.NotPast", "Wrong.Upper", "Wrong.Short", "Wrong.Reserved", "Nested.Long"], faults.Split('\n')[1..].Select(line => line.Split(':')[0]));
-        Assert.Contains("no audit actions", Assert.Throws<InvalidOperationException>(() => AuditConvention.Check(typeof(AuditEntry).Assembly)).Message);
+        var faults = Assert
+            .Throws<InvalidOperationException>(() => AuditConvention.Check(typeof(Wrong), typeof(NexioAuditActions)))
+            .Message;
+        Assert.Equal(
+            ["Wrong.Present", "Wrong.NotPast", "Wrong.Upper", "Wrong.Short", "Wrong.Reserved", "Nested.Long"],
+            faults.Split('\n')[1..].Select(line => line.Split(':')[0])
+        );
+        Assert.Contains(
+            "no audit actions",
+            Assert.Throws<InvalidOperationException>(() => AuditConvention.Check(typeof(AuditEntry).Assembly)).Message
+        );
         Assert.Throws<ArgumentException>(() => AuditEntry.Builder("Order", 1).WithAction(Wrong.Present));
         Assert.Throws<ArgumentException>(() => AuditEntry.Builder("Order", new Order().Id));
         Assert.Throws<InvalidOperationException>(AuditEntry.Builder("Order", 1).Build);
-        Assert.Throws<InvalidOperationException>(AuditEntry.Builder("Order", 1).WithAction(Granted).WithMetadata("a", "\0").Build);
+        Assert.Throws<InvalidOperationException>(
+            AuditEntry.Builder("Order", 1).WithAction(Granted).WithMetadata("a", "\0").Build
+        );
     }
 
     private static App Audited(Store store) => new(store, audited: true) { Purchasing = t => t.WithAudit() };
 
     private static AuditEntry Entry(string id) => AuditEntry.Builder("Order", id).WithAction(Granted).Build();
 
-    private static async Task<IReadOnlyList<AuditRecord>> Query(App app, string tenant = "default") => (await app.Get<TrilhaAudit>().QueryAsync(tenant, new())).Items;
+    private static async Task<IReadOnlyList<AuditRecord>> Query(App app, string tenant = "default") =>
+        (await app.Get<TrilhaAudit>().QueryAsync(tenant, new())).Items;
 
     public static class NexioAuditActions
     {
-        public const string Granted = "nexio.approval.granted", Issued = "gryd-files.download-url.issued", First = "a.b.arisen", Last = "a.b.wrung", Phrase = "a.b.rolled-back";
+        public const string Granted = "nexio.approval.granted",
+            Issued = "gryd-files.download-url.issued",
+            First = "a.b.arisen",
+            Last = "a.b.wrung",
+            Phrase = "a.b.rolled-back";
     }
 
     public static class Wrong
     {
-        public const string Present = "nexio.approval.grant", NotPast = "a.b.exceed", Upper = "A.b.sent", Short = "a.sent", Reserved = "trilha.b.sent";
+        public const string Present = "nexio.approval.grant",
+            NotPast = "a.b.exceed",
+            Upper = "A.b.sent",
+            Short = "a.sent",
+            Reserved = "trilha.b.sent";
 
         public static class Nested
         {

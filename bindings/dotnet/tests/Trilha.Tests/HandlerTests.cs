@@ -15,7 +15,8 @@ public class HandlerTests
         await using App app = new(store) { Retries = retries };
         app.Handle = call =>
         {
-            if (call.Context.Destination == "budget") call.Reserve().Raise(new Reserved("next"));
+            if (call.Context.Destination == "budget")
+                call.Reserve().Raise(new Reserved("next"));
             return Task.CompletedTask;
         };
         await app.StartRelayAsync();
@@ -26,8 +27,14 @@ public class HandlerTests
         await app.UntilAsync(() => app.Calls.Count == 2 && !app.Events.IsEmpty);
 
         var (first, next) = (app.Calls.First().Context, app.Calls.Last().Context);
-        Assert.Equal(("acme", "south", first.CorrelationId, first.MessageId, "budget"), (next.TenantId, next.CompanyId, next.CorrelationId, next.CausationId, next.Origin));
-        Assert.Contains(request.TraceId.ToHexString(), app.Database.Query("SELECT traceparent FROM outbox_budget.outbox_message").Single());
+        Assert.Equal(
+            ("acme", "south", first.CorrelationId, first.MessageId, "budget"),
+            (next.TenantId, next.CompanyId, next.CorrelationId, next.CausationId, next.Origin)
+        );
+        Assert.Contains(
+            request.TraceId.ToHexString(),
+            app.Database.Query("SELECT traceparent FROM outbox_budget.outbox_message").Single()
+        );
         Assert.Equal([$"{first.MessageId}"], app.Database.Query("SELECT message_id FROM outbox_budget.inbox_message"));
         Assert.Equal(["a"], app.Reservations);
     }
@@ -38,16 +45,23 @@ public class HandlerTests
         await using App app = new(store);
         app.Handle = async call =>
         {
-            if (call.Context.Destination != "budget") return;
+            if (call.Context.Destination != "budget")
+                return;
             await call.Db.Save(call.Reserve());
-            if (call is { Note: "a", Context.Attempt: < 3 }) throw new TimeoutException();
+            if (call is { Note: "a", Context.Attempt: < 3 })
+                throw new TimeoutException();
         };
         await app.StartRelayAsync();
         await app.SendAsync(new Announced("a"));
         await app.SendAsync(new Announced("b"));
         await app.DeliveredAsync();
         Assert.Equal(["a", "b"], app.Reservations);
-        Assert.Equal(["aaab", "ab"], app.Calls.GroupBy(call => call.Context.Destination, call => call.Note).OrderBy(group => group.Key).Select(group => string.Concat(group)));
+        Assert.Equal(
+            ["aaab", "ab"],
+            app.Calls.GroupBy(call => call.Context.Destination, call => call.Note)
+                .OrderBy(group => group.Key)
+                .Select(group => string.Concat(group))
+        );
     }
 
     [Theory, EveryCase]
@@ -58,8 +72,22 @@ public class HandlerTests
         await app.SendAsync(new Approved("a"));
         await app.SendAsync(new Approved("b"));
         await app.DeliveredAsync();
-        TestDatabase.Run($"{TestDatabase.Folder("Build")}/trilha", "outbox", "resend", "--store", app.Database.ConnectionString, "--schema", "outbox_purchasing",
-            "--destination", "budget", "--since", "1h", "--reason", "test", "--yes");
+        TestDatabase.Run(
+            $"{TestDatabase.Folder("Build")}/trilha",
+            "outbox",
+            "resend",
+            "--store",
+            app.Database.ConnectionString,
+            "--schema",
+            "outbox_purchasing",
+            "--destination",
+            "budget",
+            "--since",
+            "1h",
+            "--reason",
+            "test",
+            "--yes"
+        );
         await app.UntilAsync(() => app.Database.Query("SELECT 1 FROM outbox_budget.inbox_repeat").Count == 2);
         Assert.Equal(["a", "b"], app.Reservations);
     }
@@ -71,9 +99,15 @@ public class HandlerTests
         List<(string Seen, CurrentTenant Scope)> deliveries = [];
         app.Handle = async call =>
         {
-            deliveries.Add((string.Concat(await call.Db.Reservations.Select(each => each.Note).ToListAsync()), call.Context.Services.GetRequiredService<CurrentTenant>()));
+            deliveries.Add(
+                (
+                    string.Concat(await call.Db.Reservations.Select(each => each.Note).ToListAsync()),
+                    call.Context.Services.GetRequiredService<CurrentTenant>()
+                )
+            );
             call.Reserve();
-            if (call is { Note: "3", Context.Attempt: 1 }) throw new TimeoutException();
+            if (call is { Note: "3", Context.Attempt: 1 })
+                throw new TimeoutException();
         };
         await app.StartRelayAsync();
         foreach (var (note, tenant) in new[] { ("1", "a"), ("2", "b"), ("3", "b"), ("4", "a") })
@@ -88,7 +122,11 @@ public class HandlerTests
     [Theory, EveryCase]
     public async Task Middleware_cannot_acknowledge_a_message_that_was_not_handled(bool callsNext)
     {
-        await using App app = new(Store.Sqlite) { Budget = t => t.Use<Swallow>(), Handle = _ => throw new TimeoutException() };
+        await using App app = new(Store.Sqlite)
+        {
+            Budget = t => t.Use<Swallow>(),
+            Handle = _ => throw new TimeoutException(),
+        };
         await FailsAsync(app, callsNext ? "timed out" : "did not call next()", note: $"{callsNext}");
     }
 
@@ -96,15 +134,20 @@ public class HandlerTests
     public async Task A_transaction_of_the_handler_joins_that_of_the_inbox(Store store, bool throughFacade)
     {
         await using App app = new(store) { Retries = true };
-        app.Handle = call => call.Db.Database.CreateExecutionStrategy().ExecuteAsync(async () =>
-        {
-            await using (var transaction = await call.Db.Database.BeginTransactionAsync(IsolationLevel.ReadCommitted))
-            {
-                await call.Db.Save(call.Reserve());
-                await (throughFacade ? call.Db.Database.CommitTransactionAsync() : transaction.CommitAsync());
-            }
-            if (call.Context.Attempt == 1) throw new TimeoutException();
-        });
+        app.Handle = call =>
+            call.Db.Database.CreateExecutionStrategy()
+                .ExecuteAsync(async () =>
+                {
+                    await using (
+                        var transaction = await call.Db.Database.BeginTransactionAsync(IsolationLevel.ReadCommitted)
+                    )
+                    {
+                        await call.Db.Save(call.Reserve());
+                        await (throughFacade ? call.Db.Database.CommitTransactionAsync() : transaction.CommitAsync());
+                    }
+                    if (call.Context.Attempt == 1)
+                        throw new TimeoutException();
+                });
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.DeliveredAsync();
@@ -129,18 +172,26 @@ public class HandlerTests
         {
             var database = call.Db.Database;
             await call.Db.Save(call.Reserve());
-            if (how == "stricter") database.BeginTransaction(IsolationLevel.Serializable);
-            if (how == "rollback") database.BeginTransaction().Dispose();
-            if (how == "left open") database.BeginTransaction();
-            if (how == "direct rollback") call.Context.Transaction.Rollback();
-            if (how.StartsWith("caught error")) Assert.Throws<PostgresException>(() => database.ExecuteSqlRaw("SELECT 1 / 0"));
+            if (how == "stricter")
+                database.BeginTransaction(IsolationLevel.Serializable);
+            if (how == "rollback")
+                database.BeginTransaction().Dispose();
+            if (how == "left open")
+                database.BeginTransaction();
+            if (how == "direct rollback")
+                call.Context.Transaction.Rollback();
+            if (how.StartsWith("caught error"))
+                Assert.Throws<PostgresException>(() => database.ExecuteSqlRaw("SELECT 1 / 0"));
             if (how == "caught disconnection")
             {
-                Assert.Throws<PostgresException>(() => database.ExecuteSqlRaw("SELECT pg_terminate_backend(pg_backend_pid())"));
+                Assert.Throws<PostgresException>(() =>
+                    database.ExecuteSqlRaw("SELECT pg_terminate_backend(pg_backend_pid())")
+                );
                 Record.Exception(database.OpenConnection);
                 Record.Exception(() => database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('alone')"));
             }
-            if (how != "caught error") call.Reserve();
+            if (how != "caught error")
+                call.Reserve();
         };
         await FailsAsync(app, error);
     }
@@ -151,7 +202,9 @@ public class HandlerTests
         await using App app = new(store);
         app.Handle = async call =>
         {
-            using var second = call.Context.Services.GetRequiredService<IDbContextFactory<BudgetDb>>().CreateDbContext();
+            using var second = call
+                .Context.Services.GetRequiredService<IDbContextFactory<BudgetDb>>()
+                .CreateDbContext();
             await (bulk ? second.Reservations.ExecuteDeleteAsync() : second.Save(new Reservation()));
         };
         await FailsAsync(app, "Use the BudgetDb of the handler's own scope");
@@ -161,19 +214,27 @@ public class HandlerTests
     public async Task Changes_that_are_left_in_another_context_fail_the_delivery(bool ofAnotherModule)
     {
         await using App app = new(Store.Sqlite) { Register = services => services.AddScoped<DbContext, BudgetDb>() };
-        app.Handle = call => Task.FromResult<object>(ofAnotherModule
-            ? call.Context.Services.GetRequiredService<PurchasingDb>().Add(new Order())
-            : call.Context.Services.GetRequiredService<DbContext>().Add(new Reservation()));
+        app.Handle = call =>
+            Task.FromResult<object>(
+                ofAnotherModule
+                    ? call.Context.Services.GetRequiredService<PurchasingDb>().Add(new Order())
+                    : call.Context.Services.GetRequiredService<DbContext>().Add(new Reservation())
+            );
         await FailsAsync(app, "left unsaved changes");
     }
 
     [Fact]
     public async Task Queries_stay_buffered_under_a_retrying_strategy()
     {
-        await using App app = new(Store.Postgres) { Retries = true, Register = services => services.AddTrilhaTesting() };
+        await using App app = new(Store.Postgres)
+        {
+            Retries = true,
+            Register = services => services.AddTrilhaTesting(),
+        };
         app.Handle = async call =>
         {
-            foreach (var each in call.Db.Reservations) each.Note = $"one of {await call.Db.Reservations.CountAsync()}";
+            foreach (var each in call.Db.Reservations)
+                each.Note = $"one of {await call.Db.Reservations.CountAsync()}";
         };
         await app.Get<BudgetDb>().Save(new Reservation());
         await app.SendAsync(new Approved("a"));
@@ -193,8 +254,12 @@ public class HandlerTests
             joined.Database.SetDbConnection(transaction.Connection);
             joined.Database.UseTransaction(transaction);
             await joined.Save(new Order { Name = "joined" });
-            await transaction.Connection!.ExecuteAsync("INSERT INTO reservations (note) VALUES ('dapper')", transaction: transaction);
-            if (call.Context.Attempt == 1) throw new TimeoutException();
+            await transaction.Connection!.ExecuteAsync(
+                "INSERT INTO reservations (note) VALUES ('dapper')",
+                transaction: transaction
+            );
+            if (call.Context.Attempt == 1)
+                throw new TimeoutException();
         };
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
@@ -209,22 +274,46 @@ public class HandlerTests
         await using App app = new(store) { Handle = FaultyHandler };
         await FailsAsync(app, "CONCEIÇÃO", note: "Conceição 52998224725 ana@example.org");
         var line = app.Log.Single(line => line.Contains("budget failed to handle order.approved"));
-        foreach (var part in new[] { "System.FormatException: no budget for", "System.IO.InvalidDataException", nameof(FaultyHandler) }) Assert.Contains(part, line);
-        var everything = string.Concat(app.Log.Concat(app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane")));
-        foreach (var secret in new[] { "concei", "52998224725", "982.247", "ana@" }) Assert.DoesNotContain(secret, everything, StringComparison.OrdinalIgnoreCase);
+        foreach (
+            var part in new[]
+            {
+                "System.FormatException: no budget for",
+                "System.IO.InvalidDataException",
+                nameof(FaultyHandler),
+            }
+        )
+            Assert.Contains(part, line);
+        var everything = string.Concat(
+            app.Log.Concat(app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane"))
+        );
+        foreach (var secret in new[] { "concei", "52998224725", "982.247", "ana@" })
+            Assert.DoesNotContain(secret, everything, StringComparison.OrdinalIgnoreCase);
 
-        static Task FaultyHandler(Call call) => throw new FormatException($"no budget for {call.Note.ToUpperInvariant()}", new InvalidDataException($"529.982.247-25 {call.Note[..6]}"));
+        static Task FaultyHandler(Call call) =>
+            throw new FormatException(
+                $"no budget for {call.Note.ToUpperInvariant()}",
+                new InvalidDataException($"529.982.247-25 {call.Note[..6]}")
+            );
     }
 
     [Theory, EveryCase]
     public async Task A_message_that_cannot_be_read_is_a_dead_letter_at_once(Store store, bool renamed)
     {
-        await using App app = new(store) { Budget = t => _ = renamed ? t.Handle<Renamed, Nothing>("order.approved") : t.Handle<Retyped, Nothing>("order.approved") };
+        await using App app = new(store)
+        {
+            Budget = t =>
+                _ = renamed
+                    ? t.Handle<Renamed, Nothing>("order.approved")
+                    : t.Handle<Retyped, Nothing>("order.approved"),
+        };
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("secret"));
         await app.UntilAsync(() => app.Statuses is ["DeadLettered"]);
         Assert.IsType<MessageRejectedException>(Assert.Single(app.Failures));
-        Assert.Contains("MESSAGE_UNREADABLE", app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane").Single());
+        Assert.Contains(
+            "MESSAGE_UNREADABLE",
+            app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane").Single()
+        );
         Assert.Empty(app.Reservations);
         Assert.False(app.Logged("secret"));
     }
@@ -288,23 +377,35 @@ public class HandlerTests
         public Thread? Started { get; private set; }
         public Thread? Committing { get; private set; }
 
-        public override ValueTask<DbTransaction> TransactionStartedAsync(DbConnection connection, TransactionEndEventData eventData, DbTransaction result, CancellationToken cancellationToken = default)
+        public override ValueTask<DbTransaction> TransactionStartedAsync(
+            DbConnection connection,
+            TransactionEndEventData eventData,
+            DbTransaction result,
+            CancellationToken cancellationToken = default
+        )
         {
-            if (eventData.Context is BudgetDb) Started = Thread.CurrentThread;
+            if (eventData.Context is BudgetDb)
+                Started = Thread.CurrentThread;
             return new(result);
         }
 
         public override ValueTask<InterceptionResult> TransactionCommittingAsync(
-            DbTransaction transaction, TransactionEventData eventData, InterceptionResult result, CancellationToken cancellationToken = default)
+            DbTransaction transaction,
+            TransactionEventData eventData,
+            InterceptionResult result,
+            CancellationToken cancellationToken = default
+        )
         {
-            if (eventData.Context is BudgetDb) Committing = Thread.CurrentThread;
+            if (eventData.Context is BudgetDb)
+                Committing = Thread.CurrentThread;
             return new(result);
         }
     }
 
     private sealed class Nothing : IMessageHandler<object>
     {
-        public Task HandleAsync(object message, MessageContext context, CancellationToken cancellationToken) => Task.CompletedTask;
+        public Task HandleAsync(object message, MessageContext context, CancellationToken cancellationToken) =>
+            Task.CompletedTask;
     }
 
     private sealed class SetTenant(CurrentTenant tenant) : IMessageMiddleware
@@ -320,7 +421,8 @@ public class HandlerTests
     {
         private readonly string? atConstruction = tenant.Id;
 
-        public Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken) => atConstruction is null ? throw new MessageRejectedException("no tenant") : next();
+        public Task InvokeAsync(MessageContext context, Func<Task> next, CancellationToken cancellationToken) =>
+            atConstruction is null ? throw new MessageRejectedException("no tenant") : next();
     }
 
     private sealed class Swallow : IMessageMiddleware

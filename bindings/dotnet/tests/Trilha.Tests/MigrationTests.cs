@@ -23,15 +23,38 @@ public class MigrationTests
         builder.InstallTrilha("shop", release);
         builder.AddTrilhaRoute("shop", "a", "b");
         builder.RemoveTrilhaRoute("shop", "a", "b");
-        Assert.Equal(digest, Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Concat(builder.Operations.Cast<SqlOperation>().Select(each => each.Sql)))))[..16]);
+        Assert.Equal(
+            digest,
+            Convert.ToHexStringLower(
+                SHA256.HashData(
+                    Encoding.UTF8.GetBytes(
+                        string.Concat(builder.Operations.Cast<SqlOperation>().Select(each => each.Sql))
+                    )
+                )
+            )[..16]
+        );
     }
 
     [Fact]
     public void Every_release_since_the_first_embedded_one_has_its_SQL_frozen()
     {
-        var releases = Directory.GetDirectories(TestDatabase.Folder("Root") + "tests/release", "*.*.*").Select(Path.GetFileName).Where(name => Version.Parse(name!) >= new Version(0, 4)).ToList();
+        var releases = Directory
+            .GetDirectories(TestDatabase.Folder("Root") + "tests/release", "*.*.*")
+            .Select(Path.GetFileName)
+            .Where(name => Version.Parse(name!) >= new Version(0, 4))
+            .ToList();
         Assert.NotEmpty(releases);
-        Assert.All(releases, release => Assert.Equal(release == "0.4.0" ? 2 : 4, Directory.GetFiles(TestDatabase.Folder("Root") + "bindings/dotnet/src/Trilha/Sql/Releases", $"{release}-*.gz").Length));
+        Assert.All(releases, release =>
+            Assert.Equal(
+                release == "0.4.0" ? 2 : 4,
+                Directory
+                    .GetFiles(
+                        TestDatabase.Folder("Root") + "bindings/dotnet/src/Trilha/Sql/Releases",
+                        $"{release}-*.gz"
+                    )
+                    .Length
+            )
+        );
     }
 
     [Theory, EveryCase]
@@ -46,11 +69,27 @@ public class MigrationTests
         await db.SaveChangesAsync().FailsWith("NO_ROUTE");
 
         var migrator = db.GetService<IMigrator>();
-        if (!byScript) db.Database.Migrate();
-        else if (store == Store.Sqlite) database.Query(migrator.GenerateScript(fromMigration: "Old"));
-        else for (var run = 0; run < 2; run++) database.Query(migrator.GenerateScript(options: MigrationsSqlGenerationOptions.Idempotent));
+        if (!byScript)
+            db.Database.Migrate();
+        else if (store == Store.Sqlite)
+            database.Query(migrator.GenerateScript(fromMigration: "Old"));
+        else
+            for (var run = 0; run < 2; run++)
+                database.Query(migrator.GenerateScript(options: MigrationsSqlGenerationOptions.Idempotent));
         await db.SaveChangesAsync();
-        Assert.Empty(TestDatabase.Run($"{TestDatabase.Folder("Build")}/trilha", "outbox", "install", "--store", database.ConnectionString, "--schema", "outbox_shop", "--print-sql", "--pending"));
+        Assert.Empty(
+            TestDatabase.Run(
+                $"{TestDatabase.Folder("Build")}/trilha",
+                "outbox",
+                "install",
+                "--store",
+                database.ConnectionString,
+                "--schema",
+                "outbox_shop",
+                "--print-sql",
+                "--pending"
+            )
+        );
 
         db.Database.Migrate("0");
         Assert.Empty(database.Query("SELECT 1 FROM outbox_shop.outbox_route"));
@@ -63,24 +102,33 @@ public class MigrationTests
     {
         using var database = TestDatabase.Missing(Store.Postgres);
         using var host = Build(database);
-        await host.StartAsync().IsRefused($"from 0.4.0 to {Current}. Run `dotnet ef migrations add NAME --context ShopDb`");
+        await host.StartAsync()
+            .IsRefused($"from 0.4.0 to {Current}. Run `dotnet ef migrations add NAME --context ShopDb`");
         var db = host.Services.GetRequiredService<ShopDb>();
         var before = db.GetService<IModelRuntimeInitializer>().Initialize(new Snapshot().Model).GetRelationalModel();
-        var operations = db.GetService<IMigrationsModelDiffer>().GetDifferences(before, db.GetService<IDesignTimeModel>().Model.GetRelationalModel());
+        var operations = db.GetService<IMigrationsModelDiffer>()
+            .GetDifferences(before, db.GetService<IDesignTimeModel>().Model.GetRelationalModel());
         Assert.Equal(
-        [
-            $"InstallTrilha(schema: \"outbox_shop\", release: \"{Current}\", fromRelease: \"0.4.0\")",
-            "AddTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"shop\")",
-            "RemoveTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"gone\")",
-        ], operations.Select(operation => (string)operation["Trilha:Call"]!));
+            [
+                $"InstallTrilha(schema: \"outbox_shop\", release: \"{Current}\", fromRelease: \"0.4.0\")",
+                "AddTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"shop\")",
+                "RemoveTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"gone\")",
+            ],
+            operations.Select(operation => (string)operation["Trilha:Call"]!)
+        );
     }
 
     [Theory, EveryCase]
     public async Task Naming_conventions_and_a_search_path_do_not_affect_the_outbox(Store store)
     {
         using var database = TestDatabase.Empty(store);
-        if (store == Store.Postgres) database.Query("CREATE SCHEMA own");
-        await using App app = new(database) { Options = options => options.UseSnakeCaseNamingConvention(), Settings = store == Store.Postgres ? ";Search Path=own" : "" };
+        if (store == Store.Postgres)
+            database.Query("CREATE SCHEMA own");
+        await using App app = new(database)
+        {
+            Options = options => options.UseSnakeCaseNamingConvention(),
+            Settings = store == Store.Postgres ? ";Search Path=own" : "",
+        };
         await app.StartRelayAsync();
         TestDatabase.Create(app.Host.Services);
         await app.Db().Save(Order.Approved("a"));
@@ -89,10 +137,20 @@ public class MigrationTests
         Assert.True(app.Log.Sum(line => line.Length) < 100_000, "The installation's SQL is in the log.");
     }
 
-    private static IHost Build(TestDatabase database) => new HostBuilder().ConfigureServices(services => services
-        .AddDbContext<ShopDb>(options => (database.Store == Store.Sqlite ? options.UseSqlite(database.ConnectionString) : options.UseNpgsql(database.ConnectionString))
-            .ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.PendingModelChangesWarning)))
-        .AddTrilha<ShopDb>("shop", t => t.Message<Approved>("order.approved"))).Build();
+    private static IHost Build(TestDatabase database) =>
+        new HostBuilder()
+            .ConfigureServices(services =>
+                services
+                    .AddDbContext<ShopDb>(options =>
+                        (
+                            database.Store == Store.Sqlite
+                                ? options.UseSqlite(database.ConnectionString)
+                                : options.UseNpgsql(database.ConnectionString)
+                        ).ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.PendingModelChangesWarning))
+                    )
+                    .AddTrilha<ShopDb>("shop", t => t.Message<Approved>("order.approved"))
+            )
+            .Build();
 
     public class ShopDb(DbContextOptions<ShopDb> options) : DbContext(options);
 
@@ -100,13 +158,17 @@ public class MigrationTests
     public class Snapshot : ModelSnapshot
     {
         protected override void BuildModel(ModelBuilder modelBuilder) =>
-            modelBuilder.HasAnnotation("Trilha:Schema", "outbox_shop").HasAnnotation("Trilha:Release", "0.4.0").HasAnnotation("Trilha:Route:order.approved", "gone");
+            modelBuilder
+                .HasAnnotation("Trilha:Schema", "outbox_shop")
+                .HasAnnotation("Trilha:Release", "0.4.0")
+                .HasAnnotation("Trilha:Route:order.approved", "gone");
     }
 
     [DbContext(typeof(ShopDb)), Migration("20000101000000_Old")]
     public class Old : Migration
     {
-        protected override void Up(MigrationBuilder migrationBuilder) => migrationBuilder.InstallTrilha("outbox_shop", "0.4.0");
+        protected override void Up(MigrationBuilder migrationBuilder) =>
+            migrationBuilder.InstallTrilha("outbox_shop", "0.4.0");
 
         protected override void Down(MigrationBuilder migrationBuilder) { }
     }
@@ -120,6 +182,7 @@ public class MigrationTests
             migrationBuilder.AddTrilhaRoute("outbox_shop", "order.approved", "shop");
         }
 
-        protected override void Down(MigrationBuilder migrationBuilder) => migrationBuilder.RemoveTrilhaRoute("outbox_shop", "order.approved", "shop");
+        protected override void Down(MigrationBuilder migrationBuilder) =>
+            migrationBuilder.RemoveTrilhaRoute("outbox_shop", "order.approved", "shop");
     }
 }

@@ -20,7 +20,8 @@ public class ProcessTests
     {
         await using App producer = new(store);
         var notes = running.Split(' ');
-        foreach (var note in notes) await producer.SendAsync(new Approved(note), note);
+        foreach (var note in notes)
+            await producer.SendAsync(new Approved(note), note);
         using Worker worker = new(producer.Database);
         await producer.UntilAsync(() => worker.Output.Count == notes.Length);
         await worker.TerminateAsync();
@@ -38,10 +39,15 @@ public class ProcessTests
     public async Task An_exit_under_load_keeps_its_status_and_loses_nothing(Store store)
     {
         await using App producer = new(store);
-        var (db, notes) = (producer.Db(), Enumerable.Range(0, 200).Select(number => number == 100 ? "exit" : $"{number}").ToList());
-        foreach (var (index, note) in notes.Index()) db.Enqueue(new Approved(note), new AggregateKey("order", $"{index % 10}"));
+        var (db, notes) = (
+            producer.Db(),
+            Enumerable.Range(0, 200).Select(number => number == 100 ? "exit" : $"{number}").ToList()
+        );
+        foreach (var (index, note) in notes.Index())
+            db.Enqueue(new Approved(note), new AggregateKey("order", $"{index % 10}"));
         await db.SaveChangesAsync();
-        using (Worker worker = new(producer.Database)) await worker.EndedAsync();
+        using (Worker worker = new(producer.Database))
+            await worker.EndedAsync();
 
         await using App next = new(producer.Database);
         await next.StartRelayAsync();
@@ -57,7 +63,13 @@ public class ProcessTests
         TestDatabase.Create(producer.Host.Services);
         var (authority, token) = (server.EnableTls(), $"{server.Folder}/token");
         server.Database.Query("CREATE ROLE rotating LOGIN SUPERUSER");
-        NpgsqlConnectionStringBuilder login = new(server.Database.ConnectionString) { Username = "rotating", Password = null, SslMode = SslMode.VerifyFull, Timezone = "America/Sao_Paulo" };
+        NpgsqlConnectionStringBuilder login = new(server.Database.ConnectionString)
+        {
+            Username = "rotating",
+            Password = null,
+            SslMode = SslMode.VerifyFull,
+            Timezone = "America/Sao_Paulo",
+        };
         Rotate("secret-one");
         using Worker worker = new(new(Store.Postgres, login.ConnectionString), token, authority);
         await producer.SendAsync(new Approved("a"));
@@ -74,7 +86,9 @@ public class ProcessTests
         {
             File.WriteAllText(token, password);
             server.Database.Query($"ALTER ROLE rotating PASSWORD '{password}'");
-            server.Database.Query("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'rotating'");
+            server.Database.Query(
+                "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'rotating'"
+            );
         }
     }
 
@@ -90,7 +104,11 @@ public class ProcessTests
 
         server.Set(("synchronous_commit", "local"), ("synchronous_standby_names", "absent"));
         var save = app.Db().Save(Order.Approved("b"));
-        await app.UntilAsync(() => save.IsCompleted || server.Database.Query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") is [_]);
+        await app.UntilAsync(() =>
+            save.IsCompleted
+            || server.Database.Query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+                is [_]
+        );
         await save.FailsWith("COMMIT_UNKNOWN");
         Assert.Equal(app.Orders, app.Messages);
         Assert.Empty(app.Events);
@@ -102,13 +120,19 @@ public class ProcessTests
         using OwnServer server = new();
         await using App owner = new(server.Database);
         TestDatabase.Create(owner.Host.Services);
-        server.Database.Query("""
+        server.Database.Query(
+            """
             CREATE ROLE app LOGIN PASSWORD 'app';
             GRANT ALL ON ALL TABLES IN SCHEMA public TO app;
             REVOKE ALL ON FUNCTION pg_stat_get_bgwriter_stat_reset_time FROM PUBLIC;
             SELECT outbox_purchasing.outbox_grant('app', duty)::text, outbox_budget.outbox_grant('app', duty)::text FROM unnest(ARRAY['producer', 'consumer', 'relay']) duty
-            """);
-        await using App app = new(server.Database) { Settings = ";Username=app;Password=app", Register = services => services.AddHealthChecks().AddTrilha() };
+            """
+        );
+        await using App app = new(server.Database)
+        {
+            Settings = ";Username=app;Password=app",
+            Register = services => services.AddHealthChecks().AddTrilha(),
+        };
         await app.StartRelayAsync();
         await app.Db().Save(Order.Approved("a"));
         await app.DeliveredAsync();
@@ -116,10 +140,14 @@ public class ProcessTests
         Assert.Equal(HealthStatus.Healthy, (await ReadyAsync()).Status);
 
         server.Database.Query("SELECT outbox_purchasing.outbox_revoke('app', 'producer')::text");
-        Assert.Contains("--duty producer", (await Assert.ThrowsAsync<TrilhaException>(() => app.Db().Save(Order.Approved("b")))).Message);
+        Assert.Contains(
+            "--duty producer",
+            (await Assert.ThrowsAsync<TrilhaException>(() => app.Db().Save(Order.Approved("b")))).Message
+        );
         await app.UntilAsync(async () => (await ReadyAsync()).Status == HealthStatus.Unhealthy);
 
-        Task<HealthReport> ReadyAsync() => app.Get<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
+        Task<HealthReport> ReadyAsync() =>
+            app.Get<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
     }
 
     [Fact]
@@ -129,7 +157,11 @@ public class ProcessTests
         server.Set(("max_prepared_transactions", "0"));
         await using App app = new(server.Database);
         TestDatabase.Create(app.Host.Services);
-        using (System.Transactions.TransactionScope scope = new(System.Transactions.TransactionScopeAsyncFlowOption.Enabled))
+        using (
+            System.Transactions.TransactionScope scope = new(
+                System.Transactions.TransactionScopeAsyncFlowOption.Enabled
+            )
+        )
         {
             await app.Db().Save(Order.Approved("a"), async: true);
             await app.Db().Save(Order.Approved("b"), async: false);
@@ -144,9 +176,17 @@ public class ProcessTests
 
         public Worker(TestDatabase database, string? passwordFile = null, string? authority = null)
         {
-            ProcessStartInfo start = new(Environment.ProcessPath!, [typeof(Program).Assembly.Location, "worker", $"{database.Store}", database.ConnectionString]) { RedirectStandardOutput = true };
-            if (passwordFile is not null) start.ArgumentList.Add(passwordFile);
-            if (authority is not null) start.Environment["SSL_CERT_FILE"] = authority;
+            ProcessStartInfo start = new(
+                Environment.ProcessPath!,
+                [typeof(Program).Assembly.Location, "worker", $"{database.Store}", database.ConnectionString]
+            )
+            {
+                RedirectStandardOutput = true,
+            };
+            if (passwordFile is not null)
+                start.ArgumentList.Add(passwordFile);
+            if (authority is not null)
+                start.Environment["SSL_CERT_FILE"] = authority;
             process = Process.Start(start)!;
             process.OutputDataReceived += (_, line) => Output.Enqueue(line.Data ?? "");
             process.BeginOutputReadLine();
@@ -171,17 +211,25 @@ public class ProcessTests
 
     private sealed class OwnServer : IDisposable
     {
-        public OwnServer() => Database = new(Store.Postgres, TestDatabase.FromUrl(Run("start", "--no-fsync", "--owner", $"{Environment.ProcessId}")));
+        public OwnServer() =>
+            Database = new(
+                Store.Postgres,
+                TestDatabase.FromUrl(Run("start", "--no-fsync", "--owner", $"{Environment.ProcessId}"))
+            );
 
         public string Folder { get; } = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
         public TestDatabase Database { get; }
 
-        public string Run(string action, params string[] more) => TestDatabase.Run(TestDatabase.Folder("Root") + "tools/private-postgres", [action, Folder, .. more]);
+        public string Run(string action, params string[] more) =>
+            TestDatabase.Run(TestDatabase.Folder("Root") + "tools/private-postgres", [action, Folder, .. more]);
 
         /// <summary>Restarts with these settings, so that every process has them.</summary>
         public void Set(params (string Name, string Value)[] settings)
         {
-            File.AppendAllLines($"{Folder}/data/postgresql.auto.conf", settings.Select(setting => $"{setting.Name} = '{setting.Value}'"));
+            File.AppendAllLines(
+                $"{Folder}/data/postgresql.auto.conf",
+                settings.Select(setting => $"{setting.Name} = '{setting.Value}'")
+            );
             Run("crash");
             Run("resume");
             NpgsqlConnection.ClearAllPools();
@@ -195,9 +243,19 @@ public class ProcessTests
             SubjectAlternativeNameBuilder names = new();
             names.AddIpAddress(IPAddress.Loopback);
             request.CertificateExtensions.Add(names.Build());
-            File.WriteAllText($"{Folder}/data/server.crt", request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1)).ExportCertificatePem());
+            File.WriteAllText(
+                $"{Folder}/data/server.crt",
+                request
+                    .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1))
+                    .ExportCertificatePem()
+            );
             File.WriteAllText($"{Folder}/data/server.key", key.ExportPkcs8PrivateKeyPem());
-            TestDatabase.Run("sh", "-c", "cd \"$0\" && chmod 600 server.* && chown --reference=. server.*", $"{Folder}/data");
+            TestDatabase.Run(
+                "sh",
+                "-c",
+                "cd \"$0\" && chmod 600 server.* && chown --reference=. server.*",
+                $"{Folder}/data"
+            );
             Set(("ssl", "on"));
             return $"{Folder}/data/server.crt";
         }

@@ -15,14 +15,17 @@ public class Program
         }
         var builder = WebApplication.CreateBuilder(args);
         builder.Services.AddDbContext<PurchasingDb>(options => options.UseNpgsql("Host=/no/such/socket"));
-        builder.Services.AddTrilha<PurchasingDb>("purchasing", t => t
-            .CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
-            .Message<Approved>("order.approved")
-            .Handle<Approved, CopyOrder>());
+        builder.Services.AddTrilha<PurchasingDb>("purchasing", t =>
+            t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                .Message<Approved>("order.approved")
+                .Handle<Approved, CopyOrder>()
+        );
         builder.Services.AddTrilhaRelay();
         var web = builder.Build();
         web.MapPost("/orders/{name}", (string name, PurchasingDb db) => db.Save(Order.Approved(name)));
-        web.MapGet("/orders", (PurchasingDb db) => db.Orders.OrderBy(order => order.Id).Select(order => order.Name).ToListAsync());
+        web.MapGet("/orders", (PurchasingDb db) =>
+            db.Orders.OrderBy(order => order.Id).Select(order => order.Name).ToListAsync()
+        );
         await web.RunAsync();
     }
 
@@ -34,22 +37,34 @@ public class Program
             call.Reserve();
             await call.Db.SaveChangesAsync(call.Token);
             Console.WriteLine($"began {call.Note} {call.Context.Attempt}");
-            if (call.Note == "exit") Environment.Exit(0);
-            if (call.Note == "endless") await Task.Delay(Timeout.Infinite, call.Token);
-            if (call.Note == "short") await app.UntilAsync(() => app.Host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested);
+            if (call.Note == "exit")
+                Environment.Exit(0);
+            if (call.Note == "endless")
+                await Task.Delay(Timeout.Infinite, call.Token);
+            if (call.Note == "short")
+                await app.UntilAsync(() =>
+                    app
+                        .Host.Services.GetRequiredService<IHostApplicationLifetime>()
+                        .ApplicationStopping.IsCancellationRequested
+                );
         };
         if (passwordFile is not null)
         {
-            var source = new Npgsql.NpgsqlDataSourceBuilder(database.ConnectionString).UsePasswordProvider(_ => File.ReadAllText(passwordFile), (_, _) => new(File.ReadAllText(passwordFile))).Build();
+            var source = new Npgsql.NpgsqlDataSourceBuilder(database.ConnectionString)
+                .UsePasswordProvider(_ => File.ReadAllText(passwordFile), (_, _) => new(File.ReadAllText(passwordFile)))
+                .Build();
             app.Provider = options => options.UseNpgsql(source);
         }
-        await app.StartRelayAsync(options => options.PasswordProvider = passwordFile is null ? null : (_, _) => new(File.ReadAllText(passwordFile)));
+        await app.StartRelayAsync(options =>
+            options.PasswordProvider = passwordFile is null ? null : (_, _) => new(File.ReadAllText(passwordFile))
+        );
         await app.Host.WaitForShutdownAsync();
         Console.WriteLine(string.Join('\n', app.Log));
     }
 
     private sealed class CopyOrder(PurchasingDb db) : IMessageHandler<Approved>
     {
-        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) => Task.FromResult(db.Add(new Order { Name = $"copy of {message.Note}" }));
+        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
+            Task.FromResult(db.Add(new Order { Name = $"copy of {message.Note}" }));
     }
 }

@@ -8,9 +8,12 @@ public class RelayTests
     public async Task A_relay_that_starts_before_the_migration_waits_for_it(Store store)
     {
         using var database = TestDatabase.Empty(store);
-        await using App worker = new(database), api = new(database);
+        await using App worker = new(database),
+            api = new(database);
         await worker.StartRelayAsync();
-        await worker.FindingAsync(finding => finding is { Kind: "relay_failing", Code: "OUTBOX_NOT_INSTALLED" or "STORE_FILE_MISSING" });
+        await worker.FindingAsync(finding =>
+            finding is { Kind: "relay_failing", Code: "OUTBOX_NOT_INSTALLED" or "STORE_FILE_MISSING" }
+        );
         await worker.UntilAsync(() => worker.Logged("dotnet ef migrations add"));
         TestDatabase.Create(api.Host.Services);
         await api.SendAsync(new Approved("a"));
@@ -22,7 +25,11 @@ public class RelayTests
     public async Task A_message_without_a_handler_waits_for_a_process_that_has_one(Store store)
     {
         await using App old = new(store);
-        await using App updated = new(old.Database) { Purchasing = t => t.Message<Unrouted>("order.new", to: "budget"), Budget = t => t.Handle<Unrouted, Scripted>() };
+        await using App updated = new(old.Database)
+        {
+            Purchasing = t => t.Message<Unrouted>("order.new", to: "budget"),
+            Budget = t => t.Handle<Unrouted, Scripted>(),
+        };
         updated.Register = services => services.AddTrilhaRelay();
         await updated.Get<TrilhaOutbox>().InstallAsync();
         await old.StartRelayAsync(options => options.MaxAttempts = 1);
@@ -37,7 +44,10 @@ public class RelayTests
     public async Task ConfigureDataSource_needs_no_password_callback()
     {
         await using App app = new(Store.Postgres);
-        app.Provider = options => options.UseNpgsql(app.Database.ConnectionString, npgsql => npgsql.ConfigureDataSource(source => source.EnableDynamicJson()));
+        app.Provider = options =>
+            options.UseNpgsql(app.Database.ConnectionString, npgsql =>
+                npgsql.ConfigureDataSource(source => source.EnableDynamicJson())
+            );
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.DeliveredAsync();
@@ -50,7 +60,11 @@ public class RelayTests
         using var source = NpgsqlDataSource.Create(app.Database.ConnectionString);
         app.Register = services => services.AddSingleton(source);
         app.Provider = options => options.UseNpgsql();
-        await app.StartRelayAsync(options => options.PasswordProvider = provided ? (_, _) => new(new NpgsqlConnectionStringBuilder(TestDatabase.Server).Password!) : null);
+        await app.StartRelayAsync(options =>
+            options.PasswordProvider = provided
+                ? (_, _) => new(new NpgsqlConnectionStringBuilder(TestDatabase.Server).Password!)
+                : null
+        );
         await app.SendAsync(new Approved("a"));
         await (provided ? app.DeliveredAsync() : app.UntilAsync(() => app.Logged("set RelayOptions.PasswordProvider")));
     }
@@ -61,12 +75,29 @@ public class RelayTests
         await using App app = new(store);
         await app.StartRelayAsync();
         var db = app.Db();
-        foreach (var (note, key, days) in new[] { ("replaced", "k", 1), ("cancelled", "c", 1), ("later", "l", 1), ("due", "k", -1) })
+        foreach (
+            var (note, key, days) in new[]
+            {
+                ("replaced", "k", 1),
+                ("cancelled", "c", 1),
+                ("later", "l", 1),
+                ("due", "k", -1),
+            }
+        )
         {
-            db.Enqueue(new Approved(note), new AggregateKey("order", "1"), new() { DueAt = DateTimeOffset.Now.ToOffset(TimeSpan.FromHours(-3)).AddDays(days), DelayKey = key });
+            db.Enqueue(
+                new Approved(note),
+                new AggregateKey("order", "1"),
+                new() { DueAt = DateTimeOffset.Now.ToOffset(TimeSpan.FromHours(-3)).AddDays(days), DelayKey = key }
+            );
         }
         await db.SaveChangesAsync();
-        Assert.Equal((true, false), await db.ExecuteInTransactionAsync(async _ => (await db.CancelDelayedAsync("c"), await db.CancelDelayedAsync("c"))));
+        Assert.Equal(
+            (true, false),
+            await db.ExecuteInTransactionAsync(async _ =>
+                (await db.CancelDelayedAsync("c"), await db.CancelDelayedAsync("c"))
+            )
+        );
         await app.UntilAsync(() => app.Reservations is ["due"]);
         Assert.Equal(["l"], app.Database.Query("SELECT delay_key FROM outbox_purchasing.outbox_delayed"));
     }
@@ -80,10 +111,15 @@ public class RelayTests
             await call.Db.Save(call.Reserve());
             await Task.Delay(Timeout.Infinite, call.Token);
         };
-        await app.StartRelayAsync(options => (options.HandlerTimeout, options.MaxAttempts) = (TimeSpan.FromMilliseconds(500), 1));
+        await app.StartRelayAsync(options =>
+            (options.HandlerTimeout, options.MaxAttempts) = (TimeSpan.FromMilliseconds(500), 1)
+        );
         await app.SendAsync(new Approved("a"));
         await app.UntilAsync(() => app.Statuses is ["DeadLettered"]);
-        Assert.Contains("HANDLER_TIMED_OUT", app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane").Single());
+        Assert.Contains(
+            "HANDLER_TIMED_OUT",
+            app.Database.Query("SELECT * FROM outbox_purchasing.outbox_lane").Single()
+        );
         Assert.Empty(app.Reservations);
     }
 
@@ -111,10 +147,15 @@ public class RelayTests
         app.Handle = async call =>
         {
             call.Reserve();
-            if (app.Calls.Count > 1) return;
+            if (app.Calls.Count > 1)
+                return;
             await call.Db.SaveChangesAsync();
             await released.Task;
-            lateWrite.SetResult(Record.Exception(() => call.Db.Database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('late')")));
+            lateWrite.SetResult(
+                Record.Exception(() =>
+                    call.Db.Database.ExecuteSqlRaw("INSERT INTO reservations (note) VALUES ('late')")
+                )
+            );
         };
         await app.StartRelayAsync(options => options.HandlerTimeout = TimeSpan.FromSeconds(1));
         await app.SendAsync(new Approved("a"));
@@ -130,9 +171,13 @@ public class RelayTests
     public async Task A_slow_tenant_leaves_slots_to_the_others()
     {
         TaskCompletionSource released = new();
-        await using App app = new(Store.Postgres) { Handle = call => call.Note == "slow" ? released.Task : Task.FromResult(call.Reserve()) };
+        await using App app = new(Store.Postgres)
+        {
+            Handle = call => call.Note == "slow" ? released.Task : Task.FromResult(call.Reserve()),
+        };
         await app.StartRelayAsync(options => options.MaxConcurrency = 4);
-        for (var key = 0; key < 6; key++) await app.SendAsync(new Approved("slow"), $"{key}", tenant: "a");
+        for (var key = 0; key < 6; key++)
+            await app.SendAsync(new Approved("slow"), $"{key}", tenant: "a");
         await app.UntilAsync(() => app.Statuses.TrueForAll(status => status == "Dispatching"));
         await app.SendAsync(new Approved("quick"), tenant: "b");
         await app.UntilAsync(() => app.Reservations is ["quick"]);
@@ -143,10 +188,19 @@ public class RelayTests
     public async Task Handlers_leave_half_of_the_pool_and_a_blocked_module_delays_no_other()
     {
         TaskCompletionSource released = new();
-        await using App app = new(Store.Postgres) { Settings = ";Maximum Pool Size=8", Handle = call => call.Context.Destination == "budget" ? released.Task : Task.CompletedTask };
+        await using App app = new(Store.Postgres)
+        {
+            Settings = ";Maximum Pool Size=8",
+            Handle = call => call.Context.Destination == "budget" ? released.Task : Task.CompletedTask,
+        };
         await app.StartRelayAsync();
-        for (var key = 0; key < 8; key++) await app.SendAsync(new Announced("a"), $"{key}");
-        await app.UntilAsync(() => app.Statuses.Count(status => status == "Dispatching") == 8 && app.Statuses.Count(status => status == "Dispatched") == 8 && app.Calls.Count >= 10);
+        for (var key = 0; key < 8; key++)
+            await app.SendAsync(new Announced("a"), $"{key}");
+        await app.UntilAsync(() =>
+            app.Statuses.Count(status => status == "Dispatching") == 8
+            && app.Statuses.Count(status => status == "Dispatched") == 8
+            && app.Calls.Count >= 10
+        );
         Assert.Equal(2, app.Calls.Count(call => call.Context.Destination == "budget"));
         released.SetResult();
         await app.DeliveredAsync();
@@ -159,21 +213,26 @@ public class RelayTests
         await using App app = new(store);
         await app.StartRelayAsync(options =>
         {
-            if (listed) options.Sources.Add(new("outbox_purchasing", other.ConnectionString));
+            if (listed)
+                options.Sources.Add(new("outbox_purchasing", other.ConnectionString));
         });
         var db = app.Db();
         db.Database.SetConnectionString(other.ConnectionString);
         await db.Save(Order.Approved("a"));
         Assert.Equal(!listed, app.Logged("Add it to RelayOptions.Sources"));
-        if (listed) await app.UntilAsync(() => app.Reservations is ["a"]);
+        if (listed)
+            await app.UntilAsync(() => app.Reservations is ["a"]);
     }
 
     [Theory, EveryCase]
     public async Task Purge_deletes_old_inbox_rows(Store store)
     {
         await using App app = new(store);
-        var (columns, old) = store == Store.Sqlite ? ("accepted_us", "1000000000000000") : ("accepted_at", "'2001-01-01'");
-        app.Database.Query($"INSERT INTO outbox_budget.inbox_message (tenant_id, consumer, message_id, payload_sha256, {columns}) VALUES ('a', 'budget', '{Guid.NewGuid()}', '{new string('0', 64)}', {old})");
+        var (columns, old) =
+            store == Store.Sqlite ? ("accepted_us", "1000000000000000") : ("accepted_at", "'2001-01-01'");
+        app.Database.Query(
+            $"INSERT INTO outbox_budget.inbox_message (tenant_id, consumer, message_id, payload_sha256, {columns}) VALUES ('a', 'budget', '{Guid.NewGuid()}', '{new string('0', 64)}', {old})"
+        );
         await app.StartRelayAsync(options => options.Purge());
         await app.UntilAsync(() => app.Database.Query("SELECT 1 FROM outbox_budget.inbox_message") is []);
     }

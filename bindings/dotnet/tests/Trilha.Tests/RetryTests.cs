@@ -47,26 +47,42 @@ public class RetryTests
         await using App app = new(Store.Postgres) { Retries = true };
         var (db, order, earlier) = (app.Db(), Order.Approved("a"), new Order());
         await db.Save(earlier);
-        if (how == "added before") db.Add(order);
+        if (how == "added before")
+            db.Add(order);
         await db.ExecuteInTransactionAsync(async token =>
-        {
-            if (how == "created before") db.Add(order);
-            if (how == "related to an earlier entity") earlier.Lines.Add(new());
-            await db.SaveChangesAsync(token);
-            FailFirstTry(db);
-        }).FailsWith("TRANSACTION_NOT_REPEATABLE");
+            {
+                if (how == "created before")
+                    db.Add(order);
+                if (how == "related to an earlier entity")
+                    earlier.Lines.Add(new());
+                await db.SaveChangesAsync(token);
+                FailFirstTry(db);
+            })
+            .FailsWith("TRANSACTION_NOT_REPEATABLE");
         Assert.Single(app.Orders);
         Assert.Empty(app.Messages);
     }
 
     [Theory, EveryCase]
-    public async Task A_connection_that_breaks_at_the_commit_gives_one_row_and_one_message(bool async, Cut cut, bool inTransaction)
+    public async Task A_connection_that_breaks_at_the_commit_gives_one_row_and_one_message(
+        bool async,
+        Cut cut,
+        bool inTransaction
+    )
     {
         using PostgresProxy proxy = new(TestDatabase.Server);
-        await using App app = new(Store.Postgres) { Retries = true, Settings = proxy.Settings + ";Maximum Pool Size=1" };
+        await using App app = new(Store.Postgres)
+        {
+            Retries = true,
+            Settings = proxy.Settings + ";Maximum Pool Size=1",
+        };
         var db = app.Db();
         proxy.CutNext(cut);
-        await (inTransaction ? db.ExecuteInTransactionAsync(_ => db.Save(Order.Approved("a"), async)) : db.Save(Order.Approved("a"), async));
+        await (
+            inTransaction
+                ? db.ExecuteInTransactionAsync(_ => db.Save(Order.Approved("a"), async))
+                : db.Save(Order.Approved("a"), async)
+        );
         Assert.True(proxy.HasCut);
         Assert.Equal(cut == Cut.BeforeCommit ? 2 : 1, db.Orders.Local.Single().Id);
         await db.Save(Order.Approved("b"), async);
@@ -91,12 +107,16 @@ public class RetryTests
         await using App app = new(Store.Postgres);
         app.Database.Query("ALTER TABLE orders ADD UNIQUE (name) DEFERRABLE INITIALLY DEFERRED");
         await app.Db().Save(Order.Approved("a"), async);
-        Assert.Equal("23505", (await Assert.ThrowsAsync<PostgresException>(() => app.Db().Save(Order.Approved("a"), async))).SqlState);
+        Assert.Equal(
+            "23505",
+            (await Assert.ThrowsAsync<PostgresException>(() => app.Db().Save(Order.Approved("a"), async))).SqlState
+        );
         app.AssertSaved("a");
     }
 
     private void FailFirstTry(DbContext db)
     {
-        if (++tries == 1) db.Database.ExecuteSqlRaw("DO $$ BEGIN RAISE serialization_failure; END $$");
+        if (++tries == 1)
+            db.Database.ExecuteSqlRaw("DO $$ BEGIN RAISE serialization_failure; END $$");
     }
 }

@@ -14,13 +14,17 @@ public class RoundTripTests
         await using App app = new(Store.Postgres) { Settings = proxy.Settings + ";Write Buffer Size=60000" };
         await app.SendAsync(new Approved("opens the connection"));
         var db = app.Db();
-        for (var key = 0; key < messages; key++) db.Enqueue(new Approved("a"), new AggregateKey("order", $"{key}"));
-        Assert.Equal(expected, await proxy.CountAsync(async () =>
-        {
-            using var transaction = inTransaction ? db.Database.BeginTransaction() : null;
-            await db.Save(new Order());
-            transaction?.Commit();
-        }));
+        for (var key = 0; key < messages; key++)
+            db.Enqueue(new Approved("a"), new AggregateKey("order", $"{key}"));
+        Assert.Equal(
+            expected,
+            await proxy.CountAsync(async () =>
+            {
+                using var transaction = inTransaction ? db.Database.BeginTransaction() : null;
+                await db.Save(new Order());
+                transaction?.Commit();
+            })
+        );
     }
 
     [Fact]
@@ -55,19 +59,27 @@ public class RoundTripTests
     {
         using PostgresProxy proxy = new(TestDatabase.Server);
         await using App producer = new(Store.Postgres);
-        await using App app = new(producer.Database) { Settings = proxy.Settings, Handle = async call => (await call.Db.Reservations.SingleAsync()).Note = call.Note };
+        await using App app = new(producer.Database)
+        {
+            Settings = proxy.Settings,
+            Handle = async call => (await call.Db.Reservations.SingleAsync()).Note = call.Note,
+        };
         await app.StartRelayAsync(options =>
         {
-            foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" }) options.Sources.Add(new(schema, app.Database.ConnectionString));
+            foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" })
+                options.Sources.Add(new(schema, app.Database.ConnectionString));
         });
         await app.Get<BudgetDb>().Save(new Reservation());
         await producer.SendAsync(new Approved("prepares the connection"));
         await app.DeliveredAsync();
-        Assert.Equal(4, await proxy.CountAsync(async () =>
-        {
-            await producer.SendAsync(new Approved("a"));
-            await app.DeliveredAsync();
-        }));
+        Assert.Equal(
+            4,
+            await proxy.CountAsync(async () =>
+            {
+                await producer.SendAsync(new Approved("a"));
+                await app.DeliveredAsync();
+            })
+        );
         Assert.Equal(["a"], app.Reservations);
     }
 }

@@ -8,7 +8,11 @@ public class SaveTests
     private static readonly AggregateKey Key = new("order", "1");
 
     [Theory, EveryCase]
-    public async Task A_row_and_its_message_are_stored_together_or_not_at_all(Store store, bool async, AutoTransactionBehavior behavior)
+    public async Task A_row_and_its_message_are_stored_together_or_not_at_all(
+        Store store,
+        bool async,
+        AutoTransactionBehavior behavior
+    )
     {
         await using App app = new(store) { Purchasing = t => t.Message<Unrouted>("order.unrouted") };
         var db = app.Db();
@@ -32,7 +36,11 @@ public class SaveTests
     public async Task A_mapper_sees_generated_values_and_a_failed_save_takes_them_back(Store store, bool async)
     {
         var fails = true;
-        await using App app = new(store) { Purchasing = t => t.Map<Started>(e => fails ? throw new TimeZoneNotFoundException() : new Approved(Describe(e.Order))) };
+        await using App app = new(store)
+        {
+            Purchasing = t =>
+                t.Map<Started>(e => fails ? throw new TimeZoneNotFoundException() : new Approved(Describe(e.Order))),
+        };
         var db = app.Db();
         Order order = new() { Lines = { new() } };
         order.Raise(new Started(order));
@@ -49,7 +57,10 @@ public class SaveTests
         await db.Save(async);
         Assert.NotEqual(inserted, Describe(order));
         Assert.Equal([inserted, Describe(order)], app.Messages);
-        Assert.Equal($"orders|{order.Id}|1.0.0|purchasing|default", app.Stored("aggregate_type, aggregate_key, version, origin, tenant_id").Distinct().Single());
+        Assert.Equal(
+            $"orders|{order.Id}|1.0.0|purchasing|default",
+            app.Stored("aggregate_type, aggregate_key, version, origin, tenant_id").Distinct().Single()
+        );
 
         static string Describe(Order order) => $"{order.Id} {order.Lines[0].OrderId} {order.Status} {order.Stamp}";
     }
@@ -118,7 +129,11 @@ public class SaveTests
     public async Task A_dispatcher_that_clears_durable_events_fails_every_save(Store store, bool async)
     {
         var order = Order.Approved("a");
-        await using App app = new(store) { Options = options => options.AddInterceptors(new BeforeSave(() => order.Events!.Clear(), suppresses: false)) };
+        await using App app = new(store)
+        {
+            Options = options =>
+                options.AddInterceptors(new BeforeSave(() => order.Events!.Clear(), suppresses: false)),
+        };
         var db = app.Db();
         await db.Save(order, async).IsRefused("call Enqueue from the dispatcher's handlers");
         await db.Save(async).IsRefused("Approved");
@@ -128,21 +143,32 @@ public class SaveTests
     [Fact]
     public async Task A_collector_that_pops_its_events_is_refused()
     {
-        Queue<object[]> events = new([[new Approved("a")]]);
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.CollectFrom<Order>(_ => events.TryDequeue(out var all) ? all : [], _ => { }) };
+        Queue<object[]> events = new([
+            [new Approved("a")],
+        ]);
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.CollectFrom<Order>(_ => events.TryDequeue(out var all) ? all : [], _ => { }),
+        };
         await app.Db().Save(new Order()).IsRefused("removes events while it reads them");
     }
 
     [Theory, EveryCase]
     public async Task A_suppressed_save_stores_no_message(bool async)
     {
-        await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(new BeforeSave(() => { }, suppresses: true)) };
+        await using App app = new(Store.Sqlite)
+        {
+            Options = options => options.AddInterceptors(new BeforeSave(() => { }, suppresses: true)),
+        };
         await app.Db().Save(Order.Approved("a"), async);
         app.AssertSaved();
     }
 
     [Theory, EveryCase]
-    public async Task A_message_that_is_too_large_fails_its_save_even_if_the_caller_commits(Store store, bool savepoints)
+    public async Task A_message_that_is_too_large_fails_its_save_even_if_the_caller_commits(
+        Store store,
+        bool savepoints
+    )
     {
         await using App app = new(store);
         var db = app.Db();
@@ -169,18 +195,31 @@ public class SaveTests
     [Fact]
     public async Task A_mapper_returns_several_messages_or_none_and_an_unused_event_is_reported_once()
     {
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Version>(e => e.Major == 0 ? null : new object[] { new Approved("a"), new Exported("b") }) };
-        foreach (var raised in new object[] { new Version(0, 0), new Version(1, 0), Key, Key }) await app.Db().Save(Order.With(raised));
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t =>
+                t.Map<Version>(e => e.Major == 0 ? null : new object[] { new Approved("a"), new Exported("b") }),
+        };
+        foreach (var raised in new object[] { new Version(0, 0), new Version(1, 0), Key, Key })
+            await app.Db().Save(Order.With(raised));
         Assert.Equal(["a", "b"], app.Messages);
         Assert.Single(app.Log, line => line.Contains("which nothing takes"));
-        Assert.Contains("Message<Unrouted>", Assert.Throws<InvalidOperationException>(() => app.Db().Enqueue(new Unrouted("a"), Key)).Message);
+        Assert.Contains(
+            "Message<Unrouted>",
+            Assert.Throws<InvalidOperationException>(() => app.Db().Enqueue(new Unrouted("a"), Key)).Message
+        );
         await app.Db().Save(Order.With(new Derived("a", 1))).IsRefused("would lose its own properties");
     }
 
     [Theory, EveryCase]
     public async Task A_pooled_context_keeps_nothing_of_the_previous_tenant(Store store, bool async)
     {
-        await using App app = new(store) { Pooled = true, Purchasing = t => t.TenantFrom(db => db.Tenant), Settings = store == Store.Postgres ? ";Maximum Pool Size=1" : "" };
+        await using App app = new(store)
+        {
+            Pooled = true,
+            Purchasing = t => t.TenantFrom(db => db.Tenant),
+            Settings = store == Store.Postgres ? ";Maximum Pool Size=1" : "",
+        };
         HashSet<DbContext> used = [];
         foreach (var tenant in new[] { "a", "b" })
         {
@@ -190,7 +229,8 @@ public class SaveTests
             db.Tenant = tenant;
             using var transaction = db.Database.BeginTransaction();
             await db.Save(Order.Approved(tenant), async);
-            if (tenant == "b") await transaction.Commit(async);
+            if (tenant == "b")
+                await transaction.Commit(async);
         }
         Assert.Single(used);
         Assert.Equal(["b"], app.Stored("tenant_id"));
@@ -202,16 +242,25 @@ public class SaveTests
     }
 
     [Theory, EveryCase]
-    public async Task An_event_handler_can_use_the_only_connection_and_its_failure_repeats_nothing(Store store, bool async)
+    public async Task An_event_handler_can_use_the_only_connection_and_its_failure_repeats_nothing(
+        Store store,
+        bool async
+    )
     {
-        await using App app = new(store) { Retries = true, Settings = store == Store.Postgres ? ";Maximum Pool Size=1" : "" };
-        app.Purchasing = t => t
-            .AfterCommit<Approved>((_, _) => throw new NpgsqlException("transient", new IOException()))
-            .AfterCommit<Approved>(async (_, context) =>
-            {
-                var db = context.Services.GetRequiredService<PurchasingDb>();
-                await db.Save(new Order { Name = "saw " + (await db.Orders.SingleAsync()).Name });
-            });
+        await using App app = new(store)
+        {
+            Retries = true,
+            Settings = store == Store.Postgres ? ";Maximum Pool Size=1" : "",
+        };
+        app.Purchasing = t =>
+            t.AfterCommit<Approved>((_, _) => throw new NpgsqlException("transient", new IOException()))
+                .AfterCommit<Approved>(
+                    async (_, context) =>
+                    {
+                        var db = context.Services.GetRequiredService<PurchasingDb>();
+                        await db.Save(new Order { Name = "saw " + (await db.Orders.SingleAsync()).Name });
+                    }
+                );
         await app.Db().Save(Order.Approved("a"), async);
         Assert.Equal(["a", "saw a"], app.Orders);
         Assert.Single(app.Log, line => line.Contains("An AfterCommit handler") && line.Contains("NpgsqlException"));
@@ -220,7 +269,13 @@ public class SaveTests
     [Fact]
     public async Task Event_handlers_that_raise_events_for_each_other_are_stopped()
     {
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.AfterCommit<Unrouted>((e, context) => context.Services.GetRequiredService<PurchasingDb>().Save(Order.With(e))) };
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t =>
+                t.AfterCommit<Unrouted>(
+                    (e, context) => context.Services.GetRequiredService<PurchasingDb>().Save(Order.With(e))
+                ),
+        };
         await app.Db().Save(Order.With(new Unrouted("a")));
         Assert.True(app.Logged("NESTED_TOO_DEEP"));
     }
@@ -230,13 +285,18 @@ public class SaveTests
     {
         await using App app = new(Store.Postgres);
         var keys = Enumerable.Range(0, 100).Select(key => new AggregateKey("order", $"{key}")).ToList();
-        await Task.WhenAll(Enumerable.Range(0, 6).Select(number =>
-        {
-            var db = app.Db();
-            keys.Reverse();
-            foreach (var key in keys) db.Enqueue(new Approved("a"), key);
-            return db.SaveChangesAsync();
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 6)
+                .Select(number =>
+                {
+                    var db = app.Db();
+                    keys.Reverse();
+                    foreach (var key in keys)
+                        db.Enqueue(new Approved("a"), key);
+                    return db.SaveChangesAsync();
+                })
+        );
         Assert.Equal(600, app.Messages.Count);
     }
 
@@ -251,7 +311,13 @@ public class SaveTests
     public async Task Events_may_be_discarded_after_an_interceptor_has_refused_the_save()
     {
         var order = Order.Approved("invalid");
-        await using App app = new(Store.Sqlite) { Options = options => options.AddInterceptors(new BeforeSave(() => ArgumentOutOfRangeException.ThrowIfEqual(order.Name, "invalid"), false)) };
+        await using App app = new(Store.Sqlite)
+        {
+            Options = options =>
+                options.AddInterceptors(
+                    new BeforeSave(() => ArgumentOutOfRangeException.ThrowIfEqual(order.Name, "invalid"), false)
+                ),
+        };
         var db = app.Db();
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => db.Save(order));
         order.Events![0] = new Approved(order.Name = "a");
@@ -265,7 +331,10 @@ public class SaveTests
         await using App app = new(Store.Sqlite);
         var order = Order.Approved("a");
         PurchasingDb? db = null;
-        app.Options = options => options.AddInterceptors(new BeforeSave(() => _ = order.Events!.RemoveAll(_ => true) > 0 ? db!.SaveChanges() : 0, false));
+        app.Options = options =>
+            options.AddInterceptors(
+                new BeforeSave(() => _ = order.Events!.RemoveAll(_ => true) > 0 ? db!.SaveChanges() : 0, false)
+            );
         await (db = app.Db()).Save(order).IsRefused("An interceptor cleared");
         app.AssertSaved();
     }
@@ -274,13 +343,19 @@ public class SaveTests
 
     private sealed class BeforeSave(Action action, bool suppresses) : SaveChangesInterceptor
     {
-        public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
+        public override InterceptionResult<int> SavingChanges(
+            DbContextEventData eventData,
+            InterceptionResult<int> result
+        )
         {
             action();
             return suppresses ? InterceptionResult<int>.SuppressWithResult(0) : result;
         }
 
-        public override ValueTask<InterceptionResult<int>> SavingChangesAsync(DbContextEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default) =>
-            new(SavingChanges(eventData, result));
+        public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+            DbContextEventData eventData,
+            InterceptionResult<int> result,
+            CancellationToken cancellationToken = default
+        ) => new(SavingChanges(eventData, result));
     }
 }

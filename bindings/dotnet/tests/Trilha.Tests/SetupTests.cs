@@ -9,8 +9,10 @@ public class SetupTests
 {
     private static readonly Dictionary<string, Action<App>> Mistakes = new()
     {
-        ["PrivateSetter.Total is written but cannot be read back"] = app => app.Purchasing = t => t.Message<PrivateSetter>("a"),
-        ["Holder`1.Value.Items is written but"] = app => app.Purchasing = t => t.Message<Holder<List<PrivateList>>>("a"),
+        ["PrivateSetter.Total is written but cannot be read back"] = app =>
+            app.Purchasing = t => t.Message<PrivateSetter>("a"),
+        ["Holder`1.Value.Items is written but"] = app =>
+            app.Purchasing = t => t.Message<Holder<List<PrivateList>>>("a"),
         ["Started.Order is an entity"] = app => app.Purchasing = t => t.Message<Started>("a"),
         ["Value cannot be created from JSON"] = app => app.Purchasing = t => t.Message<Holder<INote>>("a"),
         ["Add a converter for Opaque"] = app => app.Purchasing = t => t.Message<Holder<Opaque>>("a"),
@@ -24,12 +26,19 @@ public class SetupTests
         ["Needy needs Uri"] = app => app.Budget = t => t.Handle<Approved, Needy>(),
         ["Call AddDbContext<BudgetDb>"] = app => app.Register = services => services.RemoveAll<BudgetDb>(),
         ["ServiceLifetime.Scoped"] = app => app.Register = services => services.AddTransient<BudgetDb>(),
-        ["Give each context one module"] = app => app.Register = services => services.AddTrilha<BudgetDb>("other", _ => { }),
-        ["call UseTrilha"] = app => app.Register = services => services.AddSingleton(new DbContextOptionsBuilder<BudgetDb>().UseSqlite().Options),
-        ["has replaced EF Core's IDatabase"] = app => app.Options = options => options.ReplaceService<IDatabase, RelationalDatabase>(),
-        ["InMemory cannot store an outbox. In tests, call AddTrilhaTesting()"] = app => app.Provider = options => options.UseInMemoryDatabase("a"),
-        ["in memory. In tests, call AddTrilhaTesting()"] = app => app.Provider = options => options.UseSqlite("Data Source=:memory:"),
-        ["Set MaxAttempts to more than 0"] = app => app.Register = services => services.AddTrilhaRelay(options => options.MaxAttempts = 0),
+        ["Give each context one module"] = app =>
+            app.Register = services => services.AddTrilha<BudgetDb>("other", _ => { }),
+        ["call UseTrilha"] = app =>
+            app.Register = services =>
+                services.AddSingleton(new DbContextOptionsBuilder<BudgetDb>().UseSqlite().Options),
+        ["has replaced EF Core's IDatabase"] = app =>
+            app.Options = options => options.ReplaceService<IDatabase, RelationalDatabase>(),
+        ["InMemory cannot store an outbox. In tests, call AddTrilhaTesting()"] = app =>
+            app.Provider = options => options.UseInMemoryDatabase("a"),
+        ["in memory. In tests, call AddTrilhaTesting()"] = app =>
+            app.Provider = options => options.UseSqlite("Data Source=:memory:"),
+        ["Set MaxAttempts to more than 0"] = app =>
+            app.Register = services => services.AddTrilhaRelay(options => options.MaxAttempts = 0),
         ["the context's own fault"] = app => app.Provider = _ => throw new FormatException("the context's own fault"),
     };
 
@@ -46,7 +55,11 @@ public class SetupTests
     [Fact]
     public async Task Ordinary_message_shapes_are_read_back()
     {
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Ordinary>("a"), Register = services => services.AddTrilhaTesting() };
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.Message<Ordinary>("a"),
+            Register = services => services.AddTrilhaTesting(),
+        };
         await app.Get<TrilhaOutbox>().InstallAsync();
         Ordinary sent = new(5, (1, "b"), null) { Tags = ["x"] };
         await app.SendAsync(sent);
@@ -68,7 +81,11 @@ public class SetupTests
     {
         await using App app = new(Store.Sqlite);
         await app.Host.StartAsync();
-        Assert.True(app.Logged("Durable: [budget.reserved to purchasing]. Best effort, after the commit: [INote]. Handled: [Approved by Scripted"));
+        Assert.True(
+            app.Logged(
+                "Durable: [budget.reserved to purchasing]. Best effort, after the commit: [INote]. Handled: [Approved by Scripted"
+            )
+        );
         Assert.True(app.Logged("Call AddTrilhaRelay()"));
     }
 
@@ -76,12 +93,23 @@ public class SetupTests
     public async Task UseTrilha_works_without_a_container(bool ownServices)
     {
         await using App app = new(Store.Sqlite);
-        var options = new DbContextOptionsBuilder<PurchasingDb>().UseTrilha("purchasing", t => t.Message<Approved>("order.approved")).UseSqlite(app.Database.ConnectionString);
+        var options = new DbContextOptionsBuilder<PurchasingDb>()
+            .UseTrilha("purchasing", t => t.Message<Approved>("order.approved"))
+            .UseSqlite(app.Database.ConnectionString);
         if (ownServices)
         {
             var services = new ServiceCollection().AddEntityFrameworkSqlite();
-            Assert.Contains("AddEntityFrameworkTrilha", Assert.Throws<InvalidOperationException>(() => new PurchasingDb(options.UseInternalServiceProvider(services.BuildServiceProvider()).Options)).Message);
-            options.UseInternalServiceProvider(services.AddEntityFrameworkTrilha().BuildServiceProvider(validateScopes: true));
+            Assert.Contains(
+                "AddEntityFrameworkTrilha",
+                Assert
+                    .Throws<InvalidOperationException>(() =>
+                        new PurchasingDb(options.UseInternalServiceProvider(services.BuildServiceProvider()).Options)
+                    )
+                    .Message
+            );
+            options.UseInternalServiceProvider(
+                services.AddEntityFrameworkTrilha().BuildServiceProvider(validateScopes: true)
+            );
         }
         using PurchasingDb db = new(options.Options);
         db.Enqueue(new Approved("a"), new AggregateKey("order", "1"));
@@ -92,10 +120,22 @@ public class SetupTests
     [Fact]
     public async Task Thirty_hosts_share_the_services_of_EF_Core_but_no_handlers()
     {
-        var apps = Enumerable.Range(0, 30).Select(number => new App(Store.Sqlite) { Pooled = number % 2 == 0 }).ToList();
-        foreach (var app in apps) await app.StartRelayAsync();
-        foreach (var (number, app) in apps.Index()) await app.Db().Save(Order.Approved($"{number}"));
-        Assert.InRange(apps.SelectMany(app => new DbContext[] { app.Db(), app.Get<BudgetDb>() }).Select(db => db.GetService<IModelSource>()).Distinct().Count(), 1, 2);
+        var apps = Enumerable
+            .Range(0, 30)
+            .Select(number => new App(Store.Sqlite) { Pooled = number % 2 == 0 })
+            .ToList();
+        foreach (var app in apps)
+            await app.StartRelayAsync();
+        foreach (var (number, app) in apps.Index())
+            await app.Db().Save(Order.Approved($"{number}"));
+        Assert.InRange(
+            apps.SelectMany(app => new DbContext[] { app.Db(), app.Get<BudgetDb>() })
+                .Select(db => db.GetService<IModelSource>())
+                .Distinct()
+                .Count(),
+            1,
+            2
+        );
         foreach (var (number, app) in apps.Index())
         {
             await app.DeliveredAsync();
@@ -133,14 +173,17 @@ public class SetupTests
         public DateOnly? Day { get; } = day;
         public int Doubled => Total * 2;
         public IReadOnlyList<string> Tags { get; init; } = [];
+
         [JsonInclude]
         public Guid Id { get; private set; } = Guid.NewGuid();
+
         [JsonIgnore]
         public Order? Order { get; }
     }
 
     private sealed class Needy(Uri address) : IMessageHandler<Approved>
     {
-        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) => Task.FromResult(address);
+        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
+            Task.FromResult(address);
     }
 }

@@ -23,18 +23,28 @@ public class TestSupportTests
         // The build folder is outside the solution, where the factory would look.
         Environment.SetEnvironmentVariable("ASPNETCORE_TEST_CONTENTROOT_TRILHA_TESTS", AppContext.BaseDirectory);
         await using WebApplicationFactory<Program> root = new();
-        var factory = root.WithWebHostBuilder(web => web.ConfigureLogging(logging => logging.ClearProviders()).ConfigureServices(services =>
-        {
-            services.Remove(services.Single(service => service.ServiceType == typeof(IDbContextOptionsConfiguration<PurchasingDb>)));
-            services.AddDbContext<PurchasingDb>(options => _ = kind switch
-            {
-                "InMemory" => options.UseInMemoryDatabase("web"),
-                ":memory:" => options.UseSqlite(memory),
-                _ => options.UseSqlite(database.ConnectionString),
-            });
-            services.AddTrilhaTesting(keepRelay: kind == "relay");
-        }));
-        using (var scope = factory.Services.CreateScope()) scope.ServiceProvider.GetRequiredService<PurchasingDb>().Database.EnsureCreated();
+        var factory = root.WithWebHostBuilder(web =>
+            web.ConfigureLogging(logging => logging.ClearProviders())
+                .ConfigureServices(services =>
+                {
+                    services.Remove(
+                        services.Single(service =>
+                            service.ServiceType == typeof(IDbContextOptionsConfiguration<PurchasingDb>)
+                        )
+                    );
+                    services.AddDbContext<PurchasingDb>(options =>
+                        _ = kind switch
+                        {
+                            "InMemory" => options.UseInMemoryDatabase("web"),
+                            ":memory:" => options.UseSqlite(memory),
+                            _ => options.UseSqlite(database.ConnectionString),
+                        }
+                    );
+                    services.AddTrilhaTesting(keepRelay: kind == "relay");
+                })
+        );
+        using (var scope = factory.Services.CreateScope())
+            scope.ServiceProvider.GetRequiredService<PurchasingDb>().Database.EnsureCreated();
         var (client, tester) = (factory.CreateClient(), factory.Services.GetRequiredService<TrilhaTester>());
 
         (await client.PostAsync("/orders/a", null)).EnsureSuccessStatusCode();
@@ -50,13 +60,19 @@ public class TestSupportTests
         await using App app = new(store) { Register = services => services.AddTrilhaTesting() };
         app.Handle = call =>
         {
-            if (call.Note == "a") call.Reserve().Raise(new Reserved("next"));
+            if (call.Note == "a")
+                call.Reserve().Raise(new Reserved("next"));
             return app.Calls.Count == 1 ? throw new TimeoutException() : Task.CompletedTask;
         };
         await app.StartRelayAsync();
         var db = app.Db();
-        using (db.Database.BeginTransaction()) await db.Save(Order.Approved("undone"));
-        db.Enqueue(new Approved("later"), new AggregateKey("order", "1"), new() { DueAt = DateTimeOffset.UtcNow.AddDays(30) });
+        using (db.Database.BeginTransaction())
+            await db.Save(Order.Approved("undone"));
+        db.Enqueue(
+            new Approved("later"),
+            new AggregateKey("order", "1"),
+            new() { DueAt = DateTimeOffset.UtcNow.AddDays(30) }
+        );
         await db.SaveChangesAsync();
         await app.SendAsync(new Approved("a"));
 
@@ -72,7 +88,8 @@ public class TestSupportTests
     public async Task Respawn_and_a_reset_clean_up_while_the_relay_runs(Store store)
     {
         await using App app = new(store) { Register = services => services.AddTrilhaTesting(keepRelay: true) };
-        app.Handle = call => call.Note == "dead" ? throw new MessageRejectedException("no") : Task.FromResult(call.Reserve());
+        app.Handle = call =>
+            call.Note == "dead" ? throw new MessageRejectedException("no") : Task.FromResult(call.Reserve());
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.SendAsync(new Approved("dead"));
@@ -81,7 +98,10 @@ public class TestSupportTests
         using var connection = app.Database.Connect();
         connection.Open();
         var tables = await app.Tester.GetTablesAsync();
-        var respawner = await Respawner.CreateAsync(connection, new() { TablesToIgnore = [.. tables.Select(table => new Table(table.Schema, table.Name))] });
+        var respawner = await Respawner.CreateAsync(
+            connection,
+            new() { TablesToIgnore = [.. tables.Select(table => new Table(table.Schema, table.Name))] }
+        );
         await app.Tester.ResetAsync();
         await respawner.ResetAsync(connection);
 

@@ -15,7 +15,10 @@ public class TransactionTests
         var db = app.Db();
         await using var transaction = await db.Database.BeginTransactionAsync();
         db.Enqueue(new Approved("late"), new AggregateKey("order", "1"));
-        Assert.Contains("SaveChanges again", (await Assert.ThrowsAsync<InvalidOperationException>(() => transaction.CommitAsync())).Message);
+        Assert.Contains(
+            "SaveChanges again",
+            (await Assert.ThrowsAsync<InvalidOperationException>(() => transaction.CommitAsync())).Message
+        );
         await db.SaveChangesAsync();
         await transaction.CommitAsync();
         Assert.Equal(["late"], app.Messages);
@@ -27,10 +30,13 @@ public class TransactionTests
         await using App app = new(Store.Postgres);
         var db = app.Db();
         using var transaction = db.Database.BeginTransaction();
-        if (withEvent) await db.Save(Order.Approved("a"), async);
-        else await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1"));
+        if (withEvent)
+            await db.Save(Order.Approved("a"), async);
+        else
+            await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1"));
         Assert.Throws<PostgresException>(() => db.Database.ExecuteSqlRaw("SELECT 1 / 0"));
-        foreach (var name in new[] { "b", "c" }) await db.Save(Order.Approved(name), async).FailsWith("TRANSACTION_ABORTED");
+        foreach (var name in new[] { "b", "c" })
+            await db.Save(Order.Approved(name), async).FailsWith("TRANSACTION_ABORTED");
         await transaction.Commit(async).FailsWith("TRANSACTION_ABORTED");
         transaction.Rollback();
         app.AssertSaved();
@@ -72,7 +78,8 @@ public class TransactionTests
         // SQLite has one writer, so there the separate transaction cannot overlap.
         using var separate = third.Database.BeginTransaction();
         await third.Save(Order.Approved("separate"), async);
-        if (store == Store.Sqlite) separate.Rollback();
+        if (store == Store.Sqlite)
+            separate.Rollback();
 
         using var transaction = first.Database.BeginTransaction();
         using (var second = app.Get<BudgetDb>())
@@ -97,10 +104,13 @@ public class TransactionTests
         await using App app = new(store);
         var db = app.Db();
         await db.ExecuteInTransactionAsync(async token =>
-        {
-            await db.Save(Order.Approved("a"));
-            await Assert.ThrowsAsync<TimeoutException>(() => db.ExecuteInTransactionAsync(_ => throw new TimeoutException(), token));
-        }).FailsWith("TRANSACTION_DOOMED");
+            {
+                await db.Save(Order.Approved("a"));
+                await Assert.ThrowsAsync<TimeoutException>(() =>
+                    db.ExecuteInTransactionAsync(_ => throw new TimeoutException(), token)
+                );
+            })
+            .FailsWith("TRANSACTION_DOOMED");
         app.AssertSaved();
     }
 
@@ -122,11 +132,16 @@ public class TransactionTests
         await using App app = new(store);
         using CancellationTokenSource source = new();
         var db = app.Db();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => db.ExecuteInTransactionAsync(async _ =>
-        {
-            await db.Save(Order.Approved("a"));
-            await source.CancelAsync();
-        }, source.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            db.ExecuteInTransactionAsync(
+                async _ =>
+                {
+                    await db.Save(Order.Approved("a"));
+                    await source.CancelAsync();
+                },
+                source.Token
+            )
+        );
         app.AssertSaved();
     }
 
@@ -137,7 +152,8 @@ public class TransactionTests
         using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
         {
             await app.Db().Save(Order.Approved("a"), async);
-            if (completes) scope.Complete();
+            if (completes)
+                scope.Complete();
         }
         Assert.Equal(completes ? ["a"] : [], app.Orders);
         Assert.Equal(app.Orders, app.Messages);
@@ -146,13 +162,19 @@ public class TransactionTests
     }
 
     [Theory, EveryCase]
-    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(Store store, bool async, bool begunByContext)
+    public async Task A_direct_commit_keeps_the_messages_and_reports_the_events(
+        Store store,
+        bool async,
+        bool begunByContext
+    )
     {
         await using App app = new(store);
         using (var db = app.Db())
         {
             db.Database.OpenConnection();
-            var transaction = begunByContext ? db.Database.BeginTransaction() : db.Database.UseTransaction(db.Database.GetDbConnection().BeginTransaction())!;
+            var transaction = begunByContext
+                ? db.Database.BeginTransaction()
+                : db.Database.UseTransaction(db.Database.GetDbConnection().BeginTransaction())!;
             await db.Save(Order.Approved("a"), async);
             transaction.GetDbTransaction().Commit();
         }
@@ -173,7 +195,8 @@ public class TransactionTests
             db.Database.UseTransaction(transaction);
             db.ChangeTracker.Clear();
             await db.Save(Order.Approved(name));
-            if (name == "kept") db.Database.CommitTransaction();
+            if (name == "kept")
+                db.Database.CommitTransaction();
         }
         app.AssertSaved("kept");
     }
@@ -190,7 +213,8 @@ public class TransactionTests
         {
             using var transaction = db.Database.BeginTransaction();
             db.SaveChanges(acceptAllChangesOnSuccess: false);
-            if (commits) transaction.Commit();
+            if (commits)
+                transaction.Commit();
         }
         db.ChangeTracker.AcceptAllChanges();
         db.SaveChanges();
@@ -202,10 +226,17 @@ public class TransactionTests
     {
         await using App app = new(store);
         var db = app.Db();
-        await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1")).IsRefused("ExecuteInTransactionAsync");
-        await db.ExecuteInTransactionAsync(token => db.EnqueueNowAsync(new Approved("b"), db.Add(new Order()).Entity, cancellationToken: token)).IsRefused("has no key yet");
+        await db.EnqueueNowAsync(new Approved("a"), new AggregateKey("order", "1"))
+            .IsRefused("ExecuteInTransactionAsync");
+        await db.ExecuteInTransactionAsync(token =>
+                db.EnqueueNowAsync(new Approved("b"), db.Add(new Order()).Entity, cancellationToken: token)
+            )
+            .IsRefused("has no key yet");
         db.Enqueue(new Approved("first"), new AggregateKey("order", "1"));
-        await db.ExecuteInTransactionAsync(_ => db.EnqueueNowAsync(new Approved("second"), new AggregateKey("order", "1"))).IsRefused("would overtake");
+        await db.ExecuteInTransactionAsync(_ =>
+                db.EnqueueNowAsync(new Approved("second"), new AggregateKey("order", "1"))
+            )
+            .IsRefused("would overtake");
         app.AssertSaved();
     }
 }

@@ -9,14 +9,25 @@ public class UndoneWorkTests
     [InlineData(Store.Sqlite, true, false)]
     [InlineData(Store.Postgres, false, false)]
     [InlineData(Store.Postgres, true, true)]
-    public async Task An_entity_is_not_saved_again_without_the_message_that_rolled_back(Store store, bool updated, bool inScope)
+    public async Task An_entity_is_not_saved_again_without_the_message_that_rolled_back(
+        Store store,
+        bool updated,
+        bool inScope
+    )
     {
         await using App app = new(store);
         var (db, order) = (app.Db(), new Order { Name = "a" });
-        if (updated) await db.Save(order);
-        else db.Add(order);
+        if (updated)
+            await db.Save(order);
+        else
+            db.Add(order);
         order.Raise(new Approved("a"));
-        using (inScope ? new TransactionScope(TransactionScopeAsyncFlowOption.Enabled) : (IDisposable)db.Database.BeginTransaction()) await db.SaveChangesAsync();
+        using (
+            inScope
+                ? new TransactionScope(TransactionScopeAsyncFlowOption.Enabled)
+                : (IDisposable)db.Database.BeginTransaction()
+        )
+            await db.SaveChangesAsync();
 
         var retry = app.Db();
         _ = updated ? retry.Update(order) : retry.Add(order);
@@ -33,7 +44,8 @@ public class UndoneWorkTests
     {
         await using App app = new(store);
         var db = app.Db();
-        using (db.Database.BeginTransaction()) db.Enqueue(new Approved("undone"), new AggregateKey("order", "1"));
+        using (db.Database.BeginTransaction())
+            db.Enqueue(new Approved("undone"), new AggregateKey("order", "1"));
         await db.Save(new Order()).FailsWith("TRANSACTION_NOT_REPEATABLE");
         db.Enqueue(new Approved("again"), new AggregateKey("order", "1"));
         await db.SaveChangesAsync();
@@ -50,7 +62,8 @@ public class UndoneWorkTests
         {
             var entry = db.Add(new Order { Name = name });
             db.Enqueue(new Approved(name), entry.Entity);
-            if (await Record.ExceptionAsync(() => db.SaveChangesAsync()) is DbUpdateException) entry.State = EntityState.Detached;
+            if (await Record.ExceptionAsync(() => db.SaveChangesAsync()) is DbUpdateException)
+                entry.State = EntityState.Detached;
         }
         Assert.Equal(["a", "b"], app.Messages);
     }
@@ -65,7 +78,8 @@ public class UndoneWorkTests
         order.Raise(new Approved($"{++order.Version}"));
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
         db.Entry(order).Reload();
-        if (redone) order.Raise(new Approved($"{++order.Version}"));
+        if (redone)
+            order.Raise(new Approved($"{++order.Version}"));
         await db.SaveChangesAsync();
         Assert.Equal(redone ? ["6"] : [], app.Messages);
         Assert.Equal(app.Messages, app.Events);

@@ -18,20 +18,44 @@ public class WebhookTests
     public async Task A_message_that_came_by_webhook_is_a_duplicate_for_a_relay(Store store)
     {
         await using var receiver = await StartReceiverAsync(store);
-        receiver.Handle = call => Task.FromResult(call.Context.Services.GetRequiredService<IHttpContextAccessor>().HttpContext is null ? call.Reserve() : null);
+        receiver.Handle = call =>
+            Task.FromResult(
+                call.Context.Services.GetRequiredService<IHttpContextAccessor>().HttpContext is null
+                    ? call.Reserve()
+                    : null
+            );
         await receiver.SendAsync(new Approved("a"), "chave/ç", "São Paulo");
         var id = Guid.Parse(receiver.Stored("message_id")[0]);
-        using var sender = new HostBuilder().ConfigureServices(services => services
-            .AddTrilha("purchasing", _ => receiver.Database.Connect(), t => t.Message<Approved>("order.approved", to: "budget"))
-            .AddSettings($$"""{'Relay': {'Webhooks': {'BUDGET': {'Url': '{{receiver.Client.BaseAddress}}inbox', 'AllowedNetworks': ['127.0.0.0/8']} } } }""")
-            .AddTrilhaRelay(options => options.Webhooks["budget"] = new() { Secret = $"{Web.OtherSecret} {Web.Secret}\r\n", Headers = { ["Authorization"] = "Key 1", ["X-Key"] = "2" } })).Build();
+        using var sender = new HostBuilder()
+            .ConfigureServices(services =>
+                services
+                    .AddTrilha(
+                        "purchasing",
+                        _ => receiver.Database.Connect(),
+                        t => t.Message<Approved>("order.approved", to: "budget")
+                    )
+                    .AddSettings(
+                        $$"""{'Relay': {'Webhooks': {'BUDGET': {'Url': '{{receiver.Client.BaseAddress}}inbox', 'AllowedNetworks': ['127.0.0.0/8']} } } }"""
+                    )
+                    .AddTrilhaRelay(options =>
+                        options.Webhooks["budget"] = new()
+                        {
+                            Secret = $"{Web.OtherSecret} {Web.Secret}\r\n",
+                            Headers = { ["Authorization"] = "Key 1", ["X-Key"] = "2" },
+                        }
+                    )
+            )
+            .Build();
         var outbox = sender.Services.GetRequiredService<TrilhaOperator>().ForAllTenants("purchasing");
         await outbox.CorrectAsync(id, " {\"note\": \"ação\"}\n", "ana", "white space");
         await sender.StartAsync();
         await receiver.DeliveredAsync();
         await sender.StopAsync();
         var got = receiver.Calls.Single().Context;
-        Assert.Equal((id, "São Paulo", "chave/ç", 2, " {\"note\": \"ação\"}\n"), (got.MessageId, got.TenantId, got.Aggregate.Key, got.Revision, Encoding.UTF8.GetString(got.Payload.Span)));
+        Assert.Equal(
+            (id, "São Paulo", "chave/ç", 2, " {\"note\": \"ação\"}\n"),
+            (got.MessageId, got.TenantId, got.Aggregate.Key, got.Revision, Encoding.UTF8.GetString(got.Payload.Span))
+        );
         Assert.Equal(["Key 1 2"], receiver.Events);
 
         Assert.Equal(1, await outbox.ResendAsync(id, "budget", "ana", "again"));
@@ -47,24 +71,45 @@ public class WebhookTests
     public async Task Each_outcome_has_the_status_that_the_sender_acts_on(Store store)
     {
         await using var app = await StartReceiverAsync(store);
-        app.Handle = call => call.Reserve().Note switch
-        {
-            "failing" => throw new InvalidOperationException("a secret"),
-            "refused" => throw new MessageRejectedException("a secret"),
-            _ => Task.CompletedTask,
-        };
-        Assert.Equal(HttpStatusCode.Unauthorized, (await app.Client.PostAsync("/inbox", new StringContent(Event))).StatusCode);
-        Assert.Equal(HttpStatusCode.Unauthorized, (await app.Client.PostSigned("/inbox", Event, Web.OtherSecret)).Status);
-        foreach (var age in new[] { 7, -7 }) Assert.Equal(HttpStatusCode.Unauthorized, (await app.Client.PostSigned("/inbox", Event, ageMinutes: age)).Status);
-        Assert.Equal(HttpStatusCode.UnsupportedMediaType, (await app.Client.PostSigned("/inbox", Event, type: "application/json")).Status);
+        app.Handle = call =>
+            call.Reserve().Note switch
+            {
+                "failing" => throw new InvalidOperationException("a secret"),
+                "refused" => throw new MessageRejectedException("a secret"),
+                _ => Task.CompletedTask,
+            };
+        Assert.Equal(
+            HttpStatusCode.Unauthorized,
+            (await app.Client.PostAsync("/inbox", new StringContent(Event))).StatusCode
+        );
+        Assert.Equal(
+            HttpStatusCode.Unauthorized,
+            (await app.Client.PostSigned("/inbox", Event, Web.OtherSecret)).Status
+        );
+        foreach (var age in new[] { 7, -7 })
+            Assert.Equal(
+                HttpStatusCode.Unauthorized,
+                (await app.Client.PostSigned("/inbox", Event, ageMinutes: age)).Status
+            );
+        Assert.Equal(
+            HttpStatusCode.UnsupportedMediaType,
+            (await app.Client.PostSigned("/inbox", Event, type: "application/json")).Status
+        );
         Assert.Empty(app.Calls);
         Assert.True(app.Logged("Warning: /inbox refused a request"));
 
         var largest = new string('x', (1 << 20) - """{"note":""}""".Length);
         (string Old, string New, int Status)[] cases =
         [
-            ("tenantid", "tenant", 400), ("}}", "}", 400), (":1.0.0", ":2.0.0", 503), ("\"1\",\"previoussequence\":\"0", "\"2\",\"previoussequence\":\"1", 409),
-            ("\"a\"", "\"failing\"", 500), ("\"a\"", "\"refused\"", 422), ("\"a\"", $"\"{largest}\"", 204), ("\"a\"", $"\"{largest}\"", 204), ("\"a\"", "\"other content\"", 422),
+            ("tenantid", "tenant", 400),
+            ("}}", "}", 400),
+            (":1.0.0", ":2.0.0", 503),
+            ("\"1\",\"previoussequence\":\"0", "\"2\",\"previoussequence\":\"1", 409),
+            ("\"a\"", "\"failing\"", 500),
+            ("\"a\"", "\"refused\"", 422),
+            ("\"a\"", $"\"{largest}\"", 204),
+            ("\"a\"", $"\"{largest}\"", 204),
+            ("\"a\"", "\"other content\"", 422),
         ];
         foreach (var (old, replacement, expected) in cases)
         {
@@ -80,9 +125,20 @@ public class WebhookTests
     {
         await using var app = await StartReceiverAsync(Store.Sqlite);
         using TcpClient client = new("127.0.0.1", app.Client.BaseAddress!.Port);
-        var rest = chunked ? $"Transfer-Encoding: chunked\r\n\r\nA00000\r\n{new string('x', 1089 * 1024)}" : "Content-Length: 10000000\r\n\r\n";
-        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"POST /inbox HTTP/1.1\r\nHost: a\r\nwebhook-timestamp: {DateTimeOffset.UtcNow.ToUnixTimeSeconds()}\r\n{rest}"));
-        Assert.StartsWith("HTTP/1.1 413", await new StreamReader(client.GetStream()).ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1)));
+        var rest = chunked
+            ? $"Transfer-Encoding: chunked\r\n\r\nA00000\r\n{new string('x', 1089 * 1024)}"
+            : "Content-Length: 10000000\r\n\r\n";
+        await client
+            .GetStream()
+            .WriteAsync(
+                Encoding.ASCII.GetBytes(
+                    $"POST /inbox HTTP/1.1\r\nHost: a\r\nwebhook-timestamp: {DateTimeOffset.UtcNow.ToUnixTimeSeconds()}\r\n{rest}"
+                )
+            );
+        Assert.StartsWith(
+            "HTTP/1.1 413",
+            await new StreamReader(client.GetStream()).ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1))
+        );
     }
 
     [Fact]
@@ -103,23 +159,43 @@ public class WebhookTests
     public async Task The_tester_reports_a_failing_webhook()
     {
         await using var receiver = await StartReceiverAsync(Store.Sqlite);
-        await using App app = new(Store.Sqlite) { Purchasing = t => t.Message<Unrouted>("a", to: "crm"), Register = services => services.AddTrilhaTesting(keepRelay: true) };
-        await app.StartRelayAsync(options => options.Webhooks["crm"] = new() { Url = $"{receiver.Client.BaseAddress}inbox", Secret = Web.OtherSecret, AllowedNetworks = { "127.0.0.0/8" } });
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.Message<Unrouted>("a", to: "crm"),
+            Register = services => services.AddTrilhaTesting(keepRelay: true),
+        };
+        await app.StartRelayAsync(options =>
+            options.Webhooks["crm"] = new()
+            {
+                Url = $"{receiver.Client.BaseAddress}inbox",
+                Secret = Web.OtherSecret,
+                AllowedNetworks = { "127.0.0.0/8" },
+            }
+        );
         await app.Get<TrilhaOutbox>().InstallAsync();
         await app.SendAsync(new Unrouted("a"));
-        Assert.Contains("\"crm\" failed", (await Assert.ThrowsAsync<InvalidOperationException>(() => app.Tester.DeliverAsync())).Message);
+        Assert.Contains(
+            "\"crm\" failed",
+            (await Assert.ThrowsAsync<InvalidOperationException>(() => app.Tester.DeliverAsync())).Message
+        );
     }
 
     private static async Task<App> StartReceiverAsync(Store store)
     {
-        App app = new(store) { Budget = t => t.UseOrderedInbox(), Register = services => Web.AddUsers(services.AddHttpContextAccessor()) };
+        App app = new(store)
+        {
+            Budget = t => t.UseOrderedInbox(),
+            Register = services => Web.AddUsers(services.AddHttpContextAccessor()),
+        };
         app.Map = web =>
         {
-            web.Use((http, next) =>
-            {
-                app.Events.Enqueue($"{http.Request.Headers.Authorization} {http.Request.Headers["X-Key"]}");
-                return next(http);
-            });
+            web.Use(
+                (http, next) =>
+                {
+                    app.Events.Enqueue($"{http.Request.Headers.Authorization} {http.Request.Headers["X-Key"]}");
+                    return next(http);
+                }
+            );
             web.MapTrilhaInbox("/inbox", "budget", Web.Secret);
         };
         await app.Host.StartAsync();

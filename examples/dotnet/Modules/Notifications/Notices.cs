@@ -20,11 +20,13 @@ public sealed record PostNotice(Guid RequestId, [property: Required] string Text
 
 public sealed class Notices(NotificationsDb db) : IRequestHandler<PostNotice>
 {
-    public async Task Handle(PostNotice command, CancellationToken cancellationToken) => await db.AddAsync(new Notice { RequestId = command.RequestId, Text = command.Text }, cancellationToken);
+    public async Task Handle(PostNotice command, CancellationToken cancellationToken) =>
+        await db.AddAsync(new Notice { RequestId = command.RequestId, Text = command.Text }, cancellationToken);
 }
 
 /// <summary>A message becomes a command, and so passes the same behaviours as a request.</summary>
 public sealed class NotifyOfRequest(ISender sender) : IMessageHandler<RequestChanged>
 {
-    public Task HandleAsync(RequestChanged message, MessageContext context, CancellationToken cancellationToken) => sender.Send(new PostNotice(message.RequestId, message.Text), cancellationToken);
+    public Task HandleAsync(RequestChanged message, MessageContext context, CancellationToken cancellationToken) =>
+        sender.Send(new PostNotice(message.RequestId, message.Text), cancellationToken);
 }

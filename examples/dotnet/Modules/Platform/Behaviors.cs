@@ -16,7 +16,11 @@ public sealed class CommandAttribute(string permission, Type context) : Attribut
 public sealed class TenantScopeBehavior<TRequest, TResponse> : IPipelineBehavior<TRequest, TResponse>
     where TRequest : notnull
 {
-    public Task<TResponse> Handle(TRequest request, RequestHandlerDelegate<TResponse> next, CancellationToken cancellationToken)
+    public Task<TResponse> Handle(
+        TRequest request,
+        RequestHandlerDelegate<TResponse> next,
+        CancellationToken cancellationToken
+    )
     {
         _ = Caller.Required;
         return next(cancellationToken);
@@ -26,24 +30,44 @@ public sealed class TenantScopeBehavior<TRequest, TResponse> : IPipelineBehavior
 public sealed class PermissionBehavior<TRequest, TResponse> : IPipelineBehavior<TRequest, TResponse>
     where TRequest : notnull
 {
-    public Task<TResponse> Handle(TRequest request, RequestHandlerDelegate<TResponse> next, CancellationToken cancellationToken) =>
-        Caller.Current!.Permissions.Contains(CommandAttribute.Of(request).Permission) ? next(cancellationToken) : throw new DomainException("COMMAND_FORBIDDEN", "The caller lacks the permission.");
+    public Task<TResponse> Handle(
+        TRequest request,
+        RequestHandlerDelegate<TResponse> next,
+        CancellationToken cancellationToken
+    ) =>
+        Caller.Current!.Permissions.Contains(CommandAttribute.Of(request).Permission)
+            ? next(cancellationToken)
+            : throw new DomainException("COMMAND_FORBIDDEN", "The caller lacks the permission.");
 }
 
 public sealed class ValidationBehavior<TRequest, TResponse> : IPipelineBehavior<TRequest, TResponse>
     where TRequest : notnull
 {
-    public Task<TResponse> Handle(TRequest request, RequestHandlerDelegate<TResponse> next, CancellationToken cancellationToken)
+    public Task<TResponse> Handle(
+        TRequest request,
+        RequestHandlerDelegate<TResponse> next,
+        CancellationToken cancellationToken
+    )
     {
         List<ValidationResult> faults = [];
-        return Validator.TryValidateObject(request, new(request), faults, validateAllProperties: true) ? next(cancellationToken) : throw new DomainException("COMMAND_INVALID", string.Join(' ', faults));
+        return Validator.TryValidateObject(request, new(request), faults, validateAllProperties: true)
+            ? next(cancellationToken)
+            : throw new DomainException("COMMAND_INVALID", string.Join(' ', faults));
     }
 }
 
 /// <summary>Saves and commits. Inside a delivery it joins the inbox's transaction.</summary>
-public sealed class TransactionBehavior<TRequest, TResponse>(IServiceProvider services) : IPipelineBehavior<TRequest, TResponse>
+public sealed class TransactionBehavior<TRequest, TResponse>(IServiceProvider services)
+    : IPipelineBehavior<TRequest, TResponse>
     where TRequest : notnull
 {
-    public Task<TResponse> Handle(TRequest request, RequestHandlerDelegate<TResponse> next, CancellationToken cancellationToken) =>
-        ((DbContext)services.GetRequiredService(CommandAttribute.Of(request).Context)).ExecuteInTransactionAsync(token => next(token), cancellationToken);
+    public Task<TResponse> Handle(
+        TRequest request,
+        RequestHandlerDelegate<TResponse> next,
+        CancellationToken cancellationToken
+    ) =>
+        ((DbContext)services.GetRequiredService(CommandAttribute.Of(request).Context)).ExecuteInTransactionAsync(
+            token => next(token),
+            cancellationToken
+        );
 }

@@ -1,6 +1,11 @@
 namespace Purchasing;
 
-public enum RequestState { Pending, Approved, Returned }
+public enum RequestState
+{
+    Pending,
+    Approved,
+    Returned,
+}
 
 public sealed record RequestChanged(Guid RequestId, string Text) : INotification;
 
@@ -23,10 +28,14 @@ public sealed class ApprovalRequest : AggregateRoot
 
     public void Vote(string voter, int revision, int expectedVersion)
     {
-        if (expectedVersion != Version) throw new DomainException("VERSION_CONFLICT", $"The request is at version {Version}. Load it again.");
-        if (revision != Revision) throw new DomainException("REVISION_CONFLICT", $"The request is at revision {Revision}.");
-        if (State != RequestState.Pending) throw new DomainException("VOTING_CLOSED", $"The request is {State}.");
-        if (Voters.Contains(voter)) throw new DomainException("VOTE_ALREADY_EXISTS", "This user has voted.");
+        if (expectedVersion != Version)
+            throw new DomainException("VERSION_CONFLICT", $"The request is at version {Version}. Load it again.");
+        if (revision != Revision)
+            throw new DomainException("REVISION_CONFLICT", $"The request is at revision {Revision}.");
+        if (State != RequestState.Pending)
+            throw new DomainException("VOTING_CLOSED", $"The request is {State}.");
+        if (Voters.Contains(voter))
+            throw new DomainException("VOTE_ALREADY_EXISTS", "This user has voted.");
         Voters.Add(voter);
         Version++;
     }

@@ -5,7 +5,9 @@ namespace Purchasing;
 
 public static class PurchasingAuditActions
 {
-    public const string ApprovalGranted = "purchasing.approval.granted", RequestReturned = "purchasing.request.returned", OrderIssued = "purchasing.order.issued";
+    public const string ApprovalGranted = "purchasing.approval.granted",
+        RequestReturned = "purchasing.request.returned",
+        OrderIssued = "purchasing.order.issued";
 }
 
 public sealed class PurchasingDb(DbContextOptions<PurchasingDb> options) : TenantDb(options)
@@ -17,13 +19,19 @@ public sealed class PurchasingDb(DbContextOptions<PurchasingDb> options) : Tenan
     public async Task<ApprovalRequest> LockRequestAsync(Guid id, CancellationToken cancellationToken)
     {
         var selected = Requests.Where(request => request.Id == id);
-        await selected.ExecuteUpdateAsync(set => set.SetProperty(request => request.Version, request => request.Version), cancellationToken);
-        return await selected.SingleOrDefaultAsync(cancellationToken) ?? throw new DomainException("REQUEST_NOT_FOUND", "There is no such request.");
+        await selected.ExecuteUpdateAsync(
+            set => set.SetProperty(request => request.Version, request => request.Version),
+            cancellationToken
+        );
+        return await selected.SingleOrDefaultAsync(cancellationToken)
+            ?? throw new DomainException("REQUEST_NOT_FOUND", "There is no such request.");
     }
 
     protected override void OnModelCreating(ModelBuilder modelBuilder)
     {
-        Table<ApprovalRequest>(modelBuilder, "approval_requests").Property(request => request.State).HasConversion<string>();
+        Table<ApprovalRequest>(modelBuilder, "approval_requests")
+            .Property(request => request.State)
+            .HasConversion<string>();
         Table<PurchaseOrder>(modelBuilder, "purchase_orders").HasIndex(order => order.RequestId).IsUnique();
         Table<OrderVersion>(modelBuilder, "order_versions");
     }

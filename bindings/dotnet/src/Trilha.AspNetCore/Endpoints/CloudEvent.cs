@@ -32,13 +32,20 @@ internal static class CloudEvent
             Payload = payload,
         };
 
-        string Required(string name) => attributes.GetValueOrDefault(name) is { Length: > 0 } value ? value : throw Fault(name);
+        string Required(string name) =>
+            attributes.GetValueOrDefault(name) is { Length: > 0 } value ? value : throw Fault(name);
 
         T? Optional<T>(string name)
-            where T : struct, IParsable<T> => !attributes.TryGetValue(name, out var text) ? null : T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value : throw Fault(name);
+            where T : struct, IParsable<T> =>
+            !attributes.TryGetValue(name, out var text) ? null
+            : T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value
+            : throw Fault(name);
     }
 
-    private static FormatException Fault(string name) => new($"The CloudEvent's \"{name}\" is missing or malformed. This endpoint takes the webhooks of a Trilha outbox.");
+    private static FormatException Fault(string name) =>
+        new(
+            $"The CloudEvent's \"{name}\" is missing or malformed. This endpoint takes the webhooks of a Trilha outbox."
+        );
 
     // The payload keeps the white space around it. Otherwise the same message from a relay would be a conflict.
     private static (Dictionary<string, string> Attributes, ReadOnlyMemory<byte> Payload) Split(byte[] body)
@@ -48,13 +55,15 @@ internal static class CloudEvent
         try
         {
             Utf8JsonReader reader = new(body, new() { MaxDepth = int.MaxValue });
-            for (reader.Read(); reader.Read() && reader.TokenType == JsonTokenType.PropertyName;)
+            for (reader.Read(); reader.Read() && reader.TokenType == JsonTokenType.PropertyName; )
             {
                 var (name, start) = (reader.GetString()!, (int)reader.BytesConsumed);
                 reader.Skip();
                 var end = (int)reader.BytesConsumed;
-                if (name == "data") payload = body.AsMemory(start..(end + Math.Max(0, body.AsSpan(end).IndexOfAnyExcept(" \t\r\n"u8))));
-                else if (reader.TokenType == JsonTokenType.String) attributes[name] = reader.GetString()!;
+                if (name == "data")
+                    payload = body.AsMemory(start..(end + Math.Max(0, body.AsSpan(end).IndexOfAnyExcept(" \t\r\n"u8))));
+                else if (reader.TokenType == JsonTokenType.String)
+                    attributes[name] = reader.GetString()!;
             }
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)

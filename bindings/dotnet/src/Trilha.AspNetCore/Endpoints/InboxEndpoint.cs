@@ -15,29 +15,50 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
 
     // A sender has more requests under way than the application's pool should lend to handlers.
     private readonly Lazy<Task<HandlerSlots>> slots = new(async () =>
-        (await host.AddressesAsync().ConfigureAwait(false))[destination.Module].Dialect == Dialect.Sqlite ? new(1, holdsWriteLock: true) : new(Concurrency));
+        (await host.AddressesAsync().ConfigureAwait(false))[destination.Module].Dialect == Dialect.Sqlite
+            ? new(1, holdsWriteLock: true)
+            : new(Concurrency)
+    );
 
     public async Task<IResult> HandleAsync(HttpContext http, byte[] body)
     {
         // In binary mode the tenant is a header, which the signature does not cover.
-        if (http.Request.GetTypedHeaders().ContentType?.MediaType.Equals("application/cloudevents+json", StringComparison.OrdinalIgnoreCase) != true)
+        if (
+            http.Request.GetTypedHeaders()
+                .ContentType?.MediaType.Equals("application/cloudevents+json", StringComparison.OrdinalIgnoreCase)
+            != true
+        )
         {
-            return ErrorCodeResult.Problem(StatusCodes.Status415UnsupportedMediaType, "WEBHOOK_INVALID", "Send structured CloudEvents: set `structured` to true on the webhook.");
+            return ErrorCodeResult.Problem(
+                StatusCodes.Status415UnsupportedMediaType,
+                "WEBHOOK_INVALID",
+                "Send structured CloudEvents: set `structured` to true on the webhook."
+            );
         }
         MessageContext message;
         try
         {
-            message = CloudEvent.Read(body, destination.Name, origin => sourceSchema ?? host.Modules.FirstOrDefault(module => module.Name == origin)?.Schema ?? ModuleDefinition.DefaultSchema(origin));
+            message = CloudEvent.Read(body, destination.Name, origin =>
+                sourceSchema
+                ?? host.Modules.FirstOrDefault(module => module.Name == origin)?.Schema
+                ?? ModuleDefinition.DefaultSchema(origin)
+            );
         }
         catch (FormatException error)
         {
             return ErrorCodeResult.Problem(StatusCodes.Status400BadRequest, "WEBHOOK_INVALID", error.Message);
         }
-        if (destination.Takes(message)) return await DeliverAsync(message, http.Response, http.RequestAborted).ConfigureAwait(false);
+        if (destination.Takes(message))
+            return await DeliverAsync(message, http.Response, http.RequestAborted).ConfigureAwait(false);
 
         // During a rolling deployment another replica may have it.
-        if (host.IsFirstReport((destination.Name, message.Name, message.Version))) host.Logger.NoWebhookHandler($"{message.Name} {message.Version}", destination.Name);
-        return ErrorCodeResult.Problem(StatusCodes.Status503ServiceUnavailable, "NO_HANDLER", "This process has no handler for the message's type and version.");
+        if (host.IsFirstReport((destination.Name, message.Name, message.Version)))
+            host.Logger.NoWebhookHandler($"{message.Name} {message.Version}", destination.Name);
+        return ErrorCodeResult.Problem(
+            StatusCodes.Status503ServiceUnavailable,
+            "NO_HANDLER",
+            "This process has no handler for the message's type and version."
+        );
     }
 
     private async Task<IResult> DeliverAsync(MessageContext message, HttpResponse response, CancellationToken aborted)
@@ -48,14 +69,21 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
         if (!await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
         {
             response.Headers.RetryAfter = "1";
-            return ErrorCodeResult.Problem(StatusCodes.Status429TooManyRequests, "INBOX_BUSY", "The handlers are busy. Send the message again later.");
+            return ErrorCodeResult.Problem(
+                StatusCodes.Status429TooManyRequests,
+                "INBOX_BUSY",
+                "The handlers are busy. Send the message again later."
+            );
         }
         try
         {
             // Its own source, because Kestrel reuses the request's, and a handler can outlive the request.
             CancellationTokenSource abandoned = new();
             using var link = aborted.Register(() => _ = abandoned.CancelAsync());
-            await new Delivery(host, destination, message, abandoned.Token) { Abandoned = abandoned.Token }.RunDetachedAsync().WaitAsync(abandoned.Token).ConfigureAwait(false);
+            await new Delivery(host, destination, message, abandoned.Token) { Abandoned = abandoned.Token }
+                .RunDetachedAsync()
+                .WaitAsync(abandoned.Token)
+                .ConfigureAwait(false);
             return TypedResults.NoContent();
         }
         catch (Exception error) when (!aborted.IsCancellationRequested)

@@ -16,12 +16,27 @@ public static class TrilhaEndpointRouteBuilderExtensions
     /// <param name="module">The module whose handlers run.</param>
     /// <param name="secret">The sender's secret, or during a rotation several with spaces between them. Its holder can send in any tenant's name.</param>
     /// <param name="sourceSchema">For an ordered inbox, the schema of the sending outbox, unless that is the default one of its module.</param>
-    public static IEndpointConventionBuilder MapTrilhaInbox(this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, string module, string? secret, string? sourceSchema = null)
+    public static IEndpointConventionBuilder MapTrilhaInbox(
+        this IEndpointRouteBuilder endpoints,
+        [StringSyntax("Route")] string pattern,
+        string module,
+        string? secret,
+        string? sourceSchema = null
+    )
     {
         var host = HostOf(endpoints);
-        if (host.Module(module).Handlers.Count == 0) throw new InvalidOperationException($"MapTrilhaInbox needs handlers in the module \"{module}\". Call Handle in its AddTrilha.");
+        if (host.Module(module).Handlers.Count == 0)
+            throw new InvalidOperationException(
+                $"MapTrilhaInbox needs handlers in the module \"{module}\". Call Handle in its AddTrilha."
+            );
         host.WebhookInboxes.Add(module);
-        return MapSigned(endpoints, pattern, secret, InboxEndpoint.BodyBytesMax, new InboxEndpoint(host, host.Destinations[module], sourceSchema).HandleAsync);
+        return MapSigned(
+            endpoints,
+            pattern,
+            secret,
+            InboxEndpoint.BodyBytesMax,
+            new InboxEndpoint(host, host.Destinations[module], sourceSchema).HandleAsync
+        );
     }
 
     /// <summary>Stores a destination's signed reports that it has received or applied a message. It needs <c>AddTrilhaRelay</c> or <c>AddTrilhaOperator</c>.</summary>
@@ -30,15 +45,32 @@ public static class TrilhaEndpointRouteBuilderExtensions
     /// <param name="module">The module that sent the messages.</param>
     /// <param name="destination">The destination that reports.</param>
     /// <param name="secret">Its secret, or during a rotation several with spaces between them.</param>
-    public static IEndpointConventionBuilder MapTrilhaReceipts(this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, string module, string destination, string? secret)
+    public static IEndpointConventionBuilder MapTrilhaReceipts(
+        this IEndpointRouteBuilder endpoints,
+        [StringSyntax("Route")] string pattern,
+        string module,
+        string destination,
+        string? secret
+    )
     {
         var host = HostOf(endpoints);
         if (!host.Module(module).Routes.Any(route => route.Destination == destination))
         {
-            throw new InvalidOperationException($"The module \"{module}\" sends nothing to \"{destination}\". Give MapTrilhaReceipts a destination of its Message calls.");
+            throw new InvalidOperationException(
+                $"The module \"{module}\" sends nothing to \"{destination}\". Give MapTrilhaReceipts a destination of its Message calls."
+            );
         }
-        var jobs = endpoints.ServiceProvider.GetService<IOutboxJobs>() ?? throw new InvalidOperationException("MapTrilhaReceipts needs AddTrilhaOperator() or AddTrilhaRelay(), of the package Trilha.Relay.");
-        return MapSigned(endpoints, pattern, secret, ReceiptEndpoint.BodyBytesMax, new ReceiptEndpoint(jobs.CallbacksOf(module, destination), host.Logger).HandleAsync);
+        var jobs = endpoints.ServiceProvider.GetService<IOutboxJobs>()
+            ?? throw new InvalidOperationException(
+                "MapTrilhaReceipts needs AddTrilhaOperator() or AddTrilhaRelay(), of the package Trilha.Relay."
+            );
+        return MapSigned(
+            endpoints,
+            pattern,
+            secret,
+            ReceiptEndpoint.BodyBytesMax,
+            new ReceiptEndpoint(jobs.CallbacksOf(module, destination), host.Logger).HandleAsync
+        );
     }
 
     /// <summary>Lets callers query their own tenant's audit rows, as in <c>?action=purchasing.approval.granted&amp;from=2026-09-01</c>.</summary>
@@ -48,18 +80,36 @@ public static class TrilhaEndpointRouteBuilderExtensions
     /// <param name="pattern">The route.</param>
     /// <param name="module">The module whose database is read; by default the one that calls <c>WithAudit</c>.</param>
     public static RouteHandlerBuilder MapTrilhaAuditLogs(
-        this IEndpointRouteBuilder endpoints, string policy, Func<HttpContext, string?> tenant, [StringSyntax("Route")] string pattern = "/api/v1/audit-logs", string? module = null)
+        this IEndpointRouteBuilder endpoints,
+        string policy,
+        Func<HttpContext, string?> tenant,
+        [StringSyntax("Route")] string pattern = "/api/v1/audit-logs",
+        string? module = null
+    )
     {
         var host = HostOf(endpoints);
         ArgumentNullException.ThrowIfNull(tenant);
-        if (string.IsNullOrWhiteSpace(policy) || endpoints.ServiceProvider.GetService<IAuthorizationPolicyProvider>()?.GetPolicyAsync(policy).GetAwaiter().GetResult() is null)
+        if (
+            string.IsNullOrWhiteSpace(policy)
+            || endpoints
+                .ServiceProvider.GetService<IAuthorizationPolicyProvider>()
+                ?.GetPolicyAsync(policy)
+                .GetAwaiter()
+                .GetResult()
+                is null
+        )
         {
-            throw new InvalidOperationException($"MapTrilhaAuditLogs needs an authorization policy, and there is none named \"{policy}\". Add it with AddAuthorizationBuilder().AddPolicy.");
+            throw new InvalidOperationException(
+                $"MapTrilhaAuditLogs needs an authorization policy, and there is none named \"{policy}\". Add it with AddAuthorizationBuilder().AddPolicy."
+            );
         }
-        var route = endpoints.MapGet(pattern, new AuditEndpoint(host, TrilhaAudit.ModuleOf(host, module).Name, tenant).QueryAsync).RequireAuthorization(policy);
+        var route = endpoints
+            .MapGet(pattern, new AuditEndpoint(host, TrilhaAudit.ModuleOf(host, module).Name, tenant).QueryAsync)
+            .RequireAuthorization(policy);
         route.Finally(endpoint =>
         {
-            foreach (var bypass in endpoint.Metadata.OfType<IAllowAnonymous>().ToList()) endpoint.Metadata.Remove(bypass);
+            foreach (var bypass in endpoint.Metadata.OfType<IAllowAnonymous>().ToList())
+                endpoint.Metadata.Remove(bypass);
         });
         return route.WithTags("Audit").Produces<AuditPage>().ProducesProblem(StatusCodes.Status400BadRequest);
     }
@@ -67,14 +117,25 @@ public static class TrilhaEndpointRouteBuilderExtensions
     private static TrilhaHost HostOf(IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        return endpoints.ServiceProvider.GetService<TrilhaHost>() ?? throw new InvalidOperationException("Trilha's endpoints need a module. Call AddTrilha on the services.");
+        return endpoints.ServiceProvider.GetService<TrilhaHost>()
+            ?? throw new InvalidOperationException("Trilha's endpoints need a module. Call AddTrilha on the services.");
     }
 
     // The signature authenticates the request, so a fallback policy must not ask for a user. A build that writes the OpenAPI document has no secrets, and serves nothing.
-    private static IEndpointConventionBuilder MapSigned(IEndpointRouteBuilder endpoints, string pattern, string? secret, int bodyBytesMax, Func<HttpContext, byte[], Task<IResult>> handle)
+    private static IEndpointConventionBuilder MapSigned(
+        IEndpointRouteBuilder endpoints,
+        string pattern,
+        string? secret,
+        int bodyBytesMax,
+        Func<HttpContext, byte[], Task<IResult>> handle
+    )
     {
         var logger = HostOf(endpoints).Logger;
-        RequestDelegate receive = TrilhaHost.IsBuildTool ? TypedResults.NotFound().ExecuteAsync : new SignedEndpoint(secret, bodyBytesMax, handle, cause => logger.WebhookRefused(pattern, cause)).ReceiveAsync;
+        RequestDelegate receive = TrilhaHost.IsBuildTool
+            ? TypedResults.NotFound().ExecuteAsync
+            : new SignedEndpoint(secret, bodyBytesMax, handle, cause =>
+                logger.WebhookRefused(pattern, cause)
+            ).ReceiveAsync;
         return endpoints.MapPost(pattern, receive).AllowAnonymous().ExcludeFromDescription();
     }
 }

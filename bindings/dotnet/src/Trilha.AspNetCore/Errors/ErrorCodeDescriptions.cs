@@ -23,23 +23,34 @@ internal sealed class ErrorCodeDescriptions(ErrorCodeMap map, IErrorCodeStatusMa
     {
         foreach (var operation in context.Results)
         {
-            var codes = operation.ActionDescriptor.EndpointMetadata.OfType<ProducesErrorCodesAttribute>().SelectMany(attribute => attribute.Codes).Distinct();
+            var codes = operation
+                .ActionDescriptor.EndpointMetadata.OfType<ProducesErrorCodesAttribute>()
+                .SelectMany(attribute => attribute.Codes)
+                .Distinct();
             foreach (var ofStatus in codes.GroupBy(mapper.Resolve))
             {
                 // Generators assume a success only while no response is listed.
-                if (operation.SupportedResponseTypes.Count == 0) operation.SupportedResponseTypes.Add(new() { StatusCode = 200 });
-                var response = operation.SupportedResponseTypes.FirstOrDefault(listed => listed.StatusCode == ofStatus.Key);
-                if (response is null) operation.SupportedResponseTypes.Add(response = NewResponse(ofStatus.Key));
-                response.Description = string.Join("\n\n", ofStatus.Select(map.Describe).Prepend(response.Description).OfType<string>());
+                if (operation.SupportedResponseTypes.Count == 0)
+                    operation.SupportedResponseTypes.Add(new() { StatusCode = 200 });
+                var response = operation.SupportedResponseTypes.FirstOrDefault(listed =>
+                    listed.StatusCode == ofStatus.Key
+                );
+                if (response is null)
+                    operation.SupportedResponseTypes.Add(response = NewResponse(ofStatus.Key));
+                response.Description = string.Join(
+                    "\n\n",
+                    ofStatus.Select(map.Describe).Prepend(response.Description).OfType<string>()
+                );
             }
         }
     }
 
-    private static ApiResponseType NewResponse(int status) => new()
-    {
-        StatusCode = status,
-        Type = typeof(ProblemDetails),
-        ModelMetadata = new EmptyModelMetadataProvider().GetMetadataForType(typeof(ProblemDetails)),
-        ApiResponseFormats = [new() { MediaType = "application/problem+json" }],
-    };
+    private static ApiResponseType NewResponse(int status) =>
+        new()
+        {
+            StatusCode = status,
+            Type = typeof(ProblemDetails),
+            ModelMetadata = new EmptyModelMetadataProvider().GetMetadataForType(typeof(ProblemDetails)),
+            ApiResponseFormats = [new() { MediaType = "application/problem+json" }],
+        };
 }

@@ -23,5 +23,6 @@ public sealed class ErrorCodeResult(string code, string? detail = null) : Action
     /// <inheritdoc/>
     public override Task ExecuteResultAsync(ActionContext context) => ExecuteAsync(context.HttpContext);
 
-    internal static IResult Problem(int status, string code, string? detail) => TypedResults.Problem(detail, statusCode: status, extensions: [new("code", code)]);
+    internal static IResult Problem(int status, string code, string? detail) =>
+        TypedResults.Problem(detail, statusCode: status, extensions: [new("code", code)]);
 }

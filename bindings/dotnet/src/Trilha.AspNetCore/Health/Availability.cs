@@ -6,12 +6,15 @@ internal static class Availability
     public static async Task<IReadOnlyList<string>> FindFaultsAsync(TrilhaHost host)
     {
         // A module with a database for each tenant has none to check, and one tenant's outage must not stop the others.
-        var modules = (await host.AddressesAsync().ConfigureAwait(false)).Where(each => !string.IsNullOrEmpty(each.Value.ConnectionString)).Select(each => each.Key);
+        var modules = (await host.AddressesAsync().ConfigureAwait(false))
+            .Where(each => !string.IsNullOrEmpty(each.Value.ConnectionString))
+            .Select(each => each.Key);
         using CancellationTokenSource limit = new(SharedCheck.Timeout);
         List<string> faults = [];
         foreach (var module in modules)
         {
-            if (await FindFaultAsync(host, module, limit.Token).ConfigureAwait(false) is { } fault) faults.Add($"{module.Name}: {fault}");
+            if (await FindFaultAsync(host, module, limit.Token).ConfigureAwait(false) is { } fault)
+                faults.Add($"{module.Name}: {fault}");
         }
         return faults;
     }
@@ -20,11 +23,18 @@ internal static class Availability
     {
         try
         {
-            return await host.ConnectAsync(module, session => session.QueryAsync(session.Dialect.AvailabilitySql(module)), limit).ConfigureAwait(false) switch
+            return await host.ConnectAsync(
+                    module,
+                    session => session.QueryAsync(session.Dialect.AvailabilitySql(module)),
+                    limit
+                )
+                .ConfigureAwait(false) switch
             {
-                [] => $"the database lacks its outbox{(module.InstallsAudit ? " or the audit trail" : "")}. {DatabaseErrors.Migrate}",
+                [] =>
+                    $"the database lacks its outbox{(module.InstallsAudit ? " or the audit trail" : "")}. {DatabaseErrors.Migrate}",
                 [[false, _]] => "the database is read-only. Connect to its primary.",
-                [[_, false]] => $"the login may not use the outbox. Grant it the duty {(module.Routes.Count > 0 ? "producer" : "consumer")}.",
+                [[_, false]] =>
+                    $"the login may not use the outbox. Grant it the duty {(module.Routes.Count > 0 ? "producer" : "consumer")}.",
                 _ => null,
             };
         }

@@ -10,16 +10,24 @@ internal sealed class SharedCheck(Func<Task<IReadOnlyList<string>>> findFaults) 
     private readonly Lock guard = new();
     private Task<IReadOnlyList<string>>? running;
 
-    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    public async Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
     {
         try
         {
             var faults = await Join().WaitAsync(Timeout, cancellationToken).ConfigureAwait(false);
-            return faults.Count == 0 ? HealthCheckResult.Healthy() : new(context.Registration.FailureStatus, string.Join('\n', faults));
+            return faults.Count == 0
+                ? HealthCheckResult.Healthy()
+                : new(context.Registration.FailureStatus, string.Join('\n', faults));
         }
         catch (TimeoutException)
         {
-            return new(context.Registration.FailureStatus, $"The database has not answered within {Timeout.TotalSeconds} seconds.");
+            return new(
+                context.Registration.FailureStatus,
+                $"The database has not answered within {Timeout.TotalSeconds} seconds."
+            );
         }
     }
 
@@ -27,9 +35,11 @@ internal sealed class SharedCheck(Func<Task<IReadOnlyList<string>>> findFaults) 
     {
         lock (guard)
         {
-            if (running is { IsCompleted: false }) return running;
+            if (running is { IsCompleted: false })
+                return running;
             // It outlives the request, and must not use its tenant.
-            using (ExecutionContext.SuppressFlow()) return running = Task.Run(findFaults);
+            using (ExecutionContext.SuppressFlow())
+                return running = Task.Run(findFaults);
         }
     }
 }

@@ -11,13 +11,34 @@ public static class TrilhaHealthChecksBuilderExtensions
     public static IHealthChecksBuilder AddTrilha(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AddTrilhaHost().AddOptions<HealthCheckServiceOptions>().Configure<IServiceProvider>((options, services) =>
-        {
-            if (options.Registrations.Any(registration => registration.Name == "trilha")) return;
-            var host = services.GetRequiredService<TrilhaHost>();
-            options.Registrations.Add(new("trilha", new SharedCheck(() => Availability.FindFaultsAsync(host)), HealthStatus.Unhealthy, ["ready"]));
-            if (services.GetService<IOutboxJobs>() is { } jobs) options.Registrations.Add(new("trilha-delivery", new SharedCheck(jobs.FindDelaysAsync), HealthStatus.Degraded, ["delivery"]));
-        });
+        builder
+            .Services.AddTrilhaHost()
+            .AddOptions<HealthCheckServiceOptions>()
+            .Configure<IServiceProvider>(
+                (options, services) =>
+                {
+                    if (options.Registrations.Any(registration => registration.Name == "trilha"))
+                        return;
+                    var host = services.GetRequiredService<TrilhaHost>();
+                    options.Registrations.Add(
+                        new(
+                            "trilha",
+                            new SharedCheck(() => Availability.FindFaultsAsync(host)),
+                            HealthStatus.Unhealthy,
+                            ["ready"]
+                        )
+                    );
+                    if (services.GetService<IOutboxJobs>() is { } jobs)
+                        options.Registrations.Add(
+                            new(
+                                "trilha-delivery",
+                                new SharedCheck(jobs.FindDelaysAsync),
+                                HealthStatus.Degraded,
+                                ["delivery"]
+                            )
+                        );
+                }
+            );
         return builder;
     }
 }

@@ -16,7 +16,10 @@ internal sealed class DesignTimeServices : IDesignTimeServices
     public void ConfigureDesignTimeServices(IServiceCollection serviceCollection)
     {
         var contract = DesignType("ICSharpMigrationOperationGenerator");
-        var implementation = serviceCollection.LastOrDefault(service => service.ServiceType == contract)?.ImplementationType ?? DesignType("CSharpMigrationOperationGenerator");
+        var implementation = serviceCollection
+            .LastOrDefault(service => service.ServiceType == contract)
+            ?.ImplementationType
+            ?? DesignType("CSharpMigrationOperationGenerator");
         serviceCollection.AddSingleton(contract, provider =>
         {
             var generator = (OperationGenerator)DispatchProxy.Create(contract, typeof(OperationGenerator));
@@ -25,7 +28,11 @@ internal sealed class DesignTimeServices : IDesignTimeServices
         });
     }
 
-    private static Type DesignType(string name) => Type.GetType($"Microsoft.EntityFrameworkCore.Migrations.Design.{name}, Microsoft.EntityFrameworkCore.Design", throwOnError: true)!;
+    private static Type DesignType(string name) =>
+        Type.GetType(
+            $"Microsoft.EntityFrameworkCore.Migrations.Design.{name}, Microsoft.EntityFrameworkCore.Design",
+            throwOnError: true
+        )!;
 
     [SuppressMessage("Performance", "CA1852", Justification = "DispatchProxy derives from it.")]
     internal class OperationGenerator : DispatchProxy
@@ -34,16 +41,24 @@ internal sealed class DesignTimeServices : IDesignTimeServices
 
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
         {
-            if (args is not [string builderName, IReadOnlyList<MigrationOperation> operations, IndentedStringBuilder code]) return Forward(args);
+            if (
+                args
+                is not [string builderName, IReadOnlyList<MigrationOperation> operations, IndentedStringBuilder code]
+            )
+                return Forward(args);
             foreach (var (index, operation) in operations.Index())
             {
-                if (index > 0) code.AppendLine().AppendLine();
-                if (operation[CallAnnotation] is string call) code.Append($"{builderName}.{call};");
-                else Forward([builderName, new[] { operation }, code]);
+                if (index > 0)
+                    code.AppendLine().AppendLine();
+                if (operation[CallAnnotation] is string call)
+                    code.Append($"{builderName}.{call};");
+                else
+                    Forward([builderName, new[] { operation }, code]);
             }
             return null;
 
-            object? Forward(object?[]? arguments) => targetMethod!.Invoke(Inner, BindingFlags.DoNotWrapExceptions, null, arguments, null);
+            object? Forward(object?[]? arguments) =>
+                targetMethod!.Invoke(Inner, BindingFlags.DoNotWrapExceptions, null, arguments, null);
         }
     }
 }

@@ -9,10 +9,12 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
 {
     private readonly ContextLink link = link.Decorating<IMigrationsModelDiffer>();
 
-    public bool HasDifferences(IRelationalModel? source, IRelationalModel? target) => inner.HasDifferences(source, target) || Compare(source, target).Count > 0;
+    public bool HasDifferences(IRelationalModel? source, IRelationalModel? target) =>
+        inner.HasDifferences(source, target) || Compare(source, target).Count > 0;
 
     // Trilha's come first: an upgrade must not wait for its locks while the migration holds the application's.
-    public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target) => [.. Compare(source, target), .. inner.GetDifferences(source, target)];
+    public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target) =>
+        [.. Compare(source, target), .. inner.GetDifferences(source, target)];
 
     private List<MigrationOperation> Compare(IRelationalModel? source, IRelationalModel? target)
     {
@@ -21,12 +23,16 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
         MigrationBuilder builder = new(link.Context.Database.ProviderName);
         if (after is not null)
         {
-            if (kept is null || after.IsNewerThan(kept)) builder.InstallTrilha(after.Schema, after.Release, kept?.Release);
+            if (kept is null || after.IsNewerThan(kept))
+                builder.InstallTrilha(after.Schema, after.Release, kept?.Release);
             var audited = before is { HasAudit: true } ? before : null;
-            if (after.HasAudit && (audited is null || after.IsNewerThan(audited))) builder.InstallTrilhaAudit(after.Release, audited?.Release);
-            foreach (var route in after.Routes.Except(kept?.Routes ?? [])) builder.AddTrilhaRoute(after.Schema, route.Message, route.Destination);
+            if (after.HasAudit && (audited is null || after.IsNewerThan(audited)))
+                builder.InstallTrilhaAudit(after.Release, audited?.Release);
+            foreach (var route in after.Routes.Except(kept?.Routes ?? []))
+                builder.AddTrilhaRoute(after.Schema, route.Message, route.Destination);
         }
-        foreach (var route in before?.Routes.Except(kept is null ? [] : after!.Routes) ?? []) builder.RemoveTrilhaRoute(before!.Schema, route.Message, route.Destination);
+        foreach (var route in before?.Routes.Except(kept is null ? [] : after!.Routes) ?? [])
+            builder.RemoveTrilhaRoute(before!.Schema, route.Message, route.Destination);
         return builder.Operations;
     }
 }

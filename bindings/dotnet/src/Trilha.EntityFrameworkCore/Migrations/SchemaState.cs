@@ -11,31 +11,55 @@ namespace Trilha;
 internal sealed record SchemaState(string Schema, string Release, bool HasAudit, IReadOnlyList<Route> Routes)
 {
     // One annotation for each message, so that snapshots merge line by line.
-    private const string SchemaName = "Trilha:Schema", ReleaseName = "Trilha:Release", AuditName = "Trilha:Audit", RoutePrefix = "Trilha:Route:";
+    private const string SchemaName = "Trilha:Schema",
+        ReleaseName = "Trilha:Release",
+        AuditName = "Trilha:Audit",
+        RoutePrefix = "Trilha:Route:";
 
     public IEnumerable<(string Name, string Value)> Annotations =>
-    [
-        (SchemaName, Schema),
-        (ReleaseName, Release),
-        .. HasAudit ? new[] { (AuditName, OutboxSchema.Log) } : [],
-        .. Routes.GroupBy(route => route.Message, route => route.Destination).Select(group => (RoutePrefix + group.Key, string.Join(',', group.Order(StringComparer.Ordinal)))),
-    ];
+        [
+            (SchemaName, Schema),
+            (ReleaseName, Release),
+            .. HasAudit ? new[] { (AuditName, OutboxSchema.Log) } : [],
+            .. Routes
+                .GroupBy(route => route.Message, route => route.Destination)
+                .Select(group => (RoutePrefix + group.Key, string.Join(',', group.Order(StringComparer.Ordinal)))),
+        ];
 
-    public static SchemaState Of(ModuleDefinition module) => new(module.Schema, OutboxSchema.CurrentRelease, module.InstallsAudit, [.. module.Routes]);
+    public static SchemaState Of(ModuleDefinition module) =>
+        new(module.Schema, OutboxSchema.CurrentRelease, module.InstallsAudit, [.. module.Routes]);
 
-    public static SchemaState? Of(IReadOnlyAnnotatable? model) => model?[SchemaName] is string schema
-        ? new(schema, (string)model[ReleaseName]!, model[AuditName] is not null, [.. model.GetAnnotations().Where(annotation => annotation.Name.StartsWith(RoutePrefix, StringComparison.Ordinal))
-            .SelectMany(annotation => ((string)annotation.Value!).Split(','), (annotation, destination) => new Route(annotation.Name[RoutePrefix.Length..], destination))])
-        : null;
+    public static SchemaState? Of(IReadOnlyAnnotatable? model) =>
+        model?[SchemaName] is string schema
+            ? new(
+                schema,
+                (string)model[ReleaseName]!,
+                model[AuditName] is not null,
+                [
+                    .. model
+                        .GetAnnotations()
+                        .Where(annotation => annotation.Name.StartsWith(RoutePrefix, StringComparison.Ordinal))
+                        .SelectMany(
+                            annotation => ((string)annotation.Value!).Split(','),
+                            (annotation, destination) => new Route(annotation.Name[RoutePrefix.Length..], destination)
+                        ),
+                ]
+            )
+            : null;
 
     public bool IsNewerThan(SchemaState other) => Version.Parse(Release) > Version.Parse(other.Release);
 
     /// <summary>Describes the first thing that the other state lacks.</summary>
     public string? MissingFrom(SchemaState? other)
     {
-        if (other?.Schema != Schema) return $"Trilha's schema {Schema}";
-        if (IsNewerThan(other)) return $"the upgrade of Trilha's schema from {other.Release} to {Release}";
-        return Routes.Except(other.Routes).Select(route => $"the route of {route.Message} to \"{route.Destination}\"").FirstOrDefault(HasAudit && !other.HasAudit ? "the audit trail" : null);
+        if (other?.Schema != Schema)
+            return $"Trilha's schema {Schema}";
+        if (IsNewerThan(other))
+            return $"the upgrade of Trilha's schema from {other.Release} to {Release}";
+        return Routes
+            .Except(other.Routes)
+            .Select(route => $"the route of {route.Message} to \"{route.Destination}\"")
+            .FirstOrDefault(HasAudit && !other.HasAudit ? "the audit trail" : null);
     }
 }
 
@@ -48,19 +72,26 @@ internal sealed class SchemaConvention(IDbContextOptions options) : IConventionS
         return conventionSet;
     }
 
-    public void ProcessModelFinalizing(IConventionModelBuilder modelBuilder, IConventionContext<IConventionModelBuilder> context)
+    public void ProcessModelFinalizing(
+        IConventionModelBuilder modelBuilder,
+        IConventionContext<IConventionModelBuilder> context
+    )
     {
         // EF Core builds the model of its history table with the same conventions.
-        var isHistory = modelBuilder.Metadata.GetEntityTypes().ToList() is [var only] && only.ClrType == typeof(HistoryRow);
-        if (isHistory || options.FindExtension<TrilhaOptionsExtension>() is not { } extension) return;
-        foreach (var (name, value) in SchemaState.Of(extension.Module).Annotations) modelBuilder.HasAnnotation(name, value);
+        var isHistory =
+            modelBuilder.Metadata.GetEntityTypes().ToList() is [var only] && only.ClrType == typeof(HistoryRow);
+        if (isHistory || options.FindExtension<TrilhaOptionsExtension>() is not { } extension)
+            return;
+        foreach (var (name, value) in SchemaState.Of(extension.Module).Annotations)
+            modelBuilder.HasAnnotation(name, value);
     }
 }
 
 /// <summary>Keeps hosts that give one context different routes from sharing its design-time model.</summary>
 internal sealed class SchemaCacheKeyFactory(IModelCacheKeyFactory inner) : IModelCacheKeyFactory
 {
-    public object Create(DbContext context, bool designTime) => designTime && context.GetService<ContextLink>().Module is { } module
-        ? (inner.Create(context, designTime), string.Join('\n', SchemaState.Of(module).Annotations))
-        : inner.Create(context, designTime);
+    public object Create(DbContext context, bool designTime) =>
+        designTime && context.GetService<ContextLink>().Module is { } module
+            ? (inner.Create(context, designTime), string.Join('\n', SchemaState.Of(module).Annotations))
+            : inner.Create(context, designTime);
 }

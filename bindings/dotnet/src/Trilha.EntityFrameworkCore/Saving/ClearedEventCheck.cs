@@ -16,20 +16,28 @@ internal sealed class ClearedEventCheck
 
     public void Expect(IEnumerable<(object Event, EntityEntry Entry)> events)
     {
-        if (Intercepting.Value != this && !refused) expected.Clear();
+        if (Intercepting.Value != this && !refused)
+            expected.Clear();
         expected.AddRange(events);
-        if (ExpectsAny) Intercepting.Value = this;
+        if (ExpectsAny)
+            Intercepting.Value = this;
     }
 
     public void Require(List<Raised> durable)
     {
-        if (!ExpectsAny) return;
+        if (!ExpectsAny)
+            return;
         var present = durable.Select(each => each.Value).ToHashSet();
-        if (expected.Find(each => each.Entry.State != EntityState.Detached && !present.Contains(each.Event)).Event is { } lost)
+        if (
+            expected.Find(each => each.Entry.State != EntityState.Detached && !present.Contains(each.Event)).Event is
+            { } lost
+        )
         {
             refused = true;
-            throw new InvalidOperationException($"An interceptor cleared the event {lost.GetType().Name} before Trilha could store it. "
-                + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. To give up a failed save, call ChangeTracker.Clear().");
+            throw new InvalidOperationException(
+                $"An interceptor cleared the event {lost.GetType().Name} before Trilha could store it. "
+                    + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. To give up a failed save, call ChangeTracker.Clear()."
+            );
         }
         Reset();
     }

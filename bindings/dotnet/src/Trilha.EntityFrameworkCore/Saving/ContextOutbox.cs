@@ -22,45 +22,61 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     public bool IsFinalSave { get; set; }
 
     /// <summary>Null for the InMemory provider.</summary>
-    public IRelationalConnection? Connection { get; } = dialect is null ? null : context.GetService<IRelationalConnection>();
+    public IRelationalConnection? Connection { get; } =
+        dialect is null ? null : context.GetService<IRelationalConnection>();
 
     public TransactionRecord? Record => (Connection?.CurrentTransaction as OutboxTransaction)?.Record;
 
-    public System.Transactions.Transaction? AmbientTransaction => Connection is ITransactionEnlistmentManager manager ? manager.EnlistedTransaction ?? manager.CurrentAmbientTransaction : null;
+    public System.Transactions.Transaction? AmbientTransaction =>
+        Connection is ITransactionEnlistmentManager manager
+            ? manager.EnlistedTransaction ?? manager.CurrentAmbientTransaction
+            : null;
 
-    public void Enqueue(object message, object aggregate, EnqueueOptions? options) => Pending.Add(message, aggregate, options, WatchRollback());
+    public void Enqueue(object message, object aggregate, EnqueueOptions? options) =>
+        Pending.Add(message, aggregate, options, WatchRollback());
 
     public void Audit(AuditEntry entry) => Pending.Add(entry, WatchRollback());
 
     public void BeginSave(bool hasInterceptors)
     {
         written = null;
-        if (hasInterceptors) Pending.Expect();
+        if (hasInterceptors)
+            Pending.Expect();
     }
 
-    public async Task<int> SaveAsync(IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    public async Task<int> SaveAsync(
+        IList<IUpdateEntry> entries,
+        Func<Task<int>> saveRows,
+        bool async,
+        CancellationToken cancellationToken
+    )
     {
         CheckWrite();
         var batch = Pending.Collect(entries);
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
             var rows = await SaveRowsAloneAsync(saveRows).ConfigureAwait(false);
-            if (Connection is null) RecordInMemory(Map(batch.Durable, entries));
+            if (Connection is null)
+                RecordInMemory(Map(batch.Durable, entries));
             Pending.Saved(batch, null);
             written = batch.Events;
             return rows;
         }
 
-        if (async) await Connection.OpenAsync(cancellationToken).ConfigureAwait(false);
-        else Connection.Open();
+        if (async)
+            await Connection.OpenAsync(cancellationToken).ConfigureAwait(false);
+        else
+            Connection.Open();
         // Trilha's transaction or savepoint covers the rows too, and EF Core's would cost two round trips.
         var savepoints = context.Database.AutoSavepointsEnabled;
         context.Database.AutoSavepointsEnabled = false;
         try
         {
-            return await (Record is null && AmbientTransaction is null
-                ? SaveInNewTransactionAsync(batch, entries, saveRows, async, cancellationToken)
-                : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)).ConfigureAwait(false);
+            return await (
+                Record is null && AmbientTransaction is null
+                    ? SaveInNewTransactionAsync(batch, entries, saveRows, async, cancellationToken)
+                    : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)
+            ).ConfigureAwait(false);
         }
         catch
         {
@@ -70,8 +86,10 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         finally
         {
             context.Database.AutoSavepointsEnabled = savepoints;
-            if (async) await Connection.CloseAsync().ConfigureAwait(false);
-            else Connection.Close();
+            if (async)
+                await Connection.CloseAsync().ConfigureAwait(false);
+            else
+                Connection.Close();
         }
     }
 
@@ -79,11 +97,17 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     public async Task EndSaveAsync(bool async, CancellationToken cancellationToken)
     {
         // EF Core skips the database when no row has changed. If rows are still unsaved, an interceptor has suppressed the save.
-        if (written is null && Pending.HasWork() && Pending.Entries().TrueForAll(entry => entry.State == EntityState.Unchanged))
+        if (
+            written is null
+            && Pending.HasWork()
+            && Pending.Entries().TrueForAll(entry => entry.State == EntityState.Unchanged)
+        )
         {
             var strategy = context.Database.CreateExecutionStrategy();
-            if (async) await strategy.ExecuteAsync(SaveMessages, cancellationToken).ConfigureAwait(false);
-            else strategy.Execute(() => Session.Completed(SaveMessages(cancellationToken)));
+            if (async)
+                await strategy.ExecuteAsync(SaveMessages, cancellationToken).ConfigureAwait(false);
+            else
+                strategy.Execute(() => Session.Completed(SaveMessages(cancellationToken)));
         }
         var due = written ?? [];
         written = null;
@@ -92,17 +116,31 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         Task<int> SaveMessages(CancellationToken token) => SaveAsync([], () => Task.FromResult(0), async, token);
     }
 
-    public async Task EnqueueNowAsync(object message, object aggregate, EnqueueOptions? options, CancellationToken cancellationToken)
+    public async Task EnqueueNowAsync(
+        object message,
+        object aggregate,
+        EnqueueOptions? options,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
             var messages = Map([Pending.Describe(message, aggregate, options)], []);
             if (Pending.RaisedBy(aggregate).FirstOrDefault(Module.IsDurable) is { } earlier)
             {
-                throw new InvalidOperationException($"{message.GetType().Name} would overtake the unsaved {earlier.GetType().Name} of its aggregate. Save first, or call Enqueue.");
+                throw new InvalidOperationException(
+                    $"{message.GetType().Name} would overtake the unsaved {earlier.GetType().Name} of its aggregate. Save first, or call Enqueue."
+                );
             }
-            if (Connection is null) RecordInMemory(messages);
-            else await InOpenTransactionAsync("EnqueueNowAsync", session => producer.WriteAsync(session, Record, messages, [], WriteEnd.Open), cancellationToken).ConfigureAwait(false);
+            if (Connection is null)
+                RecordInMemory(messages);
+            else
+                await InOpenTransactionAsync(
+                        "EnqueueNowAsync",
+                        session => producer.WriteAsync(session, Record, messages, [], WriteEnd.Open),
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -119,11 +157,18 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         var wasStored = Connection is null && producer.Host.Recorder!.CancelDelayed(Module, tenant, delayKey);
         if (Connection is not null)
         {
-            await InOpenTransactionAsync("CancelDelayedAsync", async session =>
-            {
-                Record?.Involve(producer, enqueues: false);
-                wasStored = await session.Dialect.CancelDelayedAsync(session, Module.Schema, tenant, delayKey).ConfigureAwait(false);
-            }, cancellationToken).ConfigureAwait(false);
+            await InOpenTransactionAsync(
+                    "CancelDelayedAsync",
+                    async session =>
+                    {
+                        Record?.Involve(producer, enqueues: false);
+                        wasStored = await session
+                            .Dialect.CancelDelayedAsync(session, Module.Schema, tenant, delayKey)
+                            .ConfigureAwait(false);
+                    },
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
         }
         return Pending.RemoveDelayed(tenant, delayKey) || wasStored;
     }
@@ -131,14 +176,17 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     /// <summary>Refuses a write that would commit apart from the handler or the unit of work that it belongs to.</summary>
     public void CheckWrite()
     {
-        if (Record is { IsManaged: true } record && TransactionRecord.HasEnded(record.Transaction)) throw TransactionRecord.EndedEarly();
-        if (!AllowsSeparateTransaction) Delivery.RequireOwnTransaction(Record?.Transaction);
+        if (Record is { IsManaged: true } record && TransactionRecord.HasEnded(record.Transaction))
+            throw TransactionRecord.EndedEarly();
+        if (!AllowsSeparateTransaction)
+            Delivery.RequireOwnTransaction(Record?.Transaction);
     }
 
     /// <summary>Keeps the open transaction from committing, even if the application catches the error.</summary>
     public void Doom(Exception error)
     {
-        if (Record is { } record && !TransactionRecord.HasEnded(record.Transaction)) record.Doom();
+        if (Record is { } record && !TransactionRecord.HasEnded(record.Transaction))
+            record.Doom();
         AmbientTransaction?.Rollback(error);
     }
 
@@ -152,57 +200,100 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         try
         {
             var rows = await saveRows().ConfigureAwait(false);
-            if (!IsBroken()) return rows;
+            if (!IsBroken())
+                return rows;
         }
         catch (DbUpdateException error) when (error.InnerException is not DbException { IsTransient: true })
         {
-            if (!IsBroken()) throw;
+            if (!IsBroken())
+                throw;
             handleable = error;
         }
-        throw new TrilhaException("TRANSACTION_ENDED", "The connection broke at the end of a save, so its transaction has rolled back. Repeat the whole transaction.", handleable, isTransient: true);
+        throw new TrilhaException(
+            "TRANSACTION_ENDED",
+            "The connection broke at the end of a save, so its transaction has rolled back. Repeat the whole transaction.",
+            handleable,
+            isTransient: true
+        );
 
         bool IsBroken() => Record is not null && Connection!.DbConnection.State != ConnectionState.Open;
     }
 
-    private async Task<int> SaveInNewTransactionAsync(SaveBatch batch, IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    private async Task<int> SaveInNewTransactionAsync(
+        SaveBatch batch,
+        IList<IUpdateEntry> entries,
+        Func<Task<int>> saveRows,
+        bool async,
+        CancellationToken cancellationToken
+    )
     {
         if (context.Database.AutoTransactionBehavior == AutoTransactionBehavior.Never)
         {
-            throw new InvalidOperationException("A save with messages or events needs a transaction, but AutoTransactionBehavior is Never. Call BeginTransaction, or use WhenNeeded.");
+            throw new InvalidOperationException(
+                "A save with messages or events needs a transaction, but AutoTransactionBehavior is Never. Call BeginTransaction, or use WhenNeeded."
+            );
         }
-        var transaction = (OutboxTransaction)(async ? await Connection!.BeginTransactionAsync(cancellationToken).ConfigureAwait(false) : Connection!.BeginTransaction());
+        var transaction = (OutboxTransaction)(
+            async
+                ? await Connection!.BeginTransactionAsync(cancellationToken).ConfigureAwait(false)
+                : Connection!.BeginTransaction()
+        );
         try
         {
             var rows = await saveRows().ConfigureAwait(false);
-            await producer.WriteAsync(NewSession(async, cancellationToken), transaction.Record, Map(batch.Durable, entries), batch.Events, WriteEnd.Commit).ConfigureAwait(false);
+            await producer
+                .WriteAsync(
+                    NewSession(async, cancellationToken),
+                    transaction.Record,
+                    Map(batch.Durable, entries),
+                    batch.Events,
+                    WriteEnd.Commit
+                )
+                .ConfigureAwait(false);
             written = await transaction.CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false);
             Pending.Saved(batch, transaction.Record);
             return rows;
         }
         finally
         {
-            if (async) await transaction.DisposeAsync().ConfigureAwait(false);
-            else transaction.Dispose();
+            if (async)
+                await transaction.DisposeAsync().ConfigureAwait(false);
+            else
+                transaction.Dispose();
         }
     }
 
-    private async Task<int> SaveInSavepointAsync(SaveBatch batch, IList<IUpdateEntry> entries, Func<Task<int>> saveRows, bool async, CancellationToken cancellationToken)
+    private async Task<int> SaveInSavepointAsync(
+        SaveBatch batch,
+        IList<IUpdateEntry> entries,
+        Func<Task<int>> saveRows,
+        bool async,
+        CancellationToken cancellationToken
+    )
     {
         var (record, session) = (Record, NewSession(async, cancellationToken));
-        if (record is not null) Involve(record);
+        if (record is not null)
+            Involve(record);
         // Npgsql sends Save with the next command, but breaks the connection if the transaction is aborted. Only a managed one keeps EF Core from reconnecting then.
-        if (record is { IsManaged: true, Transaction.SupportsSavepoints: true }) record.Transaction.Save(Dialect.Savepoint);
-        else await session.QueryAsync($"SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
+        if (record is { IsManaged: true, Transaction.SupportsSavepoints: true })
+            record.Transaction.Save(Dialect.Savepoint);
+        else
+            await session.QueryAsync($"SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
         int rows;
         try
         {
             rows = await saveRows().ConfigureAwait(false);
-            if (!batch.IsEmpty) await producer.WriteAsync(session, record, Map(batch.Durable, entries), batch.Events, WriteEnd.ReleaseSavepoint).ConfigureAwait(false);
+            if (!batch.IsEmpty)
+                await producer
+                    .WriteAsync(session, record, Map(batch.Durable, entries), batch.Events, WriteEnd.ReleaseSavepoint)
+                    .ConfigureAwait(false);
         }
         catch (Exception error)
         {
-            if (DatabaseErrors.FindAborted(error) is { } aborted) throw aborted;
-            if (session.Connection.State == ConnectionState.Open) await UndoAsync(session).ConfigureAwait(false);
+            if (DatabaseErrors.FindAborted(error) is { } aborted)
+                throw aborted;
+            if (session.Connection.State == ConnectionState.Open)
+                await UndoAsync(session).ConfigureAwait(false);
             throw;
         }
         Pending.Saved(batch, record, WatchRollback());
@@ -214,23 +305,36 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     {
         try
         {
-            await (session with { CancellationToken = default }).QueryAsync($"ROLLBACK TO SAVEPOINT {Dialect.Savepoint};\nRELEASE SAVEPOINT {Dialect.Savepoint}").ConfigureAwait(false);
+            await (session with { CancellationToken = default })
+                .QueryAsync($"ROLLBACK TO SAVEPOINT {Dialect.Savepoint};\nRELEASE SAVEPOINT {Dialect.Savepoint}")
+                .ConfigureAwait(false);
         }
         catch (Exception error)
         {
             // The caller gets the save's own exception, and cannot commit rows that lack their messages.
             Doom(error);
             // A caller that handles that exception would go on, and EF Core would reconnect and commit each later save by itself.
-            if (session.Connection.State != ConnectionState.Open) throw;
+            if (session.Connection.State != ConnectionState.Open)
+                throw;
         }
     }
 
-    private async Task InOpenTransactionAsync(string call, Func<Session, Task> work, CancellationToken cancellationToken)
+    private async Task InOpenTransactionAsync(
+        string call,
+        Func<Session, Task> work,
+        CancellationToken cancellationToken
+    )
     {
         // Microsoft.Data.Sqlite ignores a TransactionScope.
-        if (Record is { } record ? TransactionRecord.HasEnded(record.Transaction) : AmbientTransaction is null || dialect == Dialect.Sqlite)
+        if (
+            Record is { } record
+                ? TransactionRecord.HasEnded(record.Transaction)
+                : AmbientTransaction is null || dialect == Dialect.Sqlite
+        )
         {
-            throw new InvalidOperationException($"{call} writes at once, so it needs an open transaction. Call it inside ExecuteInTransactionAsync.");
+            throw new InvalidOperationException(
+                $"{call} writes at once, so it needs an open transaction. Call it inside ExecuteInTransactionAsync."
+            );
         }
         CheckWrite();
         await Connection!.OpenAsync(cancellationToken).ConfigureAwait(false);
@@ -246,32 +350,45 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
 
     private Func<bool>? WatchRollback()
     {
-        if (Record is { IsActive: true } record) return () => record.Status == TransactionStatus.RolledBack;
-        if (dialect == Dialect.Sqlite || AmbientTransaction is not { } ambient) return null;
+        if (Record is { IsActive: true } record)
+            return () => record.Status == TransactionStatus.RolledBack;
+        if (dialect == Dialect.Sqlite || AmbientTransaction is not { } ambient)
+            return null;
         var aborted = false;
-        ambient.TransactionCompleted += (_, ended) => aborted = ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted;
+        ambient.TransactionCompleted += (_, ended) =>
+            aborted = ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted;
         return () => aborted;
     }
 
     private Session NewSession(bool async, CancellationToken cancellationToken) =>
-        new(dialect!, Connection!.DbConnection, Record?.Transaction, async, cancellationToken) { TimeoutSeconds = Connection.CommandTimeout };
+        new(dialect!, Connection!.DbConnection, Record?.Transaction, async, cancellationToken)
+        {
+            TimeoutSeconds = Connection.CommandTimeout,
+        };
 
     private Outgoing Map(List<Raised> durable, IList<IUpdateEntry> saved)
     {
         var messages = durable.FindAll(each => each.Value is not AuditEntry);
         var aggregates = messages.ConvertAll(each => EntityKeys.Of(each.Aggregate));
         using GeneratedValues generated = new();
-        if (durable.Count > 0) generated.Show(saved);
+        if (durable.Count > 0)
+            generated.Show(saved);
         return new(
-            [.. messages.SelectMany((each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers))],
-            [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers.TenantId)).OfType<AuditRow>()]);
+            [
+                .. messages.SelectMany(
+                    (each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers)
+                ),
+            ],
+            [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers.TenantId)).OfType<AuditRow>()]
+        );
     }
 
     private void RecordInMemory(Outgoing outgoing)
     {
         foreach (var message in outgoing.Messages)
         {
-            if (message.Headers.DelayKey is { } key) producer.Host.Recorder!.CancelDelayed(Module, message.Headers.TenantId, key);
+            if (message.Headers.DelayKey is { } key)
+                producer.Host.Recorder!.CancelDelayed(Module, message.Headers.TenantId, key);
             producer.Host.Recorder!.Add(Module, [message]);
         }
     }

@@ -13,28 +13,46 @@ internal static class EntityKeys
 
     public static AggregateKey Of(object aggregate)
     {
-        if (aggregate is not EntityEntry entry) return (AggregateKey)aggregate;
+        if (aggregate is not EntityEntry entry)
+            return (AggregateKey)aggregate;
         // Add() gives an entity another entry than the one that it had while it was detached.
-        if (entry.State == EntityState.Detached) entry = entry.Context.Entry(entry.Entity);
+        if (entry.State == EntityState.Detached)
+            entry = entry.Context.Entry(entry.Entity);
         var type = entry.Metadata;
         var parts = type.FindPrimaryKey()!.Properties.Select(entry.Property).ToList();
         if (parts.Exists(part => part.IsTemporary) || (entry.State == EntityState.Detached && !entry.IsKeySet))
         {
-            throw new InvalidOperationException($"This {type.ClrType.Name} has no key yet. Add it to the context and call Enqueue, which waits for the save.");
+            throw new InvalidOperationException(
+                $"This {type.ClrType.Name} has no key yet. Add it to the context and call Enqueue, which waits for the save."
+            );
         }
-        var key = string.Join('/', parts.Select(part => Format(part.Metadata.GetTypeMapping().Converter is { } converter ? converter.ConvertToProvider(part.CurrentValue) : part.CurrentValue)));
-        if (key.Length is 0 or > KeyLengthMax) key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)));
-        return new(type.GetRootType().GetTableName() ?? type.GetTableName() ?? type.GetViewName() ?? type.ShortName(), key);
+        var key = string.Join(
+            '/',
+            parts.Select(part =>
+                Format(
+                    part.Metadata.GetTypeMapping().Converter is { } converter
+                        ? converter.ConvertToProvider(part.CurrentValue)
+                        : part.CurrentValue
+                )
+            )
+        );
+        if (key.Length is 0 or > KeyLengthMax)
+            key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)));
+        return new(
+            type.GetRootType().GetTableName() ?? type.GetTableName() ?? type.GetViewName() ?? type.ShortName(),
+            key
+        );
     }
 
     // A new entity and the same one as it is read back must give the same text.
-    private static string? Format(object? value) => value switch
-    {
-        byte[] bytes => Convert.ToHexStringLower(bytes),
-        decimal number => number.ToString("0.############################", CultureInfo.InvariantCulture),
-        DateTime time => time.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff", CultureInfo.InvariantCulture),
-        DateTimeOffset time => Format(time.UtcDateTime),
-        DateOnly day => day.ToString("O", CultureInfo.InvariantCulture),
-        _ => Convert.ToString(value, CultureInfo.InvariantCulture),
-    };
+    private static string? Format(object? value) =>
+        value switch
+        {
+            byte[] bytes => Convert.ToHexStringLower(bytes),
+            decimal number => number.ToString("0.############################", CultureInfo.InvariantCulture),
+            DateTime time => time.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff", CultureInfo.InvariantCulture),
+            DateTimeOffset time => Format(time.UtcDateTime),
+            DateOnly day => day.ToString("O", CultureInfo.InvariantCulture),
+            _ => Convert.ToString(value, CultureInfo.InvariantCulture),
+        };
 }

@@ -10,10 +10,18 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 namespace Trilha;
 
 /// <summary>Makes enqueued messages count as changes, so that they are cleared and accepted with them.</summary>
-internal sealed class OutboxChangeTracker(ContextLink link, IStateManager states, IChangeDetector detector, IModel model, IEntityEntryGraphIterator graphs)
-    : ChangeTracker(link.Context, states, detector, model, graphs)
+internal sealed class OutboxChangeTracker(
+    ContextLink link,
+    IStateManager states,
+    IChangeDetector detector,
+    IModel model,
+    IEntityEntryGraphIterator graphs
+) : ChangeTracker(link.Context, states, detector, model, graphs)
 {
-    public static void Register(IServiceCollection services) => services.AddTransient<OutboxChangeTracker>().Replace(ServiceDescriptor.Scoped<IChangeTrackerFactory, Factory>());
+    public static void Register(IServiceCollection services) =>
+        services
+            .AddTransient<OutboxChangeTracker>()
+            .Replace(ServiceDescriptor.Scoped<IChangeTrackerFactory, Factory>());
 
     public override bool HasChanges() => base.HasChanges() || link.Outbox?.Pending.HasWork() == true;
 

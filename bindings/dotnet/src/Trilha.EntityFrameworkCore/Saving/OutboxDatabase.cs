@@ -15,27 +15,49 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
 
     public IDatabase Inner => inner;
 
-    public int SaveChanges(IList<IUpdateEntry> entries) => link.Outbox is { } outbox
-        ? Session.Completed(outbox.SaveAsync(entries, () => Task.FromResult(inner.SaveChanges(entries)), async: false, CancellationToken.None))
-        : inner.SaveChanges(entries);
+    public int SaveChanges(IList<IUpdateEntry> entries) =>
+        link.Outbox is { } outbox
+            ? Session.Completed(
+                outbox.SaveAsync(
+                    entries,
+                    () => Task.FromResult(inner.SaveChanges(entries)),
+                    async: false,
+                    CancellationToken.None
+                )
+            )
+            : inner.SaveChanges(entries);
 
-    public Task<int> SaveChangesAsync(IList<IUpdateEntry> entries, CancellationToken cancellationToken = default) => link.Outbox is { } outbox
-        ? outbox.SaveAsync(entries, () => inner.SaveChangesAsync(entries, cancellationToken), async: true, cancellationToken)
-        : inner.SaveChangesAsync(entries, cancellationToken);
+    public Task<int> SaveChangesAsync(IList<IUpdateEntry> entries, CancellationToken cancellationToken = default) =>
+        link.Outbox is { } outbox
+            ? outbox.SaveAsync(
+                entries,
+                () => inner.SaveChangesAsync(entries, cancellationToken),
+                async: true,
+                cancellationToken
+            )
+            : inner.SaveChangesAsync(entries, cancellationToken);
 
     public Func<QueryContext, TResult> CompileQuery<TResult>(Expression query, bool async)
     {
         var compiled = inner.CompileQuery<TResult>(query, async);
-        var writes = query is MethodCallExpression { Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate) or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete) };
+        var writes =
+            query is MethodCallExpression
+            {
+                Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate)
+                    or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete)
+            };
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
-            if (Delivery.Current is not null) running.Context.GetService<ContextLink>().NoteUse();
-            if (writes) running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
+            if (Delivery.Current is not null)
+                running.Context.GetService<ContextLink>().NoteUse();
+            if (writes)
+                running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
             return compiled(running);
         };
     }
 
     [Experimental("EF9100")]
-    public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) => inner.CompileQueryExpression<TResult>(query, async);
+    public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) =>
+        inner.CompileQueryExpression<TResult>(query, async);
 }

@@ -28,7 +28,11 @@ internal sealed record Raised(object Value, object Aggregate, MessageHeaders Hea
 }
 
 /// <summary>What one save takes along.</summary>
-internal sealed record SaveBatch(List<Raised> Durable, List<PostCommitEvent> Events, List<(Collector Collector, object Entity)> Sources)
+internal sealed record SaveBatch(
+    List<Raised> Durable,
+    List<PostCommitEvent> Events,
+    List<(Collector Collector, object Entity)> Sources
+)
 {
     public bool IsEmpty => Durable.Count + Events.Count == 0;
 
@@ -41,10 +45,12 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
 {
     private readonly List<Raised> enqueued = [];
     private readonly ClearedEventCheck cleared = new();
-    private (SaveBatch Batch, TransactionRecord? Record)? lastSave, unaccepted;
+    private (SaveBatch Batch, TransactionRecord? Record)? lastSave,
+        unaccepted;
     private int attempted; // how many of the enqueued messages a save has tried to store
 
-    private UndoneWork Undone => field ??= new(context, RaisedBy, () => enqueued.Take(attempted).Where(each => each.Value is AuditEntry));
+    private UndoneWork Undone =>
+        field ??= new(context, RaisedBy, () => enqueued.Take(attempted).Where(each => each.Value is AuditEntry));
     private ModuleDefinition Module => producer.Module;
 
     /// <summary>Lists the tracked entities without detecting changes again.</summary>
@@ -62,11 +68,16 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(aggregate);
-        if (!Module.IsDurable(message)) throw Module.Undeclared(message.GetType());
+        if (!Module.IsDurable(message))
+            throw Module.Undeclared(message.GetType());
         var headers = MessageHeaders.Capture(Module, context, options);
-        if (aggregate is AggregateKey) return new(message, aggregate, headers, int.MaxValue);
+        if (aggregate is AggregateKey)
+            return new(message, aggregate, headers, int.MaxValue);
         return context.Model.FindRuntimeEntityType(aggregate.GetType())?.FindPrimaryKey() is null
-            ? throw new ArgumentException($"{aggregate.GetType().Name} is not an entity of {context.GetType().Name}. Pass an entity, or new AggregateKey(type, key).", nameof(aggregate))
+            ? throw new ArgumentException(
+                $"{aggregate.GetType().Name} is not an entity of {context.GetType().Name}. Pass an entity, or new AggregateKey(type, key).",
+                nameof(aggregate)
+            )
             : new(message, context.Entry(aggregate), headers, EventsOf(aggregate).Count);
     }
 
@@ -79,37 +90,63 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     public void Add(AuditEntry entry, Func<bool>? rolledBack)
     {
         ArgumentNullException.ThrowIfNull(entry);
-        enqueued.Add(new(entry, entry.Subject, MessageHeaders.Capture(Module, context, new() { TenantId = entry.TenantId }), int.MaxValue) { RolledBack = rolledBack });
+        enqueued.Add(
+            new(
+                entry,
+                entry.Subject,
+                MessageHeaders.Capture(Module, context, new() { TenantId = entry.TenantId }),
+                int.MaxValue
+            )
+            {
+                RolledBack = rolledBack,
+            }
+        );
     }
 
     /// <summary>The unsaved events and messages of an entity or a key.</summary>
-    public IEnumerable<object> RaisedBy(object owner) => [.. EventsOf(owner), .. enqueued.Where(each => each.IsOf(owner)).Select(each => each.Value)];
+    public IEnumerable<object> RaisedBy(object owner) =>
+        [.. EventsOf(owner), .. enqueued.Where(each => each.IsOf(owner)).Select(each => each.Value)];
 
-    public bool RemoveDelayed(string tenant, string key) => enqueued.RemoveAll(each => each.Headers.TenantId == tenant && each.Headers.DelayKey == key) > 0;
+    public bool RemoveDelayed(string tenant, string key) =>
+        enqueued.RemoveAll(each => each.Headers.TenantId == tenant && each.Headers.DelayKey == key) > 0;
 
     public bool HasWork() => enqueued.Count > 0 || cleared.ExpectsAny || Repeated() is not null || WithEvents().Any();
 
     /// <summary>Refuses a commit that would leave behind what was enqueued in its transaction. A message whose row is also unsaved stays with that row.</summary>
     public void RequireSaved()
     {
-        if (enqueued.Skip(attempted).FirstOrDefault(each => each.RolledBack?.Invoke() == false && !each.HadRow) is not { } unsaved) return;
-        throw new InvalidOperationException($"{unsaved.Value.GetType().Name} was added after the transaction's last save, so its rows would commit without it. "
-            + "Call SaveChanges again before Commit, or ChangeTracker.Clear() to drop it.");
+        if (
+            enqueued.Skip(attempted).FirstOrDefault(each => each.RolledBack?.Invoke() == false && !each.HadRow)
+            is not { } unsaved
+        )
+            return;
+        throw new InvalidOperationException(
+            $"{unsaved.Value.GetType().Name} was added after the transaction's last save, so its rows would commit without it. "
+                + "Call SaveChanges again before Commit, or ChangeTracker.Clear() to drop it."
+        );
     }
 
     /// <summary>Notes the durable events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
     public void Expect()
     {
-        if (Module.Collectors.Count == 0) return;
-        if (context.ChangeTracker.AutoDetectChangesEnabled) context.ChangeTracker.DetectChanges();
-        cleared.Expect(WithEvents().SelectMany(each => each.Events.Where(Module.IsDurable), (each, raised) => (raised, each.Entry)));
+        if (Module.Collectors.Count == 0)
+            return;
+        if (context.ChangeTracker.AutoDetectChangesEnabled)
+            context.ChangeTracker.DetectChanges();
+        cleared.Expect(
+            WithEvents().SelectMany(each => each.Events.Where(Module.IsDurable), (each, raised) => (raised, each.Entry))
+        );
     }
 
     /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
     public SaveBatch Collect(IList<IUpdateEntry> rows)
     {
         // An entity that is detached gives up its enqueued messages, as it does its events.
-        enqueued.RemoveAll(each => (each.HadRow |= each.HasRow) && each.Aggregate is EntityEntry { State: EntityState.Detached } && context.Entry(each.Owner).State == EntityState.Detached);
+        enqueued.RemoveAll(each =>
+            (each.HadRow |= each.HasRow)
+            && each.Aggregate is EntityEntry { State: EntityState.Detached }
+            && context.Entry(each.Owner).State == EntityState.Detached
+        );
         attempted = enqueued.Count;
         SaveBatch batch = new([], [], []);
         List<Raised> durable = [.. enqueued];
@@ -120,28 +157,39 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
             foreach (var (position, raised) in events.Index())
             {
                 var isDurable = Module.IsDurable(raised);
-                if (isDurable) durable.Add(new(raised, entry, headers ??= MessageHeaders.Capture(Module, context, null), position));
-                if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised))) batch.Events.Add(new(producer, raised, MessageHeaders.FindTenant(Module, context)));
-                else if (!isDurable && producer.Host.IsFirstReport((Module.Name, raised.GetType()))) producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
+                if (isDurable)
+                    durable.Add(
+                        new(raised, entry, headers ??= MessageHeaders.Capture(Module, context, null), position)
+                    );
+                if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised)))
+                    batch.Events.Add(new(producer, raised, MessageHeaders.FindTenant(Module, context)));
+                else if (!isDurable && producer.Host.IsFirstReport((Module.Name, raised.GetType())))
+                    producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
             }
         }
         cleared.Require(durable);
-        batch.Durable.AddRange([.. Repeated()?.Durable.Select(each => each with { RolledBack = null }) ?? [], .. InRaisedOrder(durable)]);
+        batch.Durable.AddRange([
+            .. Repeated()?.Durable.Select(each => each with { RolledBack = null }) ?? [],
+            .. InRaisedOrder(durable),
+        ]);
         batch.Events.InsertRange(0, Repeated()?.Events ?? []);
         batch.Events.RemoveAll(each => Undone.WasReloaded(each.Event));
         Undone.RemoveFrom(batch.Durable, rows);
         UndoneWork.RequireMessages(rows, batch.Durable);
         attempted -= enqueued.RemoveAll(Undone.IsDoubted);
-        if (batch.Durable.Exists(each => each.Value is AuditEntry)) batch.Audited.AddRange(rows.Select(row => row.ToEntityEntry().Entity));
+        if (batch.Durable.Exists(each => each.Value is AuditEntry))
+            batch.Audited.AddRange(rows.Select(row => row.ToEntityEntry().Entity));
         return batch;
     }
 
     public void Saved(SaveBatch batch, TransactionRecord? record, Func<bool>? rolledBack = null)
     {
         Forget(warn: false);
-        foreach (var (collector, entity) in batch.Sources) collector.Clear(entity);
+        foreach (var (collector, entity) in batch.Sources)
+            collector.Clear(entity);
         UndoneWork.Saved(batch, rolledBack);
-        if (batch.IsEmpty) return;
+        if (batch.IsEmpty)
+            return;
         lastSave = (batch, record);
         context.SavedChanges -= KeepUnlessAccepted;
         context.SavedChanges += KeepUnlessAccepted;
@@ -151,13 +199,15 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
 
     public void ClearEvents(object entity)
     {
-        foreach (var collector in CollectorsOf(entity)) collector.Clear(entity);
+        foreach (var collector in CollectorsOf(entity))
+            collector.Clear(entity);
     }
 
     /// <summary>Drops everything. A message whose save has failed needs no warning, because its caller got the exception.</summary>
     public void Forget(bool warn)
     {
-        if (warn && enqueued.Count > attempted) producer.Host.Logger.MessagesNotSaved([.. enqueued.Select(each => each.Value.GetType().Name).Distinct()]);
+        if (warn && enqueued.Count > attempted)
+            producer.Host.Logger.MessagesNotSaved([.. enqueued.Select(each => each.Value.GetType().Name).Distinct()]);
         enqueued.Clear();
         cleared.Reset();
         Undone.Reset();
@@ -176,23 +226,38 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     {
         List<object> events = [];
         // Two collectors may read the same list, through a base class and an interface.
-        foreach (var collector in CollectorsOf(entity)) events.AddRange([.. Read(collector).Where(raised => !events.Contains(raised, ReferenceEqualityComparer.Instance))]);
+        foreach (var collector in CollectorsOf(entity))
+            events.AddRange([
+                .. Read(collector).Where(raised => !events.Contains(raised, ReferenceEqualityComparer.Instance)),
+            ]);
         return events;
 
         // CollectorsOf has just seen events, so an empty list means that reading removed them.
-        List<object> Read(Collector collector) => collector.Events(entity)?.ToList() is [_, ..] read ? read : throw new InvalidOperationException(
-            $"CollectFrom<{collector.Entity.Name}> removes events while it reads them, so a failed save would lose them. Pass a function that only reads, and one that clears.");
+        List<object> Read(Collector collector) =>
+            collector.Events(entity)?.ToList() is [_, ..] read
+                ? read
+                : throw new InvalidOperationException(
+                    $"CollectFrom<{collector.Entity.Name}> removes events while it reads them, so a failed save would lose them. Pass a function that only reads, and one that clears."
+                );
     }
 
     // Enqueued messages keep their order, and each follows the events that its entity had raised by then. One with a plain key follows all events.
     private IEnumerable<Raised> InRaisedOrder(List<Raised> durable)
     {
-        var afterPlainKey = enqueued.FindIndex(each => each.Aggregate is AggregateKey) is >= 0 and var first ? first : enqueued.Count;
-        return durable.Index().OrderBy(each => each.Index >= afterPlainKey && each.Index < enqueued.Count ? int.MaxValue : each.Item.Position).Select(each => each.Item);
+        var afterPlainKey = enqueued.FindIndex(each => each.Aggregate is AggregateKey) is >= 0 and var first
+            ? first
+            : enqueued.Count;
+        return durable
+            .Index()
+            .OrderBy(each =>
+                each.Index >= afterPlainKey && each.Index < enqueued.Count ? int.MaxValue : each.Item.Position
+            )
+            .Select(each => each.Item);
     }
 
     // SaveChanges(acceptAllChangesOnSuccess: false) writes its rows again in a retry, so their messages must come again too.
-    private SaveBatch? Repeated() => unaccepted is { } save && save.Record?.Status != TransactionStatus.Committed ? save.Batch : null;
+    private SaveBatch? Repeated() =>
+        unaccepted is { } save && save.Record?.Status != TransactionStatus.Committed ? save.Batch : null;
 
     private void KeepUnlessAccepted(object? sender, SavedChangesEventArgs save)
     {
@@ -201,8 +266,13 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     }
 
     // Only those with events, because a list that is null cannot be cleared.
-    private IEnumerable<Collector> CollectorsOf(object entity) => Module.Collectors.Where(collector => collector.Entity.IsInstanceOfType(entity) && collector.Events(entity)?.Any() == true);
+    private IEnumerable<Collector> CollectorsOf(object entity) =>
+        Module.Collectors.Where(collector =>
+            collector.Entity.IsInstanceOfType(entity) && collector.Events(entity)?.Any() == true
+        );
 
     private IEnumerable<(EntityEntry Entry, List<object> Events)> WithEvents() =>
-        Module.Collectors.Count == 0 ? [] : Entries().Select(entry => (entry, Events: EventsOf(entry.Entity))).Where(each => each.Events.Count > 0);
+        Module.Collectors.Count == 0
+            ? []
+            : Entries().Select(entry => (entry, Events: EventsOf(entry.Entity))).Where(each => each.Events.Count > 0);
 }

@@ -13,7 +13,8 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     {
         var context = ResolveOutsideDelivery(scope, out var standIn, out var fault);
         using var disposing = standIn;
-        if (context is null) return new(null, null, fault);
+        if (context is null)
+            return new(null, null, fault);
         var link = ContextLink.Of(context);
         if (standIn is null)
         {
@@ -21,27 +22,49 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             CheckCollectors(module, context);
             if (module.Handlers.Count > 0 && scope.GetRequiredService<TContext>() != context)
             {
-                throw new InvalidOperationException($"{typeof(TContext).Name} is transient, so Trilha would not save the instance that a handler changes. Call AddDbContext with ServiceLifetime.Scoped.");
+                throw new InvalidOperationException(
+                    $"{typeof(TContext).Name} is transient, so Trilha would not save the instance that a handler changes. Call AddDbContext with ServiceLifetime.Scoped."
+                );
             }
         }
-        if (!context.Database.IsRelational()) return new(null, null);
+        if (!context.Database.IsRelational())
+            return new(null, null);
         link.RequireDecorated<IMigrationsModelDiffer>();
-        if (standIn is null) CheckMigrations(module, context);
+        if (standIn is null)
+            CheckMigrations(module, context);
 
         // With ConfigureDataSource, only the options keep the password.
         var configured = RelationalOptionsExtension.Extract(context.GetService<IDbContextOptions>()).ConnectionString;
-        var isUsable = !string.IsNullOrWhiteSpace(configured) && !configured.TrimStart().StartsWith("name", StringComparison.OrdinalIgnoreCase);
-        return new(ContextLink.DialectOf(context.Database.ProviderName), isUsable ? configured : context.Database.GetConnectionString());
+        var isUsable =
+            !string.IsNullOrWhiteSpace(configured)
+            && !configured.TrimStart().StartsWith("name", StringComparison.OrdinalIgnoreCase);
+        return new(
+            ContextLink.DialectOf(context.Database.ProviderName),
+            isUsable ? configured : context.Database.GetConnectionString()
+        );
     }
 
-    public async Task<T> ConnectAsync<T>(IServiceProvider scope, Func<Session, Task<T>> work, CancellationToken cancellationToken)
+    public async Task<T> ConnectAsync<T>(
+        IServiceProvider scope,
+        Func<Session, Task<T>> work,
+        CancellationToken cancellationToken
+    )
     {
         var database = ResolveOutsideDelivery(scope, out var standIn, out _)!.Database;
         using var disposing = standIn;
         await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            return await work(new(ContextLink.DialectOf(database.ProviderName), database.GetDbConnection(), null, Async: true, cancellationToken)).ConfigureAwait(false);
+            return await work(
+                    new(
+                        ContextLink.DialectOf(database.ProviderName),
+                        database.GetDbConnection(),
+                        null,
+                        Async: true,
+                        cancellationToken
+                    )
+                )
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -49,34 +72,71 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         }
     }
 
-    public Task InTransactionAsync(ModuleDefinition module, IServiceProvider scope, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    public Task InTransactionAsync(
+        ModuleDefinition module,
+        IServiceProvider scope,
+        Func<TransactionRecord?, Task> work,
+        CancellationToken cancellationToken
+    )
     {
         var (own, delivery) = (scope.GetRequiredService<TContext>(), Delivery.Current!);
-        return ManagedTransaction.RunAsync(ContextLink.OutboxOf(own), retry: false, async record =>
-        {
-            await work(record).ConfigureAwait(false);
-            if (delivery.UsedContexts.Cast<ContextLink>().FirstOrDefault(link => link.Context != own && link.HasUnsavedChangesOf(delivery)) is not { } other) return;
-            var name = typeof(TContext).Name;
-            throw new InvalidOperationException($"The handler left unsaved changes in a {other.Context.GetType().Name}, but Trilha saves only the {name} of its scope. "
-                + $"Call Handle in the module whose data it changes, and register an interface of the context as `services => services.GetRequiredService<{name}>()`.");
-        }, cancellationToken);
+        return ManagedTransaction.RunAsync(
+            ContextLink.OutboxOf(own),
+            retry: false,
+            async record =>
+            {
+                await work(record).ConfigureAwait(false);
+                if (
+                    delivery
+                        .UsedContexts.Cast<ContextLink>()
+                        .FirstOrDefault(link => link.Context != own && link.HasUnsavedChangesOf(delivery))
+                    is not { } other
+                )
+                    return;
+                var name = typeof(TContext).Name;
+                throw new InvalidOperationException(
+                    $"The handler left unsaved changes in a {other.Context.GetType().Name}, but Trilha saves only the {name} of its scope. "
+                        + $"Call Handle in the module whose data it changes, and register an interface of the context as `services => services.GetRequiredService<{name}>()`."
+                );
+            },
+            cancellationToken
+        );
     }
 
     /// <summary>A context may need a tenant to be created. A bare one with its options then stands in; if the options need a tenant too, the result is null.</summary>
-    private static DbContext? ResolveOutsideDelivery(IServiceProvider scope, out DbContext? standIn, out Exception? fault)
+    private static DbContext? ResolveOutsideDelivery(
+        IServiceProvider scope,
+        out DbContext? standIn,
+        out Exception? fault
+    )
     {
         standIn = null;
         var name = typeof(TContext).Name;
         if (scope.GetService<IServiceProviderIsService>()?.IsService(typeof(TContext)) == false)
         {
-            throw new InvalidOperationException($"AddTrilha<{name}> needs {name} as a scoped service. Call AddDbContext<{name}>.");
+            throw new InvalidOperationException(
+                $"AddTrilha<{name}> needs {name} as a scoped service. Call AddDbContext<{name}>."
+            );
         }
-        if (Try(() => scope.GetRequiredService<TContext>() is { Database.ProviderName: not null } configured ? configured : null, out fault) is { } context)
+        if (
+            Try(
+                () =>
+                    scope.GetRequiredService<TContext>() is { Database.ProviderName: not null } configured
+                        ? configured
+                        : null,
+                out fault
+            ) is
+            { } context
+        )
         {
             return context;
         }
-        var extensions = Try(scope.GetService<DbContextOptions<TContext>>, out _)?.Extensions.ToDictionary(extension => extension.GetType());
-        return standIn = extensions?.Values.Any(extension => extension.Info.IsDatabaseProvider) == true ? new DbContext(new DbContextOptions<DbContext>(extensions)) : null;
+        var extensions = Try(scope.GetService<DbContextOptions<TContext>>, out _)
+            ?.Extensions.ToDictionary(extension => extension.GetType());
+        return standIn =
+            extensions?.Values.Any(extension => extension.Info.IsDatabaseProvider) == true
+                ? new DbContext(new DbContextOptions<DbContext>(extensions))
+                : null;
     }
 
     private static T? Try<T>(Func<T?> get, out Exception? fault)
@@ -98,11 +158,20 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     {
         if (module.Listeners.Count > 0 && module.Collectors.Count == 0)
         {
-            throw new InvalidOperationException($"AfterCommit of the module \"{module.Name}\" would never run. Call CollectFrom, to say where entities keep their events.");
+            throw new InvalidOperationException(
+                $"AfterCommit of the module \"{module.Name}\" would never run. Call CollectFrom, to say where entities keep their events."
+            );
         }
-        if (module.Collectors.Count > 0 && !context.Model.GetEntityTypes().Any(entity => module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(entity.ClrType))))
+        if (
+            module.Collectors.Count > 0
+            && !context
+                .Model.GetEntityTypes()
+                .Any(entity => module.Collectors.Exists(collector => collector.Entity.IsAssignableFrom(entity.ClrType)))
+        )
         {
-            throw new InvalidOperationException($"CollectFrom<{module.Collectors[0].Entity.Name}> matches no entity of {typeof(TContext).Name}. Name a class or interface of its entities.");
+            throw new InvalidOperationException(
+                $"CollectFrom<{module.Collectors[0].Entity.Name}> matches no entity of {typeof(TContext).Name}. Name a class or interface of its entities."
+            );
         }
     }
 
@@ -110,10 +179,14 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     private static void CheckMigrations(ModuleDefinition module, DbContext context)
     {
         // The assembly with the migrations need not be deployed with the application.
-        if (Try(() => context.GetService<IMigrationsAssembly>().ModelSnapshot, out _) is not { } snapshot) return;
-        if (SchemaState.Of(module).MissingFrom(SchemaState.Of(snapshot.Model)) is not { } missing) return;
+        if (Try(() => context.GetService<IMigrationsAssembly>().ModelSnapshot, out _) is not { } snapshot)
+            return;
+        if (SchemaState.Of(module).MissingFrom(SchemaState.Of(snapshot.Model)) is not { } missing)
+            return;
         var name = context.GetType().Name;
-        throw new InvalidOperationException($"The migrations of {name} lack {missing}. Run `dotnet ef migrations add NAME --context {name}`, and apply it. "
-            + "If that migration is empty, call UseTrilha in the context's IDesignTimeDbContextFactory.");
+        throw new InvalidOperationException(
+            $"The migrations of {name} lack {missing}. Run `dotnet ef migrations add NAME --context {name}`, and apply it. "
+                + "If that migration is empty, call UseTrilha in the context's IDesignTimeDbContextFactory."
+        );
     }
 }

@@ -8,7 +8,9 @@ using Microsoft.Extensions.Logging;
 namespace Trilha;
 
 /// <summary>Connects one context to its module and host. It resolves EF Core's services late, because many of them depend on it.</summary>
-internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options) : IResettableService, IDisposable
+internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions options)
+    : IResettableService,
+        IDisposable
 {
     public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
     private const string InMemory = "Microsoft.EntityFrameworkCore.InMemory";
@@ -31,20 +33,26 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     public static ContextLink Of(DbContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
-        return context.GetInfrastructure().GetService<ContextLink>() is { Module: not null } link ? link : throw new InvalidOperationException(
-            $"The options of this {context.GetType().Name} have no Trilha. Call AddTrilha<{context.GetType().Name}>, and let the constructor pass DbContextOptions to its base. "
-            + "If you build the options yourself, call UseTrilha on them.");
+        return context.GetInfrastructure().GetService<ContextLink>() is { Module: not null } link
+            ? link
+            : throw new InvalidOperationException(
+                $"The options of this {context.GetType().Name} have no Trilha. Call AddTrilha<{context.GetType().Name}>, and let the constructor pass DbContextOptions to its base. "
+                    + "If you build the options yourself, call UseTrilha on them."
+            );
     }
 
     public static ContextOutbox OutboxOf(DbContext context) => Of(context).NoteUse().Outbox!;
 
-    public static Dialect DialectOf(string? provider) => provider switch
-    {
-        "Npgsql.EntityFrameworkCore.PostgreSQL" => Dialect.Postgres,
-        Sqlite => Dialect.Sqlite,
-        InMemory => throw new NotSupportedException($"{InMemory} cannot store an outbox. In tests, call AddTrilhaTesting(), without keepRelay."),
-        _ => throw new NotSupportedException($"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."),
-    };
+    public static Dialect DialectOf(string? provider) =>
+        provider switch
+        {
+            "Npgsql.EntityFrameworkCore.PostgreSQL" => Dialect.Postgres,
+            Sqlite => Dialect.Sqlite,
+            InMemory => throw new NotSupportedException(
+                $"{InMemory} cannot store an outbox. In tests, call AddTrilhaTesting(), without keepRelay."
+            ),
+            _ => throw new NotSupportedException($"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."),
+        };
 
     /// <summary>Each of Trilha's decorators calls this, so that it is known to be in use even when another library wraps it.</summary>
     public ContextLink Decorating<TService>()
@@ -57,18 +65,23 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         where TService : class
     {
         var service = Context.GetService<TService>();
-        if (service is OutboxTransactionFactory || decorated.Contains(typeof(TService))) return;
-        throw new InvalidOperationException($"{service.GetType().FullName} has replaced EF Core's {typeof(TService).Name}, which Trilha needs. Remove that ReplaceService call from this context.");
+        if (service is OutboxTransactionFactory || decorated.Contains(typeof(TService)))
+            return;
+        throw new InvalidOperationException(
+            $"{service.GetType().FullName} has replaced EF Core's {typeof(TService).Name}, which Trilha needs. Remove that ReplaceService call from this context."
+        );
     }
 
     /// <summary>Makes the running delivery, if any, check this context before it commits.</summary>
     public ContextLink NoteUse()
     {
-        if (Delivery.Current is { } delivery && usedIn != delivery) (usedIn = delivery).UsedContexts.Enqueue(this);
+        if (Delivery.Current is { } delivery && usedIn != delivery)
+            (usedIn = delivery).UsedContexts.Enqueue(this);
         return this;
     }
 
-    public bool HasUnsavedChangesOf(Delivery delivery) => usedIn == delivery && UsedOutbox?.AllowsSeparateTransaction != true && Context.ChangeTracker.HasChanges();
+    public bool HasUnsavedChangesOf(Delivery delivery) =>
+        usedIn == delivery && UsedOutbox?.AllowsSeparateTransaction != true && Context.ChangeTracker.HasChanges();
 
     public void ResetState()
     {
@@ -88,9 +101,12 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     private ContextOutbox Open(ModuleDefinition module)
     {
         var application = options.FindExtension<CoreOptionsExtension>()?.ApplicationServiceProvider ?? NoServices;
-        var host = application.GetService<TrilhaHost>() ?? HostsWithoutAddTrilha.GetValue(
-            application.GetRequiredService<IServiceScopeFactory>(), scopes => new([], scopes, application.GetService<ILoggerFactory>()));
-        if (application == NoServices && options.FindExtension<CoreOptionsExtension>()?.LoggerFactory is { } loggers) host = new([], host.Scopes, loggers);
+        var host = application.GetService<TrilhaHost>()
+            ?? HostsWithoutAddTrilha.GetValue(application.GetRequiredService<IServiceScopeFactory>(), scopes =>
+                new([], scopes, application.GetService<ILoggerFactory>())
+            );
+        if (application == NoServices && options.FindExtension<CoreOptionsExtension>()?.LoggerFactory is { } loggers)
+            host = new([], host.Scopes, loggers);
         module = host.Modules.FirstOrDefault(registered => registered.Name == module.Name) ?? module;
 
         var provider = Context.Database.ProviderName;
@@ -101,7 +117,9 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
             RequireDecorated<IDbContextTransactionManager>();
             RequireDecorated<IRelationalTransactionFactory>();
         }
-        MessageJson.Check(module, type => Context.Model.FindEntityType(type) is { } entity && !entity.IsOwned() && entity.FindPrimaryKey() is not null);
+        MessageJson.Check(module, type =>
+            Context.Model.FindEntityType(type) is { } entity && !entity.IsOwned() && entity.FindPrimaryKey() is not null
+        );
         return new(Context, new(host, module), dialect);
     }
 }

@@ -9,9 +9,17 @@ internal sealed class DeletedFileInterceptor : DbConnectionInterceptor
 {
     public static readonly DeletedFileInterceptor Instance = new();
 
-    public override InterceptionResult ConnectionOpening(DbConnection connection, ConnectionEventData eventData, InterceptionResult result)
+    public override InterceptionResult ConnectionOpening(
+        DbConnection connection,
+        ConnectionEventData eventData,
+        InterceptionResult result
+    )
     {
-        if (eventData.Context?.Database.ProviderName == ContextLink.Sqlite && File.Exists(connection.DataSource + "-shm") && !File.Exists(connection.DataSource))
+        if (
+            eventData.Context?.Database.ProviderName == ContextLink.Sqlite
+            && File.Exists(connection.DataSource + "-shm")
+            && !File.Exists(connection.DataSource)
+        )
         {
             File.Delete(connection.DataSource + "-wal");
             File.Delete(connection.DataSource + "-shm");
@@ -20,6 +28,9 @@ internal sealed class DeletedFileInterceptor : DbConnectionInterceptor
     }
 
     public override ValueTask<InterceptionResult> ConnectionOpeningAsync(
-        DbConnection connection, ConnectionEventData eventData, InterceptionResult result, CancellationToken cancellationToken = default) =>
-        new(ConnectionOpening(connection, eventData, result));
+        DbConnection connection,
+        ConnectionEventData eventData,
+        InterceptionResult result,
+        CancellationToken cancellationToken = default
+    ) => new(ConnectionOpening(connection, eventData, result));
 }

@@ -6,7 +6,9 @@ using IsolationLevel = System.Data.IsolationLevel;
 namespace Trilha;
 
 /// <summary>Makes BeginTransaction join the transaction of a delivery or of ExecuteInTransactionAsync.</summary>
-internal sealed class JoiningTransactionManager(IRelationalTransactionManager inner, ContextLink link) : IRelationalTransactionManager, ITransactionEnlistmentManager
+internal sealed class JoiningTransactionManager(IRelationalTransactionManager inner, ContextLink link)
+    : IRelationalTransactionManager,
+        ITransactionEnlistmentManager
 {
     private readonly ContextLink link = link.Decorating<IDbContextTransactionManager>();
 
@@ -18,30 +20,52 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
 
     public IDbContextTransaction BeginTransaction() => BeginTransaction(IsolationLevel.Unspecified);
 
-    public IDbContextTransaction BeginTransaction(IsolationLevel isolationLevel) => Join(isolationLevel) ?? inner.BeginTransaction(isolationLevel);
+    public IDbContextTransaction BeginTransaction(IsolationLevel isolationLevel) =>
+        Join(isolationLevel) ?? inner.BeginTransaction(isolationLevel);
 
-    public Task<IDbContextTransaction> BeginTransactionAsync(CancellationToken cancellationToken = default) => BeginTransactionAsync(IsolationLevel.Unspecified, cancellationToken);
+    public Task<IDbContextTransaction> BeginTransactionAsync(CancellationToken cancellationToken = default) =>
+        BeginTransactionAsync(IsolationLevel.Unspecified, cancellationToken);
 
-    public async Task<IDbContextTransaction> BeginTransactionAsync(IsolationLevel isolationLevel, CancellationToken cancellationToken = default) =>
-        Join(isolationLevel) ?? await inner.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
+    public async Task<IDbContextTransaction> BeginTransactionAsync(
+        IsolationLevel isolationLevel,
+        CancellationToken cancellationToken = default
+    ) =>
+        Join(isolationLevel)
+        ?? await inner.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
 
-    public IDbContextTransaction? UseTransaction(DbTransaction? transaction) => UseTransaction(transaction, Guid.NewGuid());
+    public IDbContextTransaction? UseTransaction(DbTransaction? transaction) =>
+        UseTransaction(transaction, Guid.NewGuid());
 
-    public IDbContextTransaction? UseTransaction(DbTransaction? transaction, Guid transactionId) => inner.UseTransaction(LeaveFor(transaction), transactionId);
+    public IDbContextTransaction? UseTransaction(DbTransaction? transaction, Guid transactionId) =>
+        inner.UseTransaction(LeaveFor(transaction), transactionId);
 
-    public Task<IDbContextTransaction?> UseTransactionAsync(DbTransaction? transaction, CancellationToken cancellationToken = default) =>
-        UseTransactionAsync(transaction, Guid.NewGuid(), cancellationToken);
+    public Task<IDbContextTransaction?> UseTransactionAsync(
+        DbTransaction? transaction,
+        CancellationToken cancellationToken = default
+    ) => UseTransactionAsync(transaction, Guid.NewGuid(), cancellationToken);
 
-    public Task<IDbContextTransaction?> UseTransactionAsync(DbTransaction? transaction, Guid transactionId, CancellationToken cancellationToken = default) =>
-        inner.UseTransactionAsync(LeaveFor(transaction), transactionId, cancellationToken);
+    public Task<IDbContextTransaction?> UseTransactionAsync(
+        DbTransaction? transaction,
+        Guid transactionId,
+        CancellationToken cancellationToken = default
+    ) => inner.UseTransactionAsync(LeaveFor(transaction), transactionId, cancellationToken);
 
     public void CommitTransaction() => inner.CommitTransaction();
-    public Task CommitTransactionAsync(CancellationToken cancellationToken = default) => inner.CommitTransactionAsync(cancellationToken);
+
+    public Task CommitTransactionAsync(CancellationToken cancellationToken = default) =>
+        inner.CommitTransactionAsync(cancellationToken);
+
     public void RollbackTransaction() => inner.RollbackTransaction();
-    public Task RollbackTransactionAsync(CancellationToken cancellationToken = default) => inner.RollbackTransactionAsync(cancellationToken);
+
+    public Task RollbackTransactionAsync(CancellationToken cancellationToken = default) =>
+        inner.RollbackTransactionAsync(cancellationToken);
+
     public void EnlistTransaction(Transaction? transaction) => Enlistment.EnlistTransaction(transaction);
+
     public void ResetState() => inner.ResetState();
-    public Task ResetStateAsync(CancellationToken cancellationToken = default) => inner.ResetStateAsync(cancellationToken);
+
+    public Task ResetStateAsync(CancellationToken cancellationToken = default) =>
+        inner.ResetStateAsync(cancellationToken);
 
     private JoinedTransaction? Join(IsolationLevel level)
     {
@@ -52,9 +76,12 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
     // EF Core drops its current transaction without disposing it. It keeps one of the same object, although Npgsql reuses those.
     private DbTransaction? LeaveFor(DbTransaction? next)
     {
-        if (CurrentTransaction is not OutboxTransaction current) return next;
-        if (current.Record.Transaction != next) current.Leave();
-        else if (!current.Record.IsActive) inner.UseTransaction(null);
+        if (CurrentTransaction is not OutboxTransaction current)
+            return next;
+        if (current.Record.Transaction != next)
+            current.Leave();
+        else if (!current.Record.IsActive)
+            inner.UseTransaction(null);
         return next;
     }
 }

@@ -10,13 +10,20 @@ internal static class ManagedTransaction
     /// <param name="retry">Whether the context's execution strategy applies. A delivery is retried by the relay, in a new scope.</param>
     /// <param name="work">Gets the transaction's record, if it has one.</param>
     /// <param name="cancellationToken">Cancels everything before the commit.</param>
-    public static async Task RunAsync(ContextOutbox outbox, bool retry, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    public static async Task RunAsync(
+        ContextOutbox outbox,
+        bool retry,
+        Func<TransactionRecord?, Task> work,
+        CancellationToken cancellationToken
+    )
     {
         outbox.CheckWrite();
         var isNested = outbox.Record is not null || outbox.AmbientTransaction is not null;
         if (isNested && !retry)
         {
-            throw new InvalidOperationException("The context already has a transaction when its delivery begins. Register it as scoped, and begin no transaction in middleware.");
+            throw new InvalidOperationException(
+                "The context already has a transaction when its delivery begins. Register it as scoped, and begin no transaction in middleware."
+            );
         }
         if (isNested || outbox.Connection is null)
         {
@@ -26,16 +33,26 @@ internal static class ManagedTransaction
 
         var strategy = outbox.Context.Database.CreateExecutionStrategy();
         var checkpoint = retry && strategy.RetriesOnFailure ? new TrackerCheckpoint(outbox) : null;
-        if (!retry) strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
-        var due = await strategy.ExecuteAsync(token => AttemptAsync(outbox, checkpoint, work, token), cancellationToken).ConfigureAwait(false);
+        if (!retry)
+            strategy = new SingleAttempt(outbox.Context, strategy.RetriesOnFailure);
+        var due = await strategy
+            .ExecuteAsync(token => AttemptAsync(outbox, checkpoint, work, token), cancellationToken)
+            .ConfigureAwait(false);
         await PostCommitEvent.RunAsync(due, async: true).ConfigureAwait(false);
     }
 
     private static async Task<IReadOnlyList<PostCommitEvent>> AttemptAsync(
-        ContextOutbox outbox, TrackerCheckpoint? checkpoint, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+        ContextOutbox outbox,
+        TrackerCheckpoint? checkpoint,
+        Func<TransactionRecord?, Task> work,
+        CancellationToken cancellationToken
+    )
     {
         checkpoint?.BeginAttempt();
-        var transaction = (OutboxTransaction)await outbox.Connection!.BeginTransactionAsync(outbox.Module.IsolationLevel, cancellationToken).ConfigureAwait(false);
+        var transaction = (OutboxTransaction)
+            await outbox
+                .Connection!.BeginTransactionAsync(outbox.Module.IsolationLevel, cancellationToken)
+                .ConfigureAwait(false);
         await using var ending = transaction.ConfigureAwait(false);
         transaction.Record.IsManaged = true;
         outbox.Involve(transaction.Record);
@@ -60,7 +77,11 @@ internal static class ManagedTransaction
         }
     }
 
-    private static async Task JoinAsync(ContextOutbox outbox, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken)
+    private static async Task JoinAsync(
+        ContextOutbox outbox,
+        Func<TransactionRecord?, Task> work,
+        CancellationToken cancellationToken
+    )
     {
         var record = outbox.Record;
         var wasManaged = record?.IsManaged == true;
@@ -86,11 +107,13 @@ internal static class ManagedTransaction
     {
         await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
         // A dispatcher that runs after the save may have enqueued.
-        if (outbox.Pending.HasWork()) await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+        if (outbox.Pending.HasWork())
+            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>While it runs, EF Core suspends the context's own strategy, which would refuse a transaction that it did not begin.</summary>
-    private sealed class SingleAttempt(DbContext context, bool buffersQueries) : ExecutionStrategy(context, 0, TimeSpan.Zero)
+    private sealed class SingleAttempt(DbContext context, bool buffersQueries)
+        : ExecutionStrategy(context, 0, TimeSpan.Zero)
     {
         // EF Core buffers results for a strategy that retries, and code that runs one query inside another depends on that.
         public override bool RetriesOnFailure => buffersQueries;

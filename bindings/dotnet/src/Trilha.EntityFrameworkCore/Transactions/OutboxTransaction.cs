@@ -8,11 +8,24 @@ using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha;
 
-internal sealed class OutboxTransactionFactory(RelationalTransactionFactoryDependencies dependencies) : IRelationalTransactionFactory
+internal sealed class OutboxTransactionFactory(RelationalTransactionFactoryDependencies dependencies)
+    : IRelationalTransactionFactory
 {
     public RelationalTransaction Create(
-        IRelationalConnection connection, DbTransaction transaction, Guid transactionId, IDiagnosticsLogger<DbLoggerCategory.Database.Transaction> logger, bool transactionOwned) =>
-        new OutboxTransaction(connection, transaction, transactionId, logger, transactionOwned, dependencies.SqlGenerationHelper);
+        IRelationalConnection connection,
+        DbTransaction transaction,
+        Guid transactionId,
+        IDiagnosticsLogger<DbLoggerCategory.Database.Transaction> logger,
+        bool transactionOwned
+    ) =>
+        new OutboxTransaction(
+            connection,
+            transaction,
+            transactionId,
+            logger,
+            transactionOwned,
+            dependencies.SqlGenerationHelper
+        );
 }
 
 /// <summary>One context's view of a transaction. It commits through the record. While that is managed, the application's calls end only its own inner transaction.</summary>
@@ -22,12 +35,20 @@ internal sealed class OutboxTransaction : RelationalTransaction
     private bool left;
 
     public OutboxTransaction(
-        IRelationalConnection connection, DbTransaction transaction, Guid id, IDiagnosticsLogger<DbLoggerCategory.Database.Transaction> logger, bool owned, ISqlGenerationHelper sql)
+        IRelationalConnection connection,
+        DbTransaction transaction,
+        Guid id,
+        IDiagnosticsLogger<DbLoggerCategory.Database.Transaction> logger,
+        bool owned,
+        ISqlGenerationHelper sql
+    )
         : base(connection, transaction, id, logger, owned, sql)
     {
         this.owned = owned;
         var dialect = ContextLink.DialectOf(connection.Context.Database.ProviderName);
-        Record = owned ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction) : TransactionRecord.Share(dialect, connection.DbConnection, transaction);
+        Record = owned
+            ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction)
+            : TransactionRecord.Share(dialect, connection.DbConnection, transaction);
         Record.TimeoutSeconds ??= connection.CommandTimeout;
     }
 
@@ -35,49 +56,89 @@ internal sealed class OutboxTransaction : RelationalTransaction
 
     public override void Commit() => Session.Completed(CommitAsync(async: false, CancellationToken.None));
 
-    public override Task CommitAsync(CancellationToken cancellationToken = default) => CommitAsync(async: true, cancellationToken);
+    public override Task CommitAsync(CancellationToken cancellationToken = default) =>
+        CommitAsync(async: true, cancellationToken);
 
     /// <summary>Commits and releases the connection. The caller runs the events that it returns.</summary>
     /// <remarks>It takes the place of the base class's method, so that interceptors run before the check and hear the true outcome.</remarks>
-    public async Task<IReadOnlyList<PostCommitEvent>> CommitAndReleaseAsync(bool async, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<PostCommitEvent>> CommitAndReleaseAsync(
+        bool async,
+        CancellationToken cancellationToken
+    )
     {
         var (transaction, began, clock) = (Record.Transaction, DateTimeOffset.UtcNow, Stopwatch.StartNew());
         IReadOnlyList<PostCommitEvent> due = [];
         try
         {
             var interception = async
-                ? await Logger.TransactionCommittingAsync(Connection, transaction, TransactionId, began, cancellationToken).ConfigureAwait(false)
+                ? await Logger
+                    .TransactionCommittingAsync(Connection, transaction, TransactionId, began, cancellationToken)
+                    .ConfigureAwait(false)
                 : Logger.TransactionCommitting(Connection, transaction, TransactionId, began);
             Connection.Context.GetService<ContextLink>().UsedOutbox?.Pending.RequireSaved();
-            if (!interception.IsSuppressed) due = await Record.CommitAsync(async, cancellationToken).ConfigureAwait(false);
-            else if (Record.IsManaged) throw new InvalidOperationException("An interceptor suppressed the commit, so Trilha cannot tell whether the work is stored.");
-            else Record.EndUnseen();
+            if (!interception.IsSuppressed)
+                due = await Record.CommitAsync(async, cancellationToken).ConfigureAwait(false);
+            else if (Record.IsManaged)
+                throw new InvalidOperationException(
+                    "An interceptor suppressed the commit, so Trilha cannot tell whether the work is stored."
+                );
+            else
+                Record.EndUnseen();
 
-            if (async) await Logger.TransactionCommittedAsync(Connection, transaction, TransactionId, began, clock.Elapsed, cancellationToken).ConfigureAwait(false);
-            else Logger.TransactionCommitted(Connection, transaction, TransactionId, began, clock.Elapsed);
+            if (async)
+                await Logger
+                    .TransactionCommittedAsync(
+                        Connection,
+                        transaction,
+                        TransactionId,
+                        began,
+                        clock.Elapsed,
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
+            else
+                Logger.TransactionCommitted(Connection, transaction, TransactionId, began, clock.Elapsed);
         }
         catch (Exception error)
         {
             PostCommitEvent.ReportUndelivered(due);
-            if (async) await Logger.TransactionErrorAsync(Connection, transaction, TransactionId, "Commit", error, began, clock.Elapsed, cancellationToken).ConfigureAwait(false);
-            else Logger.TransactionError(Connection, transaction, TransactionId, "Commit", error, began, clock.Elapsed);
+            if (async)
+                await Logger
+                    .TransactionErrorAsync(
+                        Connection,
+                        transaction,
+                        TransactionId,
+                        "Commit",
+                        error,
+                        began,
+                        clock.Elapsed,
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
+            else
+                Logger.TransactionError(Connection, transaction, TransactionId, "Commit", error, began, clock.Elapsed);
             throw;
         }
-        if (async) await ClearTransactionAsync(CancellationToken.None).ConfigureAwait(false);
-        else ClearTransaction();
+        if (async)
+            await ClearTransactionAsync(CancellationToken.None).ConfigureAwait(false);
+        else
+            ClearTransaction();
         return due;
     }
 
     public override void Rollback()
     {
-        if (BeginRollback()) base.Rollback();
+        if (BeginRollback())
+            base.Rollback();
     }
 
-    public override Task RollbackAsync(CancellationToken cancellationToken = default) => BeginRollback() ? base.RollbackAsync(cancellationToken) : Task.CompletedTask;
+    public override Task RollbackAsync(CancellationToken cancellationToken = default) =>
+        BeginRollback() ? base.RollbackAsync(cancellationToken) : Task.CompletedTask;
 
     public override void Dispose()
     {
-        if (BeginDispose()) base.Dispose();
+        if (BeginDispose())
+            base.Dispose();
     }
 
     public override ValueTask DisposeAsync() => BeginDispose() ? base.DisposeAsync() : default;
@@ -85,20 +146,27 @@ internal sealed class OutboxTransaction : RelationalTransaction
     /// <summary>Reports that the context no longer uses a transaction that it shared.</summary>
     public void Leave()
     {
-        if (!owned && !left) Record.Leave();
+        if (!owned && !left)
+            Record.Leave();
         left = true;
     }
 
     private async Task CommitAsync(bool async, CancellationToken cancellationToken)
     {
-        if (Record.IsManaged) (Record.Joined.LastOrDefault() as JoinedTransaction)?.Commit();
-        else await PostCommitEvent.RunAsync(await CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false), async).ConfigureAwait(false);
+        if (Record.IsManaged)
+            (Record.Joined.LastOrDefault() as JoinedTransaction)?.Commit();
+        else
+            await PostCommitEvent
+                .RunAsync(await CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false), async)
+                .ConfigureAwait(false);
     }
 
     private bool BeginRollback()
     {
-        if (Record.IsManaged) Record.Doom();
-        else Record.RolledBack();
+        if (Record.IsManaged)
+            Record.Doom();
+        else
+            Record.RolledBack();
         return !Record.IsManaged;
     }
 

@@ -11,42 +11,68 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
     // Entities of failed attempts whose events were not saved, and may be raised twice.
     private readonly HashSet<object> spent = new(ReferenceEqualityComparer.Instance);
     private List<(EntityEntry Entry, PropertyValues Values, List<object?> Related)> earlier = [];
-    private bool hadChanges, rewound;
+    private bool hadChanges,
+        rewound;
 
-    public Exception? Failure { get; set { field = value; rewound = false; } }
+    public Exception? Failure
+    {
+        get;
+        set
+        {
+            field = value;
+            rewound = false;
+        }
+    }
 
     public void BeginAttempt()
     {
-        if (Failure is not null && !rewound) Rewind();
+        if (Failure is not null && !rewound)
+            Rewind();
         hadChanges = outbox.Context.ChangeTracker.HasChanges();
         earlier = outbox.Pending.Entries().ConvertAll(entry => (entry, entry.OriginalValues.Clone(), Related(entry)));
     }
 
     public void CheckAttempt()
     {
-        if (spent.Count > 0 && outbox.Pending.Entries().Select(entry => entry.Entity).FirstOrDefault(spent.Contains) is { } reused)
+        if (
+            spent.Count > 0
+            && outbox.Pending.Entries().Select(entry => entry.Entity).FirstOrDefault(spent.Contains) is { } reused
+        )
         {
             throw NotRepeatable($"it adds a {reused.GetType().Name} with events that was created outside it");
         }
     }
 
     private static List<object?> Related(EntityEntry entry) =>
-        [.. entry.Navigations.SelectMany(navigation => navigation.Metadata.IsCollection ? (navigation.CurrentValue as IEnumerable)?.Cast<object?>() ?? [] : [navigation.CurrentValue])];
+        [
+            .. entry.Navigations.SelectMany(navigation =>
+                navigation.Metadata.IsCollection
+                    ? (navigation.CurrentValue as IEnumerable)?.Cast<object?>() ?? []
+                    : [navigation.CurrentValue]
+            ),
+        ];
 
     private void Rewind()
     {
-        if (hadChanges) throw NotRepeatable("the context had unsaved changes when it began");
+        if (hadChanges)
+            throw NotRepeatable("the context had unsaved changes when it began");
         foreach (var (entry, _, related) in earlier)
         {
-            if (entry.State is EntityState.Detached or EntityState.Deleted || !Related(entry).SequenceEqual(related, ReferenceEqualityComparer.Instance))
+            if (
+                entry.State is EntityState.Detached or EntityState.Deleted
+                || !Related(entry).SequenceEqual(related, ReferenceEqualityComparer.Instance)
+            )
             {
-                throw NotRepeatable($"it removed a {entry.Metadata.ClrType.Name} that was loaded before it, or changed its related entities");
+                throw NotRepeatable(
+                    $"it removed a {entry.Metadata.ClrType.Name} that was loaded before it, or changed its related entities"
+                );
             }
         }
         var kept = earlier.Select(each => each.Entry.Entity).ToHashSet(ReferenceEqualityComparer.Instance);
         foreach (var entry in outbox.Pending.Entries().Where(entry => !kept.Contains(entry.Entity)))
         {
-            if (outbox.Pending.EventsOf(entry.Entity).Count > 0) spent.Add(entry.Entity);
+            if (outbox.Pending.EventsOf(entry.Entity).Count > 0)
+                spent.Add(entry.Entity);
             entry.State = EntityState.Detached;
         }
         foreach (var (entry, values, _) in earlier)
@@ -61,7 +87,11 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
         rewound = true;
     }
 
-    private TrilhaException NotRepeatable(string reason) => new("TRANSACTION_NOT_REPEATABLE",
-        $"The transaction rolled back after a transient error, and cannot be repeated because {reason}. Load, create and change its entities inside ExecuteInTransactionAsync.",
-        Failure, isTransient: true);
+    private TrilhaException NotRepeatable(string reason) =>
+        new(
+            "TRANSACTION_NOT_REPEATABLE",
+            $"The transaction rolled back after a transient error, and cannot be repeated because {reason}. Load, create and change its entities inside ExecuteInTransactionAsync.",
+            Failure,
+            isTransient: true
+        );
 }

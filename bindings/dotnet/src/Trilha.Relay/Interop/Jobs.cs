@@ -4,17 +4,47 @@ namespace Trilha;
 internal sealed record Retention(long? MessagesMs, long? InboxMs, long? ReceiptsMs, long? RetryMs, long? RestoreMs);
 
 internal sealed record WebhookArguments(
-    string Destination, string Url, string[] Secrets, bool Structured, string[] AllowNetworks, string? Authorization, string[] Headers, string? CaFile, string? Proxy, bool IdPerRevision);
+    string Destination,
+    string Url,
+    string[] Secrets,
+    bool Structured,
+    string[] AllowNetworks,
+    string? Authorization,
+    string[] Headers,
+    string? CaFile,
+    string? Proxy,
+    bool IdPerRevision
+);
 
 internal sealed record RelayArguments(
-    string Url, string Schema, IReadOnlyList<string> Destinations, IReadOnlyList<WebhookArguments> Webhooks, long MaxLanes, long? MaxLanesPerTenant, long? TimeoutMs, long? LeaseMs, long? MaxAttempts,
-    long? InitialBackoffMs, long? MaxBackoffMs, long? PollIntervalMs, string? Credential, Retention? Retention);
+    string Url,
+    string Schema,
+    IReadOnlyList<string> Destinations,
+    IReadOnlyList<WebhookArguments> Webhooks,
+    long MaxLanes,
+    long? MaxLanesPerTenant,
+    long? TimeoutMs,
+    long? LeaseMs,
+    long? MaxAttempts,
+    long? InitialBackoffMs,
+    long? MaxBackoffMs,
+    long? PollIntervalMs,
+    string? Credential,
+    Retention? Retention
+);
 
 internal sealed record HealthArguments(string Url, string Schema, string RetentionOption);
 
 internal sealed record HealthResult(IReadOnlyList<RelayFinding> Findings);
 
-internal sealed record GrantResult(string Credential, string Destination, string TenantId, string? CompanyId, string Operation, string Status);
+internal sealed record GrantResult(
+    string Credential,
+    string Destination,
+    string TenantId,
+    string? CompanyId,
+    string Operation,
+    string Status
+);
 
 internal sealed record MetricSample(Dictionary<string, string> Labels, double Value);
 

@@ -11,9 +11,23 @@ internal static unsafe partial class Native
     // Not "trilha": where file names ignore case, that would find the managed Trilha.dll.
     private const string Library = "libtrilha";
 
-    public enum Kind { Delivery = 2, Abandoned = 3, Diagnostic = 4, Ended = 5, Closed = 6, Overdue = 7 }
+    public enum Kind
+    {
+        Delivery = 2,
+        Abandoned = 3,
+        Diagnostic = 4,
+        Ended = 5,
+        Closed = 6,
+        Overdue = 7,
+    }
 
-    public enum Outcome { MessageFailed = 0, DestinationDown = 1, GivenBack = 2, NoHandler = 3 }
+    public enum Outcome
+    {
+        MessageFailed = 0,
+        DestinationDown = 1,
+        GivenBack = 2,
+        NoHandler = 3,
+    }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct Text
@@ -23,6 +37,7 @@ internal static unsafe partial class Native
 
         public readonly ReadOnlySpan<byte> Bytes => new(data, (int)size);
         public readonly string? OrNull => size == 0 ? null : ToString();
+
         public override readonly string ToString() => Encoding.UTF8.GetString(Bytes);
     }
 
@@ -32,17 +47,24 @@ internal static unsafe partial class Native
         public int status;
         public byte retriable;
         public int os_errno;
-        public fixed byte sqlstate[6], code[48], text[1024];
+        public fixed byte sqlstate[6],
+            code[48],
+            text[1024];
     }
 
     [StructLayout(LayoutKind.Sequential)]
     public struct AsyncOptions
     {
-        public nint size, publishes_max, publish_bytes_max, deliveries_max, delivery_bytes_max;
+        public nint size,
+            publishes_max,
+            publish_bytes_max,
+            deliveries_max,
+            delivery_bytes_max;
         public byte diagnostics;
         public int level;
         public Text keys;
-        public nint lookup, lookup_user;
+        public nint lookup,
+            lookup_user;
         public byte explicit_begin;
     }
 
@@ -56,8 +78,11 @@ internal static unsafe partial class Native
         public nint result;
         public Error* error;
         public int* diagnostic; // begins with its level
-        public ulong delivery, queue;
-        public nint colonia, events, event_count;
+        public ulong delivery,
+            queue;
+        public nint colonia,
+            events,
+            event_count;
         public Envelope* envelope;
     }
 
@@ -65,7 +90,9 @@ internal static unsafe partial class Native
     public struct AsyncFailure
     {
         public nint size;
-        public Text message, stack, code;
+        public Text message,
+            stack,
+            code;
         public byte permanent;
         public long retry_after_ms;
         public Outcome outcome;
@@ -74,10 +101,24 @@ internal static unsafe partial class Native
     [StructLayout(LayoutKind.Sequential)]
     public struct Envelope
     {
-        public Text destination, message_id, tenant_id, company_id, aggregate_type, aggregate_key;
-        public long aggregate_sequence, previous_sequence;
-        public Text message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload;
-        public long revision, attempt;
+        public Text destination,
+            message_id,
+            tenant_id,
+            company_id,
+            aggregate_type,
+            aggregate_key;
+        public long aggregate_sequence,
+            previous_sequence;
+        public Text message_type,
+            version,
+            origin,
+            correlation_id,
+            causation_id,
+            traceparent,
+            occurred_at,
+            payload;
+        public long revision,
+            attempt;
         public uint timeout_ms;
         public Text credential;
     }
@@ -86,16 +127,34 @@ internal static unsafe partial class Native
     public static partial int trilha_password_set(string url, string password, Error* error);
 
     [LibraryImport(Library)]
-    public static partial int trilha_async_open_without_log(AsyncOptions* options, out RelayHandle handle, Error* error);
+    public static partial int trilha_async_open_without_log(
+        AsyncOptions* options,
+        out RelayHandle handle,
+        Error* error
+    );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial int trilha_async_start_relay(RelayHandle handle, string options, ulong token, out long id, Error* error);
+    public static partial int trilha_async_start_relay(
+        RelayHandle handle,
+        string options,
+        ulong token,
+        out long id,
+        Error* error
+    );
 
     [LibraryImport(Library)]
     public static partial void trilha_async_wake_relay(RelayHandle handle, long id);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial int trilha_async_call(RelayHandle handle, string job, string arguments, nint part, nint user, out nint json, Error* error);
+    public static partial int trilha_async_call(
+        RelayHandle handle,
+        string job,
+        string arguments,
+        nint part,
+        nint user,
+        out nint json,
+        Error* error
+    );
 
     [LibraryImport(Library)]
     public static partial byte trilha_async_wait(RelayHandle handle, int timeoutMs);
@@ -107,7 +166,13 @@ internal static unsafe partial class Native
     public static partial void trilha_async_items_free(AsyncItem* first);
 
     [LibraryImport(Library)]
-    public static partial int trilha_async_begin(RelayHandle handle, ulong delivery, int timeoutMs, uint* limitMs, Error* error);
+    public static partial int trilha_async_begin(
+        RelayHandle handle,
+        ulong delivery,
+        int timeoutMs,
+        uint* limitMs,
+        Error* error
+    );
 
     [LibraryImport(Library)]
     public static partial int trilha_async_ack(RelayHandle handle, ulong delivery, AsyncFailure* failure, Error* error);

@@ -7,7 +7,13 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Trilha;
 
-internal sealed record Failure(string Text, string? Code = null, Native.Outcome Outcome = default, bool Permanent = false, TimeSpan? RetryAfter = null);
+internal sealed record Failure(
+    string Text,
+    string? Code = null,
+    Native.Outcome Outcome = default,
+    bool Permanent = false,
+    TimeSpan? RetryAfter = null
+);
 
 /// <summary>What the C library reports.</summary>
 internal abstract record RelayItem
@@ -33,7 +39,13 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     public static RelayHandle Open()
     {
         Native.Error error = default;
-        Native.AsyncOptions options = new() { size = sizeof(Native.AsyncOptions), diagnostics = 1, level = Native.LevelInfo, explicit_begin = 1 };
+        Native.AsyncOptions options = new()
+        {
+            size = sizeof(Native.AsyncOptions),
+            diagnostics = 1,
+            level = Native.LevelInfo,
+            explicit_begin = 1,
+        };
         try
         {
             Check(Native.trilha_async_open_without_log(&options, out var opened, &error), &error);
@@ -69,7 +81,16 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     public long StartRelay(RelayArguments arguments)
     {
         Native.Error error = default;
-        Check(Native.trilha_async_start_relay(this, JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web), (ulong)schemas.Count, out var id, &error), &error);
+        Check(
+            Native.trilha_async_start_relay(
+                this,
+                JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web),
+                (ulong)schemas.Count,
+                out var id,
+                &error
+            ),
+            &error
+        );
         schemas.Add(arguments.Schema);
         return id;
     }
@@ -78,13 +99,25 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     public TResult Call<TResult>(string job, object arguments)
     {
         Native.Error error = default;
-        Check(Native.trilha_async_call(this, job, JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web), 0, 0, out var json, &error), &error);
+        Check(
+            Native.trilha_async_call(
+                this,
+                job,
+                JsonSerializer.Serialize(arguments, JsonSerializerOptions.Web),
+                0,
+                0,
+                out var json,
+                &error
+            ),
+            &error
+        );
         return TakeJson<TResult>(json);
     }
 
     public void Wake(long relay) => IfOpen(() => Native.trilha_async_wake_relay(this, relay));
 
-    public void Shutdown(TimeSpan drain) => IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
+    public void Shutdown(TimeSpan drain) =>
+        IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
 
     public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
 
@@ -97,35 +130,41 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     }
 
     /// <summary>Reports a handler's end. Null is a success.</summary>
-    public void Acknowledge(ulong delivery, Failure? failure) => IfOpen(() =>
-    {
-        byte[] text = Encoding.UTF8.GetBytes(failure?.Text ?? ""), code = Encoding.UTF8.GetBytes(failure?.Code ?? "");
-        fixed (byte* textData = text, codeData = code)
+    public void Acknowledge(ulong delivery, Failure? failure) =>
+        IfOpen(() =>
         {
-            Native.AsyncFailure report = new()
+            byte[] text = Encoding.UTF8.GetBytes(failure?.Text ?? ""),
+                code = Encoding.UTF8.GetBytes(failure?.Code ?? "");
+            fixed (
+                byte* textData = text,
+                    codeData = code
+            )
             {
-                size = sizeof(Native.AsyncFailure),
-                message = new() { data = textData, size = text.Length },
-                code = new() { data = codeData, size = code.Length },
-                permanent = Convert.ToByte(failure?.Permanent == true),
-                retry_after_ms = Math.Max(0, (long?)failure?.RetryAfter?.TotalMilliseconds ?? 0),
-                outcome = failure?.Outcome ?? default,
-            };
-            _ = Native.trilha_async_ack(this, delivery, failure is null ? null : &report, null);
-        }
-    });
+                Native.AsyncFailure report = new()
+                {
+                    size = sizeof(Native.AsyncFailure),
+                    message = new() { data = textData, size = text.Length },
+                    code = new() { data = codeData, size = code.Length },
+                    permanent = Convert.ToByte(failure?.Permanent == true),
+                    retry_after_ms = Math.Max(0, (long?)failure?.RetryAfter?.TotalMilliseconds ?? 0),
+                    outcome = failure?.Outcome ?? default,
+                };
+                _ = Native.trilha_async_ack(this, delivery, failure is null ? null : &report, null);
+            }
+        });
 
     /// <summary>Passes on every item, and blocks until the shutdown is complete.</summary>
     public void Pump(Action<RelayItem> take)
     {
-        for (var closed = false; !closed;)
+        for (var closed = false; !closed; )
         {
             _ = Native.trilha_async_wait(this, Timeout.Infinite);
             var first = Native.trilha_async_take(this, 0);
             for (var item = first; item != null; item = item->next)
             {
                 closed |= item->kind == Native.Kind.Closed;
-                if (Copy(item) is { } copy) take(copy);
+                if (Copy(item) is { } copy)
+                    take(copy);
             }
             Native.trilha_async_items_free(first);
         }
@@ -138,8 +177,11 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     }
 
     private static PlatformNotSupportedException Unsupported(Exception missing) =>
-        new($"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess} "
-            + "In tests, AddTrilhaTesting() needs no library.", missing);
+        new(
+            $"Trilha's relay cannot load its library for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess} "
+                + "In tests, AddTrilhaTesting() needs no library.",
+            missing
+        );
 
     private static void IfOpen(Action call)
     {
@@ -155,11 +197,16 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
 
     private static void Check(int status, Native.Error* error)
     {
-        if (status != 0) throw ToException(error);
+        if (status != 0)
+            throw ToException(error);
     }
 
     private static TrilhaException ToException(Native.Error* error) =>
-        new(Marshal.PtrToStringUTF8((nint)error->code)!, Marshal.PtrToStringUTF8((nint)error->text)!, isTransient: error->retriable != 0);
+        new(
+            Marshal.PtrToStringUTF8((nint)error->code)!,
+            Marshal.PtrToStringUTF8((nint)error->text)!,
+            isTransient: error->retriable != 0
+        );
 
     private static T TakeJson<T>(nint json)
     {
@@ -168,36 +215,47 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         return JsonSerializer.Deserialize<T>(text, JsonSerializerOptions.Web)!;
     }
 
-    private static MessageContext Copy(Native.Envelope* envelope, string schema) => new()
-    {
-        MessageId = Guid.Parse(envelope->message_id.Bytes),
-        Name = envelope->message_type.ToString(),
-        Version = envelope->version.ToString(),
-        Origin = envelope->origin.ToString(),
-        Destination = envelope->destination.ToString(),
-        TenantId = envelope->tenant_id.ToString(),
-        CompanyId = envelope->company_id.OrNull,
-        Aggregate = new(envelope->aggregate_type.ToString(), envelope->aggregate_key.ToString()),
-        Sequence = envelope->aggregate_sequence,
-        PreviousSequence = envelope->previous_sequence,
-        CorrelationId = Guid.Parse(envelope->correlation_id.Bytes),
-        CausationId = envelope->causation_id.size == 0 ? null : Guid.Parse(envelope->causation_id.Bytes),
-        TraceParent = envelope->traceparent.OrNull,
-        OccurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture),
-        Attempt = int.CreateSaturating(envelope->attempt),
-        Revision = int.CreateSaturating(envelope->revision),
-        Credential = envelope->credential.OrNull,
-        Payload = envelope->payload.Bytes.ToArray(),
-        Source = schema,
-    };
+    private static MessageContext Copy(Native.Envelope* envelope, string schema) =>
+        new()
+        {
+            MessageId = Guid.Parse(envelope->message_id.Bytes),
+            Name = envelope->message_type.ToString(),
+            Version = envelope->version.ToString(),
+            Origin = envelope->origin.ToString(),
+            Destination = envelope->destination.ToString(),
+            TenantId = envelope->tenant_id.ToString(),
+            CompanyId = envelope->company_id.OrNull,
+            Aggregate = new(envelope->aggregate_type.ToString(), envelope->aggregate_key.ToString()),
+            Sequence = envelope->aggregate_sequence,
+            PreviousSequence = envelope->previous_sequence,
+            CorrelationId = Guid.Parse(envelope->correlation_id.Bytes),
+            CausationId = envelope->causation_id.size == 0 ? null : Guid.Parse(envelope->causation_id.Bytes),
+            TraceParent = envelope->traceparent.OrNull,
+            OccurredAt = DateTimeOffset.Parse(envelope->occurred_at.ToString(), CultureInfo.InvariantCulture),
+            Attempt = int.CreateSaturating(envelope->attempt),
+            Revision = int.CreateSaturating(envelope->revision),
+            Credential = envelope->credential.OrNull,
+            Payload = envelope->payload.Bytes.ToArray(),
+            Source = schema,
+        };
 
-    private RelayItem? Copy(Native.AsyncItem* item) => item->kind switch
-    {
-        Native.Kind.Delivery => new RelayItem.Offered(item->delivery, Copy(item->envelope, schemas[(int)item->token])),
-        Native.Kind.Overdue => new RelayItem.Overdue(item->delivery),
-        Native.Kind.Abandoned => new RelayItem.Abandoned(item->delivery),
-        Native.Kind.Diagnostic => new RelayItem.Logged(LogLevel.Debug + *item->diagnostic, TakeJson<Diagnostic>(Native.trilha_diagnostic_to_json(item->diagnostic))),
-        Native.Kind.Ended when item->error != null => new RelayItem.Ended(schemas[(int)item->token], ToException(item->error)),
-        _ => null,
-    };
+    private RelayItem? Copy(Native.AsyncItem* item) =>
+        item->kind switch
+        {
+            Native.Kind.Delivery => new RelayItem.Offered(
+                item->delivery,
+                Copy(item->envelope, schemas[(int)item->token])
+            ),
+            Native.Kind.Overdue => new RelayItem.Overdue(item->delivery),
+            Native.Kind.Abandoned => new RelayItem.Abandoned(item->delivery),
+            Native.Kind.Diagnostic => new RelayItem.Logged(
+                LogLevel.Debug + *item->diagnostic,
+                TakeJson<Diagnostic>(Native.trilha_diagnostic_to_json(item->diagnostic))
+            ),
+            Native.Kind.Ended when item->error != null => new RelayItem.Ended(
+                schemas[(int)item->token],
+                ToException(item->error)
+            ),
+            _ => null,
+        };
 }

@@ -5,10 +5,15 @@ using Microsoft.Extensions.Options;
 namespace Trilha;
 
 /// <summary>Runs the C library's jobs on this application's outboxes, with or without a relay.</summary>
-internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options, RelayService? relay = null) : IOutboxJobs, IDisposable
+internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options, RelayService? relay = null)
+    : IOutboxJobs,
+        IDisposable
 {
     private const int CallsMax = 8;
-    private static readonly JsonSerializerOptions Results = new(JsonSerializerDefaults.Web) { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
+    private static readonly JsonSerializerOptions Results = new(JsonSerializerDefaults.Web)
+    {
+        PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
+    };
 
     private readonly SemaphoreSlim calls = new(CallsMax);
 
@@ -17,9 +22,16 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     /// <summary>Every outbox whose database is known outside a request.</summary>
     public async Task<List<RelaySource>> SourcesAsync()
     {
-        var own = (await host.AddressesAsync().ConfigureAwait(false))
-            .Where(each => !string.IsNullOrEmpty(each.Value.ConnectionString) && !Options.Sources.Any(source => source.Schema == each.Key.Schema));
-        return [.. own.Select(each => new RelaySource(each.Key.Schema, each.Value.ConnectionString!)).Concat(Options.Sources).DistinctBy(source => (source.Schema, source.ConnectionString))];
+        var own = (await host.AddressesAsync().ConfigureAwait(false)).Where(each =>
+            !string.IsNullOrEmpty(each.Value.ConnectionString)
+            && !Options.Sources.Any(source => source.Schema == each.Key.Schema)
+        );
+        return
+        [
+            .. own.Select(each => new RelaySource(each.Key.Schema, each.Value.ConnectionString!))
+                .Concat(Options.Sources)
+                .DistinctBy(source => (source.Schema, source.ConnectionString)),
+        ];
     }
 
     public OutboxTarget Target(string outbox, string? connectionString)
@@ -29,16 +41,24 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     }
 
     /// <summary>The arguments' members have the library's own names. A cancellation does not stop a job that has begun.</summary>
-    public async Task<TResult> CallAsync<TResult>(RelaySource source, string job, object arguments, CancellationToken cancellationToken)
+    public async Task<TResult> CallAsync<TResult>(
+        RelaySource source,
+        string job,
+        object arguments,
+        CancellationToken cancellationToken
+    )
     {
         var all = (JsonObject)JsonSerializer.SerializeToNode(arguments, JsonSerializerOptions.Web)!;
         var url = RelayPlan.UrlOf(source);
         (all["url"], all["schema"]) = (url, source.Schema);
-        if (Options.PasswordProvider is { } provider && relay?.Reads(source) != true) RelayHandle.SetPassword(url, await provider(source, cancellationToken).ConfigureAwait(false));
+        if (Options.PasswordProvider is { } provider && relay?.Reads(source) != true)
+            RelayHandle.SetPassword(url, await provider(source, cancellationToken).ConfigureAwait(false));
         await calls.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            return (await RunBlocking(() => RelayHandle.CallWithoutRelay(job, all)).ConfigureAwait(false)).Deserialize<TResult>(Results)!;
+            return (
+                await RunBlocking(() => RelayHandle.CallWithoutRelay(job, all)).ConfigureAwait(false)
+            ).Deserialize<TResult>(Results)!;
         }
         finally
         {
@@ -48,15 +68,25 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
 
     public async Task<IReadOnlyList<string>> FindDelaysAsync()
     {
-        if (host.Recorder is { KeepsRelay: false }) return [];
-        List<RelayFinding> findings = relay is null ? [] : [.. await RunBlocking(relay.CheckHealth).ConfigureAwait(false)];
+        if (host.Recorder is { KeepsRelay: false })
+            return [];
+        List<RelayFinding> findings = relay is null
+            ? []
+            : [.. await RunBlocking(relay.CheckHealth).ConfigureAwait(false)];
         foreach (var source in await SourcesAsync().ConfigureAwait(false))
         {
-            if (relay?.Reads(source) == true) continue;
-            var result = await CallAsync<HealthResult>(source, "checkHealth", new { }, CancellationToken.None).ConfigureAwait(false);
+            if (relay?.Reads(source) == true)
+                continue;
+            var result = await CallAsync<HealthResult>(source, "checkHealth", new { }, CancellationToken.None)
+                .ConfigureAwait(false);
             findings.AddRange(result.Findings.Select(finding => finding with { Schema = source.Schema }));
         }
-        return [.. findings.Where(finding => finding.Kind != "never_purged").Select(finding => $"{finding.Schema}: {finding.Text}")];
+        return
+        [
+            .. findings
+                .Where(finding => finding.Kind != "never_purged")
+                .Select(finding => $"{finding.Schema}: {finding.Text}"),
+        ];
     }
 
     public Func<Receipt, CancellationToken, Task<bool>> CallbacksOf(string module, string destination)
@@ -65,17 +95,25 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         return async (receipt, token) =>
         {
             // With a database for each tenant, only the message's id says which one has it.
-            var sources = (await SourcesAsync().ConfigureAwait(false)).FindAll(source => source.Schema == target.Schema);
+            var sources = (await SourcesAsync().ConfigureAwait(false)).FindAll(source =>
+                source.Schema == target.Schema
+            );
             Exception? failure = null;
-            foreach (var each in sources.Select(source => target with { ConnectionString = source.ConnectionString }).DefaultIfEmpty(target))
+            foreach (
+                var each in sources
+                    .Select(source => target with { ConnectionString = source.ConnectionString })
+                    .DefaultIfEmpty(target)
+            )
             {
                 try
                 {
-                    return await each.RecordAsync(destination, receipt, destination, callback: true, token).ConfigureAwait(false);
+                    return await each.RecordAsync(destination, receipt, destination, callback: true, token)
+                        .ConfigureAwait(false);
                 }
                 catch (TrilhaException error)
                 {
-                    if (failure is null || error.Code != "MESSAGE_NOT_FOUND") failure = error;
+                    if (failure is null || error.Code != "MESSAGE_NOT_FOUND")
+                        failure = error;
                 }
             }
             throw failure!;
@@ -86,5 +124,10 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
 
     // A database that does not answer must not take the thread pool from requests.
     private static Task<T> RunBlocking<T>(Func<T> work) =>
-        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+        Task.Factory.StartNew(
+            work,
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
+            TaskScheduler.Default
+        );
 }

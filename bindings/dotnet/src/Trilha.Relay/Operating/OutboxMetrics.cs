@@ -8,7 +8,8 @@ namespace Trilha;
 internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? relay = null) : BackgroundService
 {
     private const string Up = "trilha_outbox_up";
-    private static readonly TimeSpan ListenerPoll = TimeSpan.FromSeconds(1), SampleTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ListenerPoll = TimeSpan.FromSeconds(1),
+        SampleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<RelaySource, ILookup<string, Measurement<double>>> samples = new();
     private readonly ConcurrentDictionary<string, Lazy<Instrument>> instruments = new();
@@ -17,41 +18,71 @@ internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? re
     // Reading the options here makes a mistake in them stop the start, also without a relay.
     public override Task StartAsync(CancellationToken cancellationToken)
     {
-        if (TrilhaHost.IsBuildTool) return Task.CompletedTask;
-        interval = TimeSpan.FromMilliseconds(RelayOptions.Milliseconds(jobs.Options.MetricsInterval, nameof(RelayOptions.MetricsInterval))!.Value);
-        if (relay is null && jobs.Options.Outboxes.Values.Append(jobs.Options).Any(each => each.Retention is not null)) host.Logger.RetentionWithoutRelay();
+        if (TrilhaHost.IsBuildTool)
+            return Task.CompletedTask;
+        interval = TimeSpan.FromMilliseconds(
+            RelayOptions.Milliseconds(jobs.Options.MetricsInterval, nameof(RelayOptions.MetricsInterval))!.Value
+        );
+        if (relay is null && jobs.Options.Outboxes.Values.Append(jobs.Options).Any(each => each.Retention is not null))
+            host.Logger.RetentionWithoutRelay();
         return host.Recorder is { KeepsRelay: false } ? Task.CompletedTask : base.StartAsync(cancellationToken);
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        if (host.Metrics is null) return;
+        if (host.Metrics is null)
+            return;
         Publish(UpMetric(0));
         var sources = await jobs.SourcesAsync().ConfigureAwait(false);
-        await Task.WhenAll(sources.Select(source => WatchAsync(source, sources.Count(other => other.Schema == source.Schema) > 1, stoppingToken)))
+        await Task.WhenAll(
+                sources.Select(source =>
+                    WatchAsync(source, sources.Count(other => other.Schema == source.Schema) > 1, stoppingToken)
+                )
+            )
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static MetricResult UpMetric(double value) => new(Up, "gauge", "Whether the outbox could be read. Its other metrics are absent otherwise.", [new([], value)]);
+    private static MetricResult UpMetric(double value) =>
+        new(Up, "gauge", "Whether the outbox could be read. Its other metrics are absent otherwise.", [new([], value)]);
 
     private async Task WatchAsync(RelaySource source, bool namesDatabase, CancellationToken stopping)
     {
-        List<KeyValuePair<string, object?>> tags = [new("source", host.Modules.FirstOrDefault(module => module.Schema == source.Schema)?.Name ?? source.Schema)];
-        if (namesDatabase) tags.Add(new("database", RelayPlan.DatabaseOf(source.ConnectionString)));
+        List<KeyValuePair<string, object?>> tags =
+        [
+            new("source", host.Modules.FirstOrDefault(module => module.Schema == source.Schema)?.Name ?? source.Schema),
+        ];
+        if (namesDatabase)
+            tags.Add(new("database", RelayPlan.DatabaseOf(source.ConnectionString)));
         while (true)
         {
-            while (!instruments.Values.Any(instrument => instrument.Value.Enabled)) await Task.Delay(ListenerPoll, stopping).ConfigureAwait(false);
+            while (!instruments.Values.Any(instrument => instrument.Value.Enabled))
+                await Task.Delay(ListenerPoll, stopping).ConfigureAwait(false);
             var reading = ReadAsync(source, stopping);
-            await ((Task)reading).WaitAsync(SampleTimeout, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!reading.IsCompleted) Store([UpMetric(0)]);
+            await ((Task)reading)
+                .WaitAsync(SampleTimeout, stopping)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!reading.IsCompleted)
+                Store([UpMetric(0)]);
             Store(await reading.WaitAsync(stopping).ConfigureAwait(false));
             await Task.Delay(interval, stopping).ConfigureAwait(false);
         }
 
         void Store(List<MetricResult> metrics)
         {
-            samples[source] = metrics.SelectMany(metric => metric.Samples, (metric, sample) => (metric.Name, sample)).ToLookup(
-                each => each.Name, each => new Measurement<double>(each.sample.Value, tags.Concat(each.sample.Labels.Select(label => new KeyValuePair<string, object?>(label.Key, label.Value)))));
+            samples[source] = metrics
+                .SelectMany(metric => metric.Samples, (metric, sample) => (metric.Name, sample))
+                .ToLookup(
+                    each => each.Name,
+                    each => new Measurement<double>(
+                        each.sample.Value,
+                        tags.Concat(
+                            each.sample.Labels.Select(label => new KeyValuePair<string, object?>(
+                                label.Key,
+                                label.Value
+                            ))
+                        )
+                    )
+                );
             metrics.ForEach(Publish);
         }
     }
@@ -60,11 +91,22 @@ internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? re
     {
         try
         {
-            return [UpMetric(1), .. await jobs.CallAsync<List<MetricResult>>(source, "outboxMetrics", new { tenants = jobs.Options.TenantMetrics }, stopping).ConfigureAwait(false)];
+            return
+            [
+                UpMetric(1),
+                .. await jobs.CallAsync<List<MetricResult>>(
+                        source,
+                        "outboxMetrics",
+                        new { tenants = jobs.Options.TenantMetrics },
+                        stopping
+                    )
+                    .ConfigureAwait(false),
+            ];
         }
         catch (Exception error) when (!stopping.IsCancellationRequested)
         {
-            if (host.IsFirstReport((Up, source, (error as TrilhaException)?.Code))) host.Logger.MetricsFailed(source.Schema, error.Message);
+            if (host.IsFirstReport((Up, source, (error as TrilhaException)?.Code)))
+                host.Logger.MetricsFailed(source.Schema, error.Message);
             return [UpMetric(0)];
         }
     }
@@ -72,9 +114,15 @@ internal sealed class OutboxMetrics(TrilhaHost host, OutboxJobs jobs, IRelay? re
     private void Publish(MetricResult metric)
     {
         var (meter, name) = (host.Metrics!.Meter, metric.Name);
-        _ = instruments.GetOrAdd(name, _ => new(() => metric.Type == "counter"
-            ? meter.CreateObservableCounter(name, Observe, description: metric.Help)
-            : meter.CreateObservableGauge(name, Observe, description: metric.Help))).Value;
+        _ = instruments
+            .GetOrAdd(name, _ =>
+                new(() =>
+                    metric.Type == "counter"
+                        ? meter.CreateObservableCounter(name, Observe, description: metric.Help)
+                        : meter.CreateObservableGauge(name, Observe, description: metric.Help)
+                )
+            )
+            .Value;
 
         IEnumerable<Measurement<double>> Observe() => samples.Values.SelectMany(sample => sample[name]);
     }

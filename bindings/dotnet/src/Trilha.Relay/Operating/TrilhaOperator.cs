@@ -20,5 +20,6 @@ public sealed class TrilhaOperator
     /// <summary>Works on the whole outbox, and on every tenant's messages.</summary>
     /// <param name="outbox">The producing module, or the schema of a source.</param>
     /// <param name="connectionString">Another login than the module's, or one of its several databases.</param>
-    public OutboxOperator ForAllTenants(string outbox, string? connectionString = null) => new(jobs.Target(outbox, connectionString));
+    public OutboxOperator ForAllTenants(string outbox, string? connectionString = null) =>
+        new(jobs.Target(outbox, connectionString));
 }

@@ -33,5 +33,16 @@ public class DeliveryOptions
     /// <summary>What is deleted once an hour. Without it, nothing is ever deleted.</summary>
     public RetentionOptions? Retention { get; set; }
 
-    internal bool SetsDelivery => (HandlerTimeout, LeaseDuration, MaxLanes, MaxLanesPerTenant, MaxAttempts, InitialBackoff, MaxBackoff, PollInterval, Credential) != default;
+    internal bool SetsDelivery =>
+        (
+            HandlerTimeout,
+            LeaseDuration,
+            MaxLanes,
+            MaxLanesPerTenant,
+            MaxAttempts,
+            InitialBackoff,
+            MaxBackoff,
+            PollInterval,
+            Credential
+        ) != default;
 }

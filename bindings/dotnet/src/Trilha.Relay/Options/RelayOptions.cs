@@ -28,10 +28,12 @@ public sealed class RelayOptions : DeliveryOptions
     public Func<RelaySource, CancellationToken, ValueTask<string>>? PasswordProvider { get; set; }
 
     /// <summary>Settings for single outboxes, by the name of the producing module or the schema of a source.</summary>
-    public IDictionary<string, DeliveryOptions> Outboxes { get; } = new Dictionary<string, DeliveryOptions>(StringComparer.OrdinalIgnoreCase);
+    public IDictionary<string, DeliveryOptions> Outboxes { get; } =
+        new Dictionary<string, DeliveryOptions>(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Destinations that are signed webhooks, by name.</summary>
-    public IDictionary<string, WebhookOptions> Webhooks { get; } = new Dictionary<string, WebhookOptions>(StringComparer.OrdinalIgnoreCase);
+    public IDictionary<string, WebhookOptions> Webhooks { get; } =
+        new Dictionary<string, WebhookOptions>(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>How often the outboxes' metrics are sampled while something listens. The default is 15 seconds.</summary>
     public TimeSpan MetricsInterval { get; set; } = TimeSpan.FromSeconds(15);
@@ -52,23 +54,38 @@ public sealed class RelayOptions : DeliveryOptions
     /// <summary>Takes a module's name or a source's schema.</summary>
     internal string SchemaOf(TrilhaHost host, string outbox)
     {
-        List<(string Name, string Schema)> known = [.. host.Modules.Select(module => (module.Name, module.Schema)), .. Sources.Select(source => (source.Schema, source.Schema))];
+        List<(string Name, string Schema)> known =
+        [
+            .. host.Modules.Select(module => (module.Name, module.Schema)),
+            .. Sources.Select(source => (source.Schema, source.Schema)),
+        ];
         return known.Find(each => each.Name.Equals(outbox, StringComparison.OrdinalIgnoreCase)).Schema
-            ?? throw new InvalidOperationException($"There is no outbox \"{outbox}\". Name a module or the schema of a source: {string.Join(", ", known.Select(each => each.Name).Distinct())}.");
+            ?? throw new InvalidOperationException(
+                $"There is no outbox \"{outbox}\". Name a module or the schema of a source: {string.Join(", ", known.Select(each => each.Name).Distinct())}."
+            );
     }
 
     /// <summary>The settings of this outbox alone. It checks the names of all.</summary>
-    internal DeliveryOptions Of(TrilhaHost host, string schema) => Outboxes.Where(each => SchemaOf(host, each.Key) == schema).ToList() switch
-    {
-        [] => new(),
-        [var only] => only.Value,
-        var several => throw new InvalidOperationException($"Outboxes has {schema} twice, as {several[0].Key} and {several[1].Key}. Keep one."),
-    };
+    internal DeliveryOptions Of(TrilhaHost host, string schema) =>
+        Outboxes.Where(each => SchemaOf(host, each.Key) == schema).ToList() switch
+        {
+            [] => new(),
+            [var only] => only.Value,
+            var several => throw new InvalidOperationException(
+                $"Outboxes has {schema} twice, as {several[0].Key} and {several[1].Key}. Keep one."
+            ),
+        };
 
     internal static string? NullIfEmpty(string? text) => string.IsNullOrWhiteSpace(text) ? null : text;
 
     internal static long? Milliseconds(TimeSpan? time, string name) => Positive((long?)time?.TotalMilliseconds, name);
 
     // The C library reads 0 as its default.
-    internal static long? Positive(long? value, string name) => value is null or > 0 ? value : throw new ArgumentOutOfRangeException(name, $"Set {name} to more than 0, in AddTrilhaRelay or under Trilha:Relay.");
+    internal static long? Positive(long? value, string name) =>
+        value is null or > 0
+            ? value
+            : throw new ArgumentOutOfRangeException(
+                name,
+                $"Set {name} to more than 0, in AddTrilhaRelay or under Trilha:Relay."
+            );
 }

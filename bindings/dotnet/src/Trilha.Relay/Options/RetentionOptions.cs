@@ -18,7 +18,12 @@ public sealed class RetentionOptions
     /// <summary>The age of the oldest backup that you might restore. The default is 14 days.</summary>
     public TimeSpan RestoreWindow { get; set; } = TimeSpan.FromDays(14);
 
-    internal Retention ToArguments() => new(
-        RelayOptions.Milliseconds(Messages, nameof(Messages)), RelayOptions.Milliseconds(Inbox, nameof(Inbox)), RelayOptions.Milliseconds(Receipts, nameof(Receipts)),
-        RelayOptions.Milliseconds(RetryWindow, nameof(RetryWindow)), RelayOptions.Milliseconds(RestoreWindow, nameof(RestoreWindow)));
+    internal Retention ToArguments() =>
+        new(
+            RelayOptions.Milliseconds(Messages, nameof(Messages)),
+            RelayOptions.Milliseconds(Inbox, nameof(Inbox)),
+            RelayOptions.Milliseconds(Receipts, nameof(Receipts)),
+            RelayOptions.Milliseconds(RetryWindow, nameof(RetryWindow)),
+            RelayOptions.Milliseconds(RestoreWindow, nameof(RestoreWindow))
+        );
 }

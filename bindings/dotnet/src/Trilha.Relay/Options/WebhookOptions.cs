@@ -13,7 +13,8 @@ public sealed class WebhookOptions
     public IList<string> AllowedNetworks { get; } = [];
 
     /// <summary>More headers for each request, such as <c>Authorization</c>.</summary>
-    public IDictionary<string, string> Headers { get; } = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
+    public IDictionary<string, string> Headers { get; } =
+        new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>By default the body is the whole event. With false it is only the payload, and the attributes are headers, which the signature does not cover.</summary>
     public bool Structured { get; set; } = true;
@@ -31,12 +32,24 @@ public sealed class WebhookOptions
     {
         if (string.IsNullOrWhiteSpace(Url) || string.IsNullOrWhiteSpace(Secret))
         {
-            throw new InvalidOperationException($"The webhook \"{destination}\" needs a Url and a Secret. Set them in AddTrilhaRelay, or under Trilha:Relay:Webhooks:{destination}. "
-                + "A secret is whsec_ and the output of `openssl rand -base64 32`.");
+            throw new InvalidOperationException(
+                $"The webhook \"{destination}\" needs a Url and a Secret. Set them in AddTrilhaRelay, or under Trilha:Relay:Webhooks:{destination}. "
+                    + "A secret is whsec_ and the output of `openssl rand -base64 32`."
+            );
         }
         Dictionary<string, string> headers = new(Headers, StringComparer.OrdinalIgnoreCase);
         headers.Remove("Authorization", out var authorization);
-        return new(destination, Url.Trim(), Secret.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries), Structured, [.. AllowedNetworks], authorization?.Trim(),
-            [.. headers.Select(header => $"{header.Key}: {header.Value?.Trim()}")], RelayOptions.NullIfEmpty(CaFile), RelayOptions.NullIfEmpty(Proxy), IdPerRevision);
+        return new(
+            destination,
+            Url.Trim(),
+            Secret.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries),
+            Structured,
+            [.. AllowedNetworks],
+            authorization?.Trim(),
+            [.. headers.Select(header => $"{header.Key}: {header.Value?.Trim()}")],
+            RelayOptions.NullIfEmpty(CaFile),
+            RelayOptions.NullIfEmpty(Proxy),
+            IdPerRevision
+        );
     }
 }

@@ -23,10 +23,31 @@ public enum EntityChangeType
 }
 
 /// <summary>An entry as it is written to the trail, in the order of the SQL function's parameters.</summary>
-internal sealed record AuditRow(string TenantId, string Entity, string EntityId, EntityChangeType ChangeType, string Action, string User, string Metadata)
+internal sealed record AuditRow(
+    string TenantId,
+    string Entity,
+    string EntityId,
+    EntityChangeType ChangeType,
+    string Action,
+    string User,
+    string Metadata
+)
 {
     public static string ToJson(List<AuditRow> rows) =>
-        JsonSerializer.Serialize(rows.ConvertAll(row => new[] { row.TenantId, row.Entity, row.EntityId, row.ChangeType.ToString(), row.Action, row.User, row.Metadata }));
+        JsonSerializer.Serialize(
+            rows.ConvertAll(row =>
+                new[]
+                {
+                    row.TenantId,
+                    row.Entity,
+                    row.EntityId,
+                    row.ChangeType.ToString(),
+                    row.Action,
+                    row.User,
+                    row.Metadata,
+                }
+            )
+        );
 }
 
 /// <summary>Says who did what. The trail is never redacted or purged, so use identifiers, and no personal data.</summary>
@@ -35,7 +56,8 @@ public sealed class AuditEntry
     private readonly AuditRow row;
     private readonly Func<object> entityId;
 
-    internal AuditEntry(AuditRow row, Func<object> entityId, string? tenantId) => (this.row, this.entityId, TenantId) = (row, entityId, tenantId);
+    internal AuditEntry(AuditRow row, Func<object> entityId, string? tenantId) =>
+        (this.row, this.entityId, TenantId) = (row, entityId, tenantId);
 
     internal string? TenantId { get; }
 
@@ -54,17 +76,26 @@ public sealed class AuditEntry
     /// <summary>Begins an entry for an entity whose key the save generates.</summary>
     /// <param name="entity">The kind of entity.</param>
     /// <param name="id">Reads the key, such as <c>() => order.Id</c>. Its result counts once the rows are written.</param>
-    public static AuditEntryBuilder Builder(string entity, Func<object> id) => new(entity, id ?? throw new ArgumentNullException(nameof(id)));
+    public static AuditEntryBuilder Builder(string entity, Func<object> id) =>
+        new(entity, id ?? throw new ArgumentNullException(nameof(id)));
 
-    internal static string IdText(object id, string parameter) => (id as string ?? (id as IFormattable)?.ToString(null, CultureInfo.InvariantCulture)) is { Length: > 0 } text
-        ? text
-        : throw new ArgumentException("An id in an audit entry is a number, a Guid or a string that is not empty. Of a strongly typed id, pass the value.", parameter);
+    internal static string IdText(object id, string parameter) =>
+        (id as string ?? (id as IFormattable)?.ToString(null, CultureInfo.InvariantCulture)) is { Length: > 0 } text
+            ? text
+            : throw new ArgumentException(
+                "An id in an audit entry is a number, a Guid or a string that is not empty. Of a strongly typed id, pass the value.",
+                parameter
+            );
 
     internal AuditRow ToRow(string tenantId) => row with { TenantId = tenantId, EntityId = KeyText(entityId()) };
 
-    private static string KeyText(object id) => id is 0 or 0L || Guid.Empty.Equals(id)
-        ? throw new ArgumentException("The audited entity has no key yet. Pass a function, as in Builder(\"Order\", () => order.Id), and add the entity to the same save.", nameof(id))
-        : IdText(id, nameof(id));
+    private static string KeyText(object id) =>
+        id is 0 or 0L || Guid.Empty.Equals(id)
+            ? throw new ArgumentException(
+                "The audited entity has no key yet. Pass a function, as in Builder(\"Order\", () => order.Id), and add the entity to the same save.",
+                nameof(id)
+            )
+            : IdText(id, nameof(id));
 }
 
 /// <summary>Builds an <see cref="AuditEntry"/>. Only the action is required.</summary>
@@ -92,7 +123,12 @@ public sealed class AuditEntryBuilder
     /// <summary>Names what was done, as <c>module.aggregate.verb</c> with an English verb in the past tense, such as <c>purchasing.approval.granted</c>.</summary>
     public AuditEntryBuilder WithAction(string action)
     {
-        row = AuditConvention.FindFault(action) is { } fault ? throw new ArgumentException($"The action \"{action}\" {fault}.", nameof(action)) : row with { Action = action };
+        row = AuditConvention.FindFault(action) is { } fault
+            ? throw new ArgumentException($"The action \"{action}\" {fault}.", nameof(action))
+            : row with
+            {
+                Action = action,
+            };
         return this;
     }
 
@@ -114,17 +150,25 @@ public sealed class AuditEntryBuilder
     /// <summary>Adds a detail, which is stored as JSON.</summary>
     public AuditEntryBuilder WithMetadata(string name, object? value)
     {
-        metadata[name] = JsonSerializer.SerializeToNode(value is Enum ? value.ToString() : value, JsonSerializerOptions.Web);
+        metadata[name] = JsonSerializer.SerializeToNode(
+            value is Enum ? value.ToString() : value,
+            JsonSerializerOptions.Web
+        );
         return this;
     }
 
     /// <summary>Returns the entry, for <c>DbContext.Audit</c> or <see cref="TrilhaAudit.WriteAsync"/>.</summary>
     public AuditEntry Build()
     {
-        if (row.Action.Length == 0) throw new InvalidOperationException("An audit entry needs an action. Call WithAction.");
+        if (row.Action.Length == 0)
+            throw new InvalidOperationException("An audit entry needs an action. Call WithAction.");
         var json = metadata.ToJsonString();
-        return json.Replace(@"\\", "", StringComparison.Ordinal).Contains(@"\u0000", StringComparison.Ordinal) || $"{row.Entity}{entityId()}{row.User}".Contains('\0', StringComparison.Ordinal)
-            ? throw new InvalidOperationException("An audit entry cannot hold the character U+0000. Remove it from the entry's texts.")
+        return
+            json.Replace(@"\\", "", StringComparison.Ordinal).Contains(@"\u0000", StringComparison.Ordinal)
+            || $"{row.Entity}{entityId()}{row.User}".Contains('\0', StringComparison.Ordinal)
+            ? throw new InvalidOperationException(
+                "An audit entry cannot hold the character U+0000. Remove it from the entry's texts."
+            )
             : new(row with { Metadata = json }, entityId, tenant);
     }
 }

@@ -33,7 +33,16 @@ public sealed record AuditQuery
 }
 
 /// <summary>A row of the audit trail. Its time has a precision of 10 milliseconds.</summary>
-public sealed record AuditRecord(long Id, string Entity, string EntityId, EntityChangeType ChangeType, string Action, string User, JsonElement Metadata, DateTimeOffset CreatedAt);
+public sealed record AuditRecord(
+    long Id,
+    string Entity,
+    string EntityId,
+    EntityChangeType ChangeType,
+    string Action,
+    string User,
+    JsonElement Metadata,
+    DateTimeOffset CreatedAt
+);
 
 /// <summary>A page of audit rows.</summary>
 /// <param name="Items">The rows, newest first.</param>

@@ -6,7 +6,12 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Trilha;
 
 /// <summary>Takes one message through a new scope, the middleware, the inbox and the handlers. When and how often is the relay's decision.</summary>
-internal sealed class Delivery(TrilhaHost host, Destination destination, MessageContext context, CancellationToken cancellationToken)
+internal sealed class Delivery(
+    TrilhaHost host,
+    Destination destination,
+    MessageContext context,
+    CancellationToken cancellationToken
+)
 {
     private static readonly ActivitySource Activities = new("Trilha", OutboxSchema.CurrentRelease);
     private static readonly TimeSpan AbortDelay = TimeSpan.FromSeconds(1);
@@ -31,10 +36,12 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     /// <summary>Refuses a handler's write outside its transaction, which a retry would repeat.</summary>
     public static void RequireOwnTransaction(DbTransaction? used)
     {
-        if (Current is not { transaction: { IsActive: true } own } delivery || own.Transaction == used) return;
+        if (Current is not { transaction: { IsActive: true } own } delivery || own.Transaction == used)
+            return;
         throw new InvalidOperationException(
             $"The handler of {delivery.Context.Name} writes outside its transaction, so a retry would repeat the write. Use the {delivery.Module.ContextType.Name} of the handler's own scope, "
-            + "or MessageContext.Transaction. If the write is meant to commit by itself, call AllowSeparateTransaction() on its context.");
+                + "or MessageContext.Transaction. If the write is meant to commit by itself, call AllowSeparateTransaction() on its context."
+        );
     }
 
     /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
@@ -42,13 +49,19 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     {
         Ambient.Value = this;
         using var activity = StartActivity();
-        using var logScope = host.Logger.BeginScope(new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.TenantId });
+        using var logScope = host.Logger.BeginScope(
+            new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.TenantId }
+        );
         var scope = host.Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);
         context.Scope = scope.ServiceProvider;
         var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
         context.Json = producer.Json;
-        context.DeclaredType = producer.Messages.Values.FirstOrDefault(message => message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version))?.Type;
+        context.DeclaredType = producer
+            .Messages.Values.FirstOrDefault(message =>
+                message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version)
+            )
+            ?.Type;
         var startedAt = Stopwatch.GetTimestamp();
         try
         {
@@ -71,7 +84,8 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     /// <summary>Runs it as under the relay, where a handler sees nothing of its caller's tenant or request.</summary>
     public Task RunDetachedAsync()
     {
-        using (ExecutionContext.SuppressFlow()) return Task.Run(() => RunAsync(() => false), cancellationToken);
+        using (ExecutionContext.SuppressFlow())
+            return Task.Run(() => RunAsync(() => false), cancellationToken);
     }
 
     private Activity? StartActivity()
@@ -81,25 +95,46 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         // Without a listener the trace must still reach the logs and the next message.
         var activity = Activities.StartActivity(name, ActivityKind.Consumer, context.TraceParent)
             ?? (context.TraceParent is null ? null : new Activity(name).SetParentId(context.TraceParent).Start());
-        return activity?.SetTag("messaging.system", "trilha").SetTag("messaging.operation.type", "process").SetTag("messaging.operation.name", "process")
-            .SetTag("messaging.destination.name", destination.Name).SetTag("messaging.message.id", context.MessageId.ToString());
+        return activity
+            ?.SetTag("messaging.system", "trilha")
+            .SetTag("messaging.operation.type", "process")
+            .SetTag("messaging.operation.name", "process")
+            .SetTag("messaging.destination.name", destination.Name)
+            .SetTag("messaging.message.id", context.MessageId.ToString());
     }
 
     private async Task RunMiddlewareAsync(int index)
     {
         if (index == Module.Middleware.Count)
         {
-            await (destination.Transport is { } transport
-                ? ((IOutboxTransport)context.Services.GetRequiredService(transport)).SendAsync(context, cancellationToken)
-                : HandleAsync()).ConfigureAwait(false);
+            await (
+                destination.Transport is { } transport
+                    ? ((IOutboxTransport)context.Services.GetRequiredService(transport)).SendAsync(
+                        context,
+                        cancellationToken
+                    )
+                    : HandleAsync()
+            ).ConfigureAwait(false);
             return;
         }
         var type = Module.Middleware[index];
         Task? rest = null;
-        await ((IMessageMiddleware)context.Services.GetRequiredService(type)).InvokeAsync(context, Next, cancellationToken).ConfigureAwait(false);
-        await (rest ?? throw new InvalidOperationException($"{type.Name} did not call next(). To refuse a message, throw MessageRejectedException.")).ConfigureAwait(false);
+        await ((IMessageMiddleware)context.Services.GetRequiredService(type))
+            .InvokeAsync(context, Next, cancellationToken)
+            .ConfigureAwait(false);
+        await (
+            rest
+            ?? throw new InvalidOperationException(
+                $"{type.Name} did not call next(). To refuse a message, throw MessageRejectedException."
+            )
+        ).ConfigureAwait(false);
 
-        Task Next() => rest is null ? rest = RunMiddlewareAsync(index + 1) : throw new InvalidOperationException($"{type.Name} called next() twice. The relay retries, with a new scope.");
+        Task Next() =>
+            rest is null
+                ? rest = RunMiddlewareAsync(index + 1)
+                : throw new InvalidOperationException(
+                    $"{type.Name} called next() twice. The relay retries, with a new scope."
+                );
     }
 
     private async Task HandleAsync()
@@ -110,15 +145,27 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         {
             try
             {
-                await Module.Database.InTransactionAsync(Module, context.Services, async record =>
-                {
-                    outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
-                    if (outcome == "new") await RunHandlersAsync(record).ConfigureAwait(false);
-                }, Abandoned).ConfigureAwait(false);
+                await Module
+                    .Database.InTransactionAsync(
+                        Module,
+                        context.Services,
+                        async record =>
+                        {
+                            outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
+                            if (outcome == "new")
+                                await RunHandlersAsync(record).ConfigureAwait(false);
+                        },
+                        Abandoned
+                    )
+                    .ConfigureAwait(false);
             }
             catch (Exception error) when (outcome is null && DatabaseErrors.IsUnavailable(error))
             {
-                if (tries == 2) throw new DestinationUnavailableException($"The inbox of \"{Module.Name}\" cannot be reached.", error);
+                if (tries == 2)
+                    throw new DestinationUnavailableException(
+                        $"The inbox of \"{Module.Name}\" cannot be reached.",
+                        error
+                    );
             }
             finally
             {
@@ -126,15 +173,33 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
             }
         }
         // A conflict is committed first, so that operators can see it.
-        if (outcome == "conflict") throw new MessageRejectedException("The inbox has this message with other content. Run `trilha inbox conflicts`.") { Code = "INBOX_CONFLICT" };
-        if (outcome == "held") throw new TrilhaException("INBOX_HELD", "The inbox lacks an earlier message of this aggregate. Send that one again.", isTransient: true);
+        if (outcome == "conflict")
+            throw new MessageRejectedException(
+                "The inbox has this message with other content. Run `trilha inbox conflicts`."
+            )
+            {
+                Code = "INBOX_CONFLICT",
+            };
+        if (outcome == "held")
+            throw new TrilhaException(
+                "INBOX_HELD",
+                "The inbox lacks an earlier message of this aggregate. Send that one again.",
+                isTransient: true
+            );
     }
 
     private async Task<string> AcceptAsync(TransactionRecord record)
     {
         var session = record.Session(async: true, cancellationToken);
         record.Involve(new(host, Module), enqueues: false);
-        var (outcome, state) = await session.Dialect.AcceptAsync(session, Module, context, Module.OrderedInbox && host.Recorder is not { KeepsRelay: false }).ConfigureAwait(false);
+        var (outcome, state) = await session
+            .Dialect.AcceptAsync(
+                session,
+                Module,
+                context,
+                Module.OrderedInbox && host.Recorder is not { KeepsRelay: false }
+            )
+            .ConfigureAwait(false);
         record.Wrote(state, null, []);
         return outcome;
     }
@@ -145,9 +210,18 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
         context.OpenTransaction = record?.Transaction;
         // Requests that wait for SQLite's write lock block the pool's threads, so the holder of the lock must not queue behind them.
         var thread = record?.Dialect == Dialect.Sqlite ? TaskCreationOptions.LongRunning : TaskCreationOptions.None;
-        var handlers = Task.Factory.StartNew(InvokeHandlersAsync, CancellationToken.None, thread | TaskCreationOptions.DenyChildAttach, TaskScheduler.Default).Unwrap();
+        var handlers = Task
+            .Factory.StartNew(
+                InvokeHandlersAsync,
+                CancellationToken.None,
+                thread | TaskCreationOptions.DenyChildAttach,
+                TaskScheduler.Default
+            )
+            .Unwrap();
         await handlers.WaitAsync(Abandoned).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await handlers.WaitAsync(AbortDelay, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await handlers
+            .WaitAsync(AbortDelay, CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
             if (!handlers.IsCompleted && record is not null)
@@ -167,13 +241,27 @@ internal sealed class Delivery(TrilhaHost host, Destination destination, Message
     {
         foreach (var (message, handler, json) in destination.HandlersOf(context))
         {
-            await handler.Invoke(context.Services.GetRequiredService(handler.Handler), context.Read(message.Type, json), context, cancellationToken).ConfigureAwait(false);
+            await handler
+                .Invoke(
+                    context.Services.GetRequiredService(handler.Handler),
+                    context.Read(message.Type, json),
+                    context,
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
         }
     }
 
     private void Report(Exception error)
     {
-        host.Logger.HandlerFailed(MaskedException.Of(error, context.Payload.Span), destination.Name, context.Name, context.MessageId, context.TenantId, context.Attempt);
+        host.Logger.HandlerFailed(
+            MaskedException.Of(error, context.Payload.Span),
+            destination.Name,
+            context.Name,
+            context.MessageId,
+            context.TenantId,
+            context.Attempt
+        );
         foreach (var hook in Module.FailureHooks)
         {
             try

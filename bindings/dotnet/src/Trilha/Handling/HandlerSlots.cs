@@ -8,9 +8,11 @@ namespace Trilha;
 internal sealed class HandlerSlots(int count, bool holdsWriteLock = false)
 {
     // Microsoft.Data.Sqlite tries a locked file every 150 ms, so handlers that follow each other without such a gap would keep requests out.
-    private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(300), Gap = TimeSpan.FromMilliseconds(170);
+    private static readonly TimeSpan Slice = TimeSpan.FromMilliseconds(300),
+        Gap = TimeSpan.FromMilliseconds(170);
 
-    private readonly Stopwatch busy = Stopwatch.StartNew(), idle = Stopwatch.StartNew();
+    private readonly Stopwatch busy = Stopwatch.StartNew(),
+        idle = Stopwatch.StartNew();
     private readonly List<string> running = [];
     private readonly List<(string Tenant, TaskCompletionSource<bool> Admitted)> waiting = [];
     private readonly Lock guard = new();
@@ -30,7 +32,8 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false)
         {
             lock (guard)
             {
-                if (waiting.Remove((tenant, admitted))) admitted.SetResult(false);
+                if (waiting.Remove((tenant, admitted)))
+                    admitted.SetResult(false);
             }
         });
         return await admitted.Task.ConfigureAwait(false);
@@ -53,12 +56,18 @@ internal sealed class HandlerSlots(int count, bool holdsWriteLock = false)
 
     private void Admit()
     {
-        if (running.Count == count || waiting.Count == 0) return;
+        if (running.Count == count || waiting.Count == 0)
+            return;
         var load = running.CountBy(tenant => tenant).ToDictionary();
         var next = waiting.MinBy(each => load.GetValueOrDefault(each.Tenant));
         // A slow tenant leaves a quarter of the slots to the others. An application without tenants uses them all.
-        if (next.Tenant != MessageHeaders.DefaultTenant && load.GetValueOrDefault(next.Tenant) >= Math.Max(1, count * 3 / 4)) return;
-        if (idle.Elapsed > Gap) busy.Restart();
+        if (
+            next.Tenant != MessageHeaders.DefaultTenant
+            && load.GetValueOrDefault(next.Tenant) >= Math.Max(1, count * 3 / 4)
+        )
+            return;
+        if (idle.Elapsed > Gap)
+            busy.Restart();
         waiting.Remove(next);
         running.Add(next.Tenant);
         next.Admitted.SetResult(true);

@@ -7,11 +7,14 @@ namespace Trilha;
 /// <summary>An exception for the log: the original's types and stacks, and its messages without the words of a payload.</summary>
 internal sealed partial class MaskedException : Exception
 {
-    private const int MessageLengthMax = 2000, ShortestPart = 3;
+    private const int MessageLengthMax = 2000,
+        ShortestPart = 3;
 
     private MaskedException(Exception original, Func<string, string> mask)
-        : base($"{original.GetType().FullName}: {mask(original.Message)}", original.InnerException is { } inner ? new MaskedException(inner, mask) : null) =>
-        StackTrace = original.StackTrace;
+        : base(
+            $"{original.GetType().FullName}: {mask(original.Message)}",
+            original.InnerException is { } inner ? new MaskedException(inner, mask) : null
+        ) => StackTrace = original.StackTrace;
 
     public override string? StackTrace { get; }
 
@@ -20,31 +23,43 @@ internal sealed partial class MaskedException : Exception
         var values = ValuesOf(payload);
         var words = Words().Matches(values).Select(word => word.Value).ToHashSet(StringComparer.OrdinalIgnoreCase);
         var digits = string.Concat(values.Where(letter => char.IsDigit(letter) || letter == '\n'));
-        return new(original, text => Words().Replace(text[..Math.Min(text.Length, MessageLengthMax)], word => IsQuoted(word.Value) ? "***" : word.Value));
+        return new(original, text =>
+            Words()
+                .Replace(text[..Math.Min(text.Length, MessageLengthMax)], word =>
+                    IsQuoted(word.Value) ? "***" : word.Value
+                )
+        );
 
         // Parts count too, because code shortens values, and adds or removes the punctuation of numbers.
-        bool IsQuoted(string word) => words.Contains(word)
+        bool IsQuoted(string word) =>
+            words.Contains(word)
             || (word.Length >= ShortestPart && digits.Contains(word, StringComparison.Ordinal))
             || (word.Length > ShortestPart && values.Contains(word, StringComparison.OrdinalIgnoreCase));
     }
 
-    public override string ToString() => InnerException is null
-        ? $"{Message}\n{StackTrace}"
-        : $"{Message}\n ---> {InnerException}\n   --- End of inner exception stack trace ---\n{StackTrace}";
+    public override string ToString() =>
+        InnerException is null
+            ? $"{Message}\n{StackTrace}"
+            : $"{Message}\n ---> {InnerException}\n   --- End of inner exception stack trace ---\n{StackTrace}";
 
     private static string ValuesOf(ReadOnlySpan<byte> payload)
     {
         StringBuilder values = new();
         try
         {
-            for (Utf8JsonReader reader = new(payload); reader.Read();)
+            for (Utf8JsonReader reader = new(payload); reader.Read(); )
             {
                 // A member's name is data if it cannot be a property's, as in a dictionary of addresses.
-                if (reader.TokenType is not (JsonTokenType.String or JsonTokenType.Number or JsonTokenType.PropertyName)) continue;
+                if (
+                    reader.TokenType is not (JsonTokenType.String or JsonTokenType.Number or JsonTokenType.PropertyName)
+                )
+                    continue;
                 var raw = Encoding.UTF8.GetString(reader.ValueSpan);
-                if (reader.TokenType == JsonTokenType.PropertyName && Identifier().IsMatch(raw)) continue;
+                if (reader.TokenType == JsonTokenType.PropertyName && Identifier().IsMatch(raw))
+                    continue;
                 values.Append(raw).Append('\n');
-                if (reader.ValueIsEscaped) values.Append(reader.GetString()).Append('\n');
+                if (reader.ValueIsEscaped)
+                    values.Append(reader.GetString()).Append('\n');
             }
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)

@@ -57,7 +57,8 @@ public sealed class MessageContext
     /// <summary>The services of this delivery's scope.</summary>
     public IServiceProvider Services
     {
-        get => Scope ?? throw new InvalidOperationException("This context has no services. In a unit test, set Services.");
+        get =>
+            Scope ?? throw new InvalidOperationException("This context has no services. In a unit test, set Services.");
         init => Scope = value;
     }
 
@@ -65,7 +66,11 @@ public sealed class MessageContext
     /// <exception cref="InvalidOperationException">Middleware, a transport and the InMemory provider have none.</exception>
     public DbTransaction Transaction
     {
-        get => OpenTransaction ?? throw new InvalidOperationException("Only a running handler on a relational database has a transaction.");
+        get =>
+            OpenTransaction
+            ?? throw new InvalidOperationException(
+                "Only a running handler on a relational database has a transaction."
+            );
         init => OpenTransaction = value;
     }
 
@@ -79,17 +84,25 @@ public sealed class MessageContext
 
     /// <summary>Reads the payload. For a base class, an interface or <c>object</c>, it returns the class that the producer declares, if that module is in this process.</summary>
     /// <exception cref="MessageRejectedException">It does not fit the type.</exception>
-    public TMessage Read<TMessage>() => (TMessage)Read(DeclaredType?.IsAssignableTo(typeof(TMessage)) == true ? DeclaredType : typeof(TMessage), Json);
+    public TMessage Read<TMessage>() =>
+        (TMessage)Read(DeclaredType?.IsAssignableTo(typeof(TMessage)) == true ? DeclaredType : typeof(TMessage), Json);
 
     internal object Read(Type type, JsonSerializerOptions options)
     {
         try
         {
-            return JsonSerializer.Deserialize(Payload.Span, type, options) ?? throw new JsonException("The payload was read as null.");
+            return JsonSerializer.Deserialize(Payload.Span, type, options)
+                ?? throw new JsonException("The payload was read as null.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            throw new MessageRejectedException($"The payload cannot be read as {type.Name}. Change the type or correct the payload, then retry the dead letter.", error) { Code = "MESSAGE_UNREADABLE" };
+            throw new MessageRejectedException(
+                $"The payload cannot be read as {type.Name}. Change the type or correct the payload, then retry the dead letter.",
+                error
+            )
+            {
+                Code = "MESSAGE_UNREADABLE",
+            };
         }
     }
 }

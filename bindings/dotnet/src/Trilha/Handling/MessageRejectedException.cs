@@ -1,7 +1,8 @@
 namespace Trilha;
 
 /// <summary>Throw it when no retry can help. The message becomes a dead letter, and blocks its aggregate at this destination until an operator acts.</summary>
-public sealed class MessageRejectedException(string message, Exception? innerException = null) : Exception(message, innerException)
+public sealed class MessageRejectedException(string message, Exception? innerException = null)
+    : Exception(message, innerException)
 {
     internal string Code { get; init; } = "MESSAGE_REJECTED";
 }

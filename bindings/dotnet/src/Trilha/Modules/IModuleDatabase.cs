@@ -13,5 +13,10 @@ internal interface IModuleDatabase
     Task<T> ConnectAsync<T>(IServiceProvider scope, Func<Session, Task<T>> work, CancellationToken cancellationToken);
 
     /// <summary>Runs work once in a new transaction, then saves and commits. The record is null for the InMemory provider.</summary>
-    Task InTransactionAsync(ModuleDefinition module, IServiceProvider scope, Func<TransactionRecord?, Task> work, CancellationToken cancellationToken);
+    Task InTransactionAsync(
+        ModuleDefinition module,
+        IServiceProvider scope,
+        Func<TransactionRecord?, Task> work,
+        CancellationToken cancellationToken
+    );
 }

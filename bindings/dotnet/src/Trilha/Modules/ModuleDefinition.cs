@@ -18,7 +18,12 @@ internal sealed record Mapper(Type Event, Func<object, object?> Map);
 
 internal sealed record Listener(Type Event, Func<object, AfterCommitContext, Task> Handle);
 
-internal sealed record HandlerDefinition(Type Message, Type Handler, MessageDefinition? Named, Func<object, object, MessageContext, CancellationToken, Task> Invoke);
+internal sealed record HandlerDefinition(
+    Type Message,
+    Type Handler,
+    MessageDefinition? Named,
+    Func<object, object, MessageContext, CancellationToken, Task> Invoke
+);
 
 /// <summary>What a module's builder has declared. It does not change once the application runs.</summary>
 internal sealed class ModuleDefinition(string module, Type contextType, IModuleDatabase database)
@@ -26,7 +31,11 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public string Name { get; } = Names.Destination(module, nameof(module));
     public Type ContextType => contextType;
     public IModuleDatabase Database => database;
-    public string Schema { get => field ??= Names.Schema(DefaultSchema(Name)); set; }
+    public string Schema
+    {
+        get => field ??= Names.Schema(DefaultSchema(Name));
+        set;
+    }
     public JsonSerializerOptions Json { get; } = MessageJson.Defaults();
     public IsolationLevel IsolationLevel { get; set; } = IsolationLevel.Unspecified;
     public bool OrderedInbox { get; set; }
@@ -44,21 +53,29 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];
 
     /// <summary>The classes that a delivery resolves from its scope.</summary>
-    public IEnumerable<Type> Components => [.. Middleware, .. Handlers.Select(each => each.Handler), .. Transports.Values];
+    public IEnumerable<Type> Components =>
+        [.. Middleware, .. Handlers.Select(each => each.Handler), .. Transports.Values];
 
     public static string DefaultSchema(string module) => "outbox_" + module.Replace('-', '_');
 
     /// <summary>Whether the object is a message, or is mapped to messages.</summary>
-    public bool IsDurable(object raised) => Mappers.Exists(mapper => mapper.Event.IsInstanceOfType(raised)) || FindMessage(raised.GetType()) is not null;
+    public bool IsDurable(object raised) =>
+        Mappers.Exists(mapper => mapper.Event.IsInstanceOfType(raised)) || FindMessage(raised.GetType()) is not null;
 
     public MessageDefinition? FindMessage(Type type)
     {
-        if (Messages.TryGetValue(type, out var exact)) return exact;
+        if (Messages.TryGetValue(type, out var exact))
+            return exact;
         var inherited = Messages.Values.FirstOrDefault(message => message.Type.IsAssignableFrom(type));
-        if (inherited is null || Json.GetTypeInfo(inherited.Type).PolymorphismOptions is not null) return inherited;
-        throw new InvalidOperationException($"{type.Name} derives from the message {inherited.Type.Name}, and would lose its own properties. Declare it with Message<{type.Name}>(name).");
+        if (inherited is null || Json.GetTypeInfo(inherited.Type).PolymorphismOptions is not null)
+            return inherited;
+        throw new InvalidOperationException(
+            $"{type.Name} derives from the message {inherited.Type.Name}, and would lose its own properties. Declare it with Message<{type.Name}>(name)."
+        );
     }
 
     public InvalidOperationException Undeclared(Type type) =>
-        new($"{type.Name} is not a message of the module \"{Name}\". Declare it with Message<{type.Name}>(name) in AddTrilha.");
+        new(
+            $"{type.Name} is not a message of the module \"{Name}\". Declare it with Message<{type.Name}>(name) in AddTrilha."
+        );
 }

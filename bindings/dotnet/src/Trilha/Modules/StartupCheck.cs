@@ -8,24 +8,34 @@ internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) :
 {
     public async Task StartAsync(CancellationToken cancellationToken)
     {
-        if (TrilhaHost.IsBuildTool) return;
+        if (TrilhaHost.IsBuildTool)
+            return;
         await host.AddressesAsync().ConfigureAwait(false);
         var destinations = host.Destinations;
         var relay = services.GetService<IRelay>();
         var delivers = host.Recorder is not null || relay is not null;
-        if (!delivers && destinations.Keys.Except(host.WebhookInboxes).Any()) host.Logger.NoRelay();
+        if (!delivers && destinations.Keys.Except(host.WebhookInboxes).Any())
+            host.Logger.NoRelay();
         foreach (var module in host.Modules)
         {
             var messages = module.Routes.Select(route => $"{route.Message} to {route.Destination}");
             var events = module.Listeners.Select(listener => listener.Event.Name);
             var handlers = module.Handlers.Select(each => $"{each.Message.Name} by {each.Handler.Name}");
             host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
-            if (!delivers && !host.WebhookInboxes.Contains(module.Name)) continue;
-            foreach (var route in module.Routes.Where(route => delivers && relay?.HasWebhook(route.Destination) != true && destinations.GetValueOrDefault(route.Destination)?.Takes(route.Message) != true))
+            if (!delivers && !host.WebhookInboxes.Contains(module.Name))
+                continue;
+            foreach (
+                var route in module.Routes.Where(route =>
+                    delivers
+                    && relay?.HasWebhook(route.Destination) != true
+                    && destinations.GetValueOrDefault(route.Destination)?.Takes(route.Message) != true
+                )
+            )
             {
                 host.Logger.NoHandler(route.Message, route.Destination);
             }
-            foreach (var component in module.Components) await CheckDependenciesAsync(component).ConfigureAwait(false);
+            foreach (var component in module.Components)
+                await CheckDependenciesAsync(component).ConfigureAwait(false);
         }
     }
 
@@ -34,19 +44,33 @@ internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) :
     // Creating every handler would run constructors that need a tenant, so only a suspect is created.
     private async Task CheckDependenciesAsync(Type component)
     {
-        if (services.GetService<IServiceProviderIsService>() is not { } known || component.GetConstructors() is not [var constructor]) return;
-        var missing = constructor.GetParameters().FirstOrDefault(parameter =>
-            !parameter.HasDefaultValue && !parameter.IsDefined(typeof(FromKeyedServicesAttribute), false) && !known.IsService(parameter.ParameterType));
-        if (missing is null) return;
+        if (
+            services.GetService<IServiceProviderIsService>() is not { } known
+            || component.GetConstructors() is not [var constructor]
+        )
+            return;
+        var missing = constructor
+            .GetParameters()
+            .FirstOrDefault(parameter =>
+                !parameter.HasDefaultValue
+                && !parameter.IsDefined(typeof(FromKeyedServicesAttribute), false)
+                && !known.IsService(parameter.ParameterType)
+            );
+        if (missing is null)
+            return;
         var scope = host.Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);
         try
         {
             scope.ServiceProvider.GetRequiredService(component);
         }
-        catch (InvalidOperationException error) when (error.Message.Contains(missing.ParameterType.Name, StringComparison.Ordinal))
+        catch (InvalidOperationException error)
+            when (error.Message.Contains(missing.ParameterType.Name, StringComparison.Ordinal))
         {
-            throw new InvalidOperationException($"{component.Name} needs {missing.ParameterType.Name}, which is not registered. Add it with AddScoped or AddSingleton.", error);
+            throw new InvalidOperationException(
+                $"{component.Name} needs {missing.ParameterType.Name}, which is not registered. Add it with AddScoped or AddSingleton.",
+                error
+            );
         }
         catch (Exception)
         {

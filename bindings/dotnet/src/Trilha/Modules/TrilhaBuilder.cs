@@ -17,12 +17,17 @@ public sealed class TrilhaBuilder<TContext>
     /// <typeparam name="TEntity">An entity, or a base class or interface of entities.</typeparam>
     /// <param name="events">Returns the entity's events in the order raised, without removing them.</param>
     /// <param name="clear">Removes them.</param>
-    public TrilhaBuilder<TContext> CollectFrom<TEntity>(Func<TEntity, IEnumerable<object>?> events, Action<TEntity> clear)
+    public TrilhaBuilder<TContext> CollectFrom<TEntity>(
+        Func<TEntity, IEnumerable<object>?> events,
+        Action<TEntity> clear
+    )
         where TEntity : class
     {
         ArgumentNullException.ThrowIfNull(events);
         ArgumentNullException.ThrowIfNull(clear);
-        module.Collectors.Add(new(typeof(TEntity), entity => events((TEntity)entity), entity => clear((TEntity)entity)));
+        module.Collectors.Add(
+            new(typeof(TEntity), entity => events((TEntity)entity), entity => clear((TEntity)entity))
+        );
         return this;
     }
 
@@ -34,10 +39,18 @@ public sealed class TrilhaBuilder<TContext>
         where TMessage : notnull
     {
         MessageDefinition message = new(typeof(TMessage), Names.Message(name), Names.Version(version));
-        if (module.Messages.Values.FirstOrDefault(other => other != message && (other.Type == message.Type || (other.Name == name && other.Major == message.Major))) is { } taken)
+        if (
+            module.Messages.Values.FirstOrDefault(other =>
+                other != message && (other.Type == message.Type || (other.Name == name && other.Major == message.Major))
+            ) is
+            { } taken
+        )
         {
-            throw new ArgumentException($"Message<{typeof(TMessage).Name}>(\"{name}\") conflicts with Message<{taken.Type.Name}>(\"{taken.Name}\"), version {taken.Version}. "
-                + "Give each type one name and version, and each name and major version one type.", nameof(name));
+            throw new ArgumentException(
+                $"Message<{typeof(TMessage).Name}>(\"{name}\") conflicts with Message<{taken.Type.Name}>(\"{taken.Name}\"), version {taken.Version}. "
+                    + "Give each type one name and version, and each name and major version one type.",
+                nameof(name)
+            );
         }
         module.Messages[message.Type] = message;
         module.Routes.Add(new(name, Names.Destination(to ?? module.Name, nameof(to))));
@@ -71,9 +84,14 @@ public sealed class TrilhaBuilder<TContext>
         where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
     {
-        MessageDefinition? named = name is null ? null : new(typeof(TMessage), Names.Message(name), Names.Version(version));
-        module.Handlers.Add(new(typeof(TMessage), typeof(THandler), named,
-            (handler, message, context, token) => ((THandler)handler).HandleAsync((TMessage)message, context, token)));
+        MessageDefinition? named = name is null
+            ? null
+            : new(typeof(TMessage), Names.Message(name), Names.Version(version));
+        module.Handlers.Add(
+            new(typeof(TMessage), typeof(THandler), named, (handler, message, context, token) =>
+                ((THandler)handler).HandleAsync((TMessage)message, context, token)
+            )
+        );
         return this;
     }
 
@@ -99,7 +117,10 @@ public sealed class TrilhaBuilder<TContext>
         ArgumentNullException.ThrowIfNull(hook);
         if (hook.Method.IsDefined(typeof(AsyncStateMachineAttribute), false))
         {
-            throw new ArgumentException("OnFailure cannot await its hook. For asynchronous work, catch the exception in middleware.", nameof(hook));
+            throw new ArgumentException(
+                "OnFailure cannot await its hook. For asynchronous work, catch the exception in middleware.",
+                nameof(hook)
+            );
         }
         module.FailureHooks.Add(hook);
         return this;

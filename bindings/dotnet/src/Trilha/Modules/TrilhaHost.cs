@@ -24,7 +24,13 @@ internal sealed class TrilhaHost
     private readonly Lazy<Dictionary<string, Destination>> destinations;
     private readonly Lazy<Task<Dictionary<ModuleDefinition, DatabaseAddress>>> addresses;
 
-    public TrilhaHost(IEnumerable<ModuleDefinition> modules, IServiceScopeFactory scopes, ILoggerFactory? loggers = null, MessageRecorder? recorder = null, IMeterFactory? meters = null)
+    public TrilhaHost(
+        IEnumerable<ModuleDefinition> modules,
+        IServiceScopeFactory scopes,
+        ILoggerFactory? loggers = null,
+        MessageRecorder? recorder = null,
+        IMeterFactory? meters = null
+    )
     {
         Modules = [.. modules];
         Scopes = scopes;
@@ -54,13 +60,20 @@ internal sealed class TrilhaHost
     /// <summary>Each module's database. The first call checks the modules' set-up.</summary>
     public Task<Dictionary<ModuleDefinition, DatabaseAddress>> AddressesAsync() => addresses.Value;
 
-    public ModuleDefinition Module(string name) => Modules.FirstOrDefault(module => module.Name == name)
-        ?? throw new InvalidOperationException($"There is no module \"{name}\". AddTrilha has added: {string.Join(", ", Modules.Select(module => module.Name))}.");
+    public ModuleDefinition Module(string name) =>
+        Modules.FirstOrDefault(module => module.Name == name)
+        ?? throw new InvalidOperationException(
+            $"There is no module \"{name}\". AddTrilha has added: {string.Join(", ", Modules.Select(module => module.Name))}."
+        );
 
     /// <summary>True once for each subject, for warnings that would otherwise repeat.</summary>
     public bool IsFirstReport(object subject) => reported.TryAdd(subject, true);
 
-    public async Task<T> ConnectAsync<T>(ModuleDefinition module, Func<Session, Task<T>> work, CancellationToken cancellationToken)
+    public async Task<T> ConnectAsync<T>(
+        ModuleDefinition module,
+        Func<Session, Task<T>> work,
+        CancellationToken cancellationToken
+    )
     {
         var scope = Scopes.CreateAsyncScope();
         await using var disposing = scope.ConfigureAwait(false);

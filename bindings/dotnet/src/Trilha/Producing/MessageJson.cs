@@ -12,25 +12,36 @@ internal static class MessageJson
 {
     private static readonly ConditionalWeakTable<ModuleDefinition, object> Checked = [];
 
-    public static JsonSerializerOptions Defaults() => new(JsonSerializerDefaults.Web)
-    {
-        IncludeFields = true,
-        // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
-        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-        TypeInfoResolver = new DefaultJsonTypeInfoResolver().WithAddedModifier(RequireParameters).WithAddedModifier(RefuseSubclasses),
-    };
+    public static JsonSerializerOptions Defaults() =>
+        new(JsonSerializerDefaults.Web)
+        {
+            IncludeFields = true,
+            // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
+            Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+            TypeInfoResolver = new DefaultJsonTypeInfoResolver()
+                .WithAddedModifier(RequireParameters)
+                .WithAddedModifier(RefuseSubclasses),
+        };
 
     /// <summary>Checks the module's message types, once.</summary>
     public static void Check(ModuleDefinition module, Func<Type, bool> isEntity)
     {
-        if (Checked.TryGetValue(module, out _)) return;
+        if (Checked.TryGetValue(module, out _))
+            return;
         module.Json.MakeReadOnly(populateMissingResolver: true);
-        foreach (var type in module.Messages.Keys.Concat(module.Handlers.Where(each => each.Named is not null).Select(each => each.Message)))
+        foreach (
+            var type in module.Messages.Keys.Concat(
+                module.Handlers.Where(each => each.Named is not null).Select(each => each.Message)
+            )
+        )
         {
-            var fault = module.Json.GetTypeInfo(type).Kind == JsonTypeInfoKind.Enumerable || Type.GetTypeCode(type) != TypeCode.Object
-                ? "it is not a JSON object. Wrap it in a record."
-                : FindFault(type, type.Name, module.Json, isEntity, []);
-            if (fault is not null) throw new InvalidOperationException($"{type.Name} cannot be a message: {fault}");
+            var fault =
+                module.Json.GetTypeInfo(type).Kind == JsonTypeInfoKind.Enumerable
+                || Type.GetTypeCode(type) != TypeCode.Object
+                    ? "it is not a JSON object. Wrap it in a record."
+                    : FindFault(type, type.Name, module.Json, isEntity, []);
+            if (fault is not null)
+                throw new InvalidOperationException($"{type.Name} cannot be a message: {fault}");
         }
         Checked.TryAdd(module, module.Name);
     }
@@ -38,10 +49,18 @@ internal static class MessageJson
     // Without this, a renamed property would be read as 0 or null from the messages that still wait.
     private static void RequireParameters(JsonTypeInfo type)
     {
-        if (type.Options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault) return;
+        if (type.Options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault)
+            return;
         foreach (var property in type.Properties)
         {
-            if (property is { Get: not null, ShouldSerialize: null, AssociatedParameter: { HasDefaultValue: false, IsNullable: false } })
+            if (
+                property is
+                {
+                    Get: not null,
+                    ShouldSerialize: null,
+                    AssociatedParameter: { HasDefaultValue: false, IsNullable: false }
+                }
+            )
             {
                 property.Set ??= (_, _) => { };
                 property.IsRequired = true;
@@ -52,39 +71,78 @@ internal static class MessageJson
     // The serializer writes only the declared type's properties.
     private static void RefuseSubclasses(JsonTypeInfo type)
     {
-        if (type is not { Kind: JsonTypeInfoKind.Object, Type.IsSealed: false }) return;
+        if (type is not { Kind: JsonTypeInfoKind.Object, Type.IsSealed: false })
+            return;
         type.OnSerializing += value =>
         {
             var actual = value.GetType();
-            if (actual == type.Type || actual.Assembly.IsDynamic || actual.GetProperties().Length == type.Type.GetProperties().Length) return;
-            throw new InvalidOperationException($"A message holds a {actual.Name} as a {type.Type.Name}, which would lose its own properties. Mark {type.Type.Name} with [JsonDerivedType].");
+            if (
+                actual == type.Type
+                || actual.Assembly.IsDynamic
+                || actual.GetProperties().Length == type.Type.GetProperties().Length
+            )
+                return;
+            throw new InvalidOperationException(
+                $"A message holds a {actual.Name} as a {type.Type.Name}, which would lose its own properties. Mark {type.Type.Name} with [JsonDerivedType]."
+            );
         };
     }
 
-    private static string? FindFault(Type type, string path, JsonSerializerOptions options, Func<Type, bool> isEntity, HashSet<Type> seen)
+    private static string? FindFault(
+        Type type,
+        string path,
+        JsonSerializerOptions options,
+        Func<Type, bool> isEntity,
+        HashSet<Type> seen
+    )
     {
         type = Nullable.GetUnderlyingType(type) ?? type;
-        if (!seen.Add(type)) return null;
+        if (!seen.Add(type))
+            return null;
         var info = options.GetTypeInfo(type);
-        if (info.Kind == JsonTypeInfoKind.None) return null;
-        if (isEntity(type)) return $"{path} is an entity. Declare a record with the values that handlers need, and create it with Map.";
-        if (info.ElementType is { } element) return CollectionFault(info, path) ?? FindFault(element, path, options, isEntity, seen);
+        if (info.Kind == JsonTypeInfoKind.None)
+            return null;
+        if (isEntity(type))
+            return $"{path} is an entity. Declare a record with the values that handlers need, and create it with Map.";
+        if (info.ElementType is { } element)
+            return CollectionFault(info, path) ?? FindFault(element, path, options, isEntity, seen);
 
         var derived = info.PolymorphismOptions?.DerivedTypes ?? [];
-        if (derived.Count == 0 && ConstructorFault(info, path) is { } unconstructible) return unconstructible;
-        if (derived.Count == 0 && PrivateFields(type).Any() && !info.Properties.Any(property => property.Set is not null || property.AssociatedParameter is not null || HoldsState(property.AttributeProvider)))
+        if (derived.Count == 0 && ConstructorFault(info, path) is { } unconstructible)
+            return unconstructible;
+        if (
+            derived.Count == 0
+            && PrivateFields(type).Any()
+            && !info.Properties.Any(property =>
+                property.Set is not null
+                || property.AssociatedParameter is not null
+                || HoldsState(property.AttributeProvider)
+            )
+        )
         {
             return $"{path} keeps its value in private fields, and would be read back empty. Add a converter for {type.Name} with UseJson.";
         }
         var properties = type.IsAbstract ? [] : info.Properties.Where(property => property.Get is not null);
-        return properties.Select(PropertyFault).Concat(derived.Select(each => FindFault(each.DerivedType, path, options, isEntity, seen))).FirstOrDefault(fault => fault is not null);
+        return properties
+            .Select(PropertyFault)
+            .Concat(derived.Select(each => FindFault(each.DerivedType, path, options, isEntity, seen)))
+            .FirstOrDefault(fault => fault is not null);
 
         string? PropertyFault(JsonPropertyInfo property)
         {
             var name = $"{path}.{(property.AttributeProvider as MemberInfo)?.Name ?? property.Name}";
-            var isRead = property.Set is not null || property.AssociatedParameter is not null
-                || (property.ObjectCreationHandling ?? info.PreferredPropertyObjectCreationHandling ?? options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate;
-            if (isRead || isEntity(property.PropertyType)) return property.CustomConverter is null ? FindFault(property.PropertyType, name, options, isEntity, seen) : null;
+            var isRead =
+                property.Set is not null
+                || property.AssociatedParameter is not null
+                || (
+                    property.ObjectCreationHandling
+                    ?? info.PreferredPropertyObjectCreationHandling
+                    ?? options.PreferredObjectCreationHandling
+                ) == JsonObjectCreationHandling.Populate;
+            if (isRead || isEntity(property.PropertyType))
+                return property.CustomConverter is null
+                    ? FindFault(property.PropertyType, name, options, isEntity, seen)
+                    : null;
             return HoldsState(property.AttributeProvider)
                 ? $"{name} is written but cannot be read back. Give it an init accessor or a constructor parameter, or mark it with [JsonInclude] or [JsonIgnore]."
                 : null;
@@ -106,23 +164,37 @@ internal static class MessageJson
 
     private static string? ConstructorFault(JsonTypeInfo info, string path)
     {
-        if (info.CreateObject is not null) return null;
+        if (info.CreateObject is not null)
+            return null;
         if (info.Type.IsAbstract || info.ConstructorAttributeProvider is not ConstructorInfo constructor)
         {
             return $"{path} cannot be created from JSON. Use a class with one public constructor, mark one with [JsonConstructor], or add a converter with UseJson.";
         }
-        var unbound = constructor.GetParameters().FirstOrDefault(parameter => !info.Properties.Any(property => property.AssociatedParameter?.Position == parameter.Position));
-        return unbound is null ? null : $"the constructor of {path} has the parameter {unbound.Name}. Give it a property of the same name and type.";
+        var unbound = constructor
+            .GetParameters()
+            .FirstOrDefault(parameter =>
+                !info.Properties.Any(property => property.AssociatedParameter?.Position == parameter.Position)
+            );
+        return unbound is null
+            ? null
+            : $"the constructor of {path} has the parameter {unbound.Name}. Give it a property of the same name and type.";
     }
 
     // A computed property loses nothing when it is not read.
     private static bool HoldsState(ICustomAttributeProvider? member) =>
         member is not PropertyInfo { SetMethod: null, DeclaringType: { } owner } property
-        || owner.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Any(field =>
-            field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase))
-        || (property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) && PrivateFields(owner).Any(field => field.FieldType.IsAssignableTo(property.PropertyType)));
+        || owner
+            .GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
+            .Any(field =>
+                field.Name.TrimStart('_', '<').Split('>')[0].Equals(property.Name, StringComparison.OrdinalIgnoreCase)
+            )
+        || (
+            property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable))
+            && PrivateFields(owner).Any(field => field.FieldType.IsAssignableTo(property.PropertyType))
+        );
 
     // Without those behind automatic properties.
     private static IEnumerable<FieldInfo> PrivateFields(Type type) =>
-        type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic).Where(field => !field.IsDefined(typeof(CompilerGeneratedAttribute)));
+        type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
+            .Where(field => !field.IsDefined(typeof(CompilerGeneratedAttribute)));
 }

@@ -6,63 +6,107 @@ using System.Text.Json;
 namespace Trilha;
 
 /// <summary>What a message takes from its options and surroundings at the moment of its enqueue.</summary>
-internal sealed record MessageHeaders(string TenantId, string? CompanyId, Guid CorrelationId, Guid? CausationId, string? TraceParent, DateTimeOffset? DueAt, string? DelayKey)
+internal sealed record MessageHeaders(
+    string TenantId,
+    string? CompanyId,
+    Guid CorrelationId,
+    Guid? CausationId,
+    string? TraceParent,
+    DateTimeOffset? DueAt,
+    string? DelayKey
+)
 {
     public const string DefaultTenant = "default";
 
     public static MessageHeaders Capture(ModuleDefinition module, object context, EnqueueOptions? options)
     {
-        if (options is { DelayKey: not null, DueAt: null }) throw new ArgumentException("DelayKey needs DueAt.", nameof(options));
+        if (options is { DelayKey: not null, DueAt: null })
+            throw new ArgumentException("DelayKey needs DueAt.", nameof(options));
         var cause = Delivery.Current?.Context;
         var activity = Activity.Current is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
         var tenant = RequireTenant(module, context, options?.TenantId);
         return new(
             tenant,
             options?.CompanyId ?? (cause?.TenantId == tenant ? cause.CompanyId : null),
-            options?.CorrelationId ?? cause?.CorrelationId ?? (activity is null ? Guid.NewGuid() : Guid.Parse(activity.TraceId.ToHexString())),
+            options?.CorrelationId
+                ?? cause?.CorrelationId
+                ?? (activity is null ? Guid.NewGuid() : Guid.Parse(activity.TraceId.ToHexString())),
             cause?.MessageId,
             activity?.Id,
             options?.DueAt,
-            options?.DelayKey);
+            options?.DelayKey
+        );
     }
 
     public static string? FindTenant(ModuleDefinition module, object context) =>
-        module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own) ? own : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? DefaultTenant : null);
+        module.Tenant?.Invoke(context) is { } own && !string.IsNullOrWhiteSpace(own)
+            ? own
+            : Delivery.Current?.Context.TenantId ?? (module.Tenant is null ? DefaultTenant : null);
 
     public static string RequireTenant(ModuleDefinition module, object context, string? given) =>
-        given ?? FindTenant(module, context) ?? throw new TrilhaException("TENANT_MISSING",
-            $"TenantFrom of the module \"{module.Name}\" gave no tenant. Set the context's tenant first, or pass EnqueueOptions.TenantId; for an audit entry, call WithTenant.");
+        given
+        ?? FindTenant(module, context)
+        ?? throw new TrilhaException(
+            "TENANT_MISSING",
+            $"TenantFrom of the module \"{module.Name}\" gave no tenant. Set the context's tenant first, or pass EnqueueOptions.TenantId; for an audit entry, call WithTenant."
+        );
 }
 
 /// <summary>A message as it is written to the outbox.</summary>
-internal sealed record OutgoingMessage(Guid Id, MessageDefinition Definition, AggregateKey Aggregate, MessageHeaders Headers, string Payload)
+internal sealed record OutgoingMessage(
+    Guid Id,
+    MessageDefinition Definition,
+    AggregateKey Aggregate,
+    MessageHeaders Headers,
+    string Payload
+)
 {
     private const int PayloadBytesMax = 1024 * 1024;
 
     /// <summary>The object itself if it is a message, followed by what the mappers make of it.</summary>
-    public static IEnumerable<OutgoingMessage> From(ModuleDefinition module, object raised, AggregateKey aggregate, MessageHeaders headers)
+    public static IEnumerable<OutgoingMessage> From(
+        ModuleDefinition module,
+        object raised,
+        AggregateKey aggregate,
+        MessageHeaders headers
+    )
     {
         List<object> messages = module.FindMessage(raised.GetType()) is null ? [] : [raised];
         foreach (var mapper in module.Mappers.Where(mapper => mapper.Event.IsInstanceOfType(raised)))
         {
             var mapped = mapper.Map(raised);
-            if (mapped is null || (messages is [var first, ..] && ReferenceEquals(first, mapped))) continue;
-            messages.AddRange(mapped is IEnumerable several && module.FindMessage(mapped.GetType()) is null ? several.OfType<object>() : [mapped]);
+            if (mapped is null || (messages is [var first, ..] && ReferenceEquals(first, mapped)))
+                continue;
+            messages.AddRange(
+                mapped is IEnumerable several && module.FindMessage(mapped.GetType()) is null
+                    ? several.OfType<object>()
+                    : [mapped]
+            );
         }
         if (messages.Count > 1 && headers.DelayKey is not null)
         {
-            throw new InvalidOperationException($"{raised.GetType().Name} is mapped to several messages, which would replace each other under one DelayKey. Enqueue each with its own key.");
+            throw new InvalidOperationException(
+                $"{raised.GetType().Name} is mapped to several messages, which would replace each other under one DelayKey. Enqueue each with its own key."
+            );
         }
         return messages.ConvertAll(message => Serialize(module, message, aggregate, headers));
     }
 
-    private static OutgoingMessage Serialize(ModuleDefinition module, object message, AggregateKey aggregate, MessageHeaders headers)
+    private static OutgoingMessage Serialize(
+        ModuleDefinition module,
+        object message,
+        AggregateKey aggregate,
+        MessageHeaders headers
+    )
     {
         var definition = module.FindMessage(message.GetType()) ?? throw module.Undeclared(message.GetType());
         var payload = JsonSerializer.Serialize(message, definition.Type, module.Json);
         var bytes = Encoding.UTF8.GetByteCount(payload);
         return bytes <= PayloadBytesMax
             ? new(Guid.CreateVersion7(), definition, aggregate, headers, payload)
-            : throw new TrilhaException("PAYLOAD_TOO_LARGE", $"{definition.Name} has {bytes} bytes as JSON, and the limit is {PayloadBytesMax}. Store the content elsewhere, and send its key.");
+            : throw new TrilhaException(
+                "PAYLOAD_TOO_LARGE",
+                $"{definition.Name} has {bytes} bytes as JSON, and the limit is {PayloadBytesMax}. Store the content elsewhere, and send its key."
+            );
     }
 }

@@ -20,21 +20,43 @@ internal sealed record Outgoing(List<OutgoingMessage> Messages, List<AuditRow> A
 internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
 {
     /// <summary>Writes messages and audit rows in one round trip, and ties events to the transaction. Without a record, Trilha will not see the commit.</summary>
-    public async Task WriteAsync(Session session, TransactionRecord? record, Outgoing outgoing, IReadOnlyList<PostCommitEvent> events, WriteEnd end)
+    public async Task WriteAsync(
+        Session session,
+        TransactionRecord? record,
+        Outgoing outgoing,
+        IReadOnlyList<PostCommitEvent> events,
+        WriteEnd end
+    )
     {
         var messages = outgoing.Messages;
         // An enqueue locks its aggregate, so a fixed order keeps two saves from deadlocking. The sort is stable.
-        List<OutgoingMessage> immediate = [.. messages.Where(message => message.Headers.DueAt is null)
-            .OrderBy(message => message.Headers.TenantId, StringComparer.Ordinal)
-            .ThenBy(message => message.Aggregate.Type, StringComparer.Ordinal)
-            .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal)];
+        List<OutgoingMessage> immediate =
+        [
+            .. messages
+                .Where(message => message.Headers.DueAt is null)
+                .OrderBy(message => message.Headers.TenantId, StringComparer.Ordinal)
+                .ThenBy(message => message.Aggregate.Type, StringComparer.Ordinal)
+                .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
+        ];
         List<OutgoingMessage> delayed = [.. messages.Where(message => message.Headers.DueAt is not null)];
-        long? mark = record is not null && events.Count > 0 && end != WriteEnd.Commit ? TransactionRecord.NewMark() : null;
+        long? mark =
+            record is not null && events.Count > 0 && end != WriteEnd.Commit ? TransactionRecord.NewMark() : null;
 
         record?.Involve(this, enqueues: messages.Count > 0);
-        var state = await session.Dialect.WriteAsync(session, Module, immediate, delayed, outgoing.Audit, mark, end == WriteEnd.ReleaseSavepoint).ConfigureAwait(false);
+        var state = await session
+            .Dialect.WriteAsync(
+                session,
+                Module,
+                immediate,
+                delayed,
+                outgoing.Audit,
+                mark,
+                end == WriteEnd.ReleaseSavepoint
+            )
+            .ConfigureAwait(false);
         Host.Recorder?.Add(Module, messages);
-        if (record is null) PostCommitEvent.ReportUndelivered(events);
+        if (record is null)
+            PostCommitEvent.ReportUndelivered(events);
         record?.Wrote(state, mark, events);
     }
 }

@@ -7,21 +7,40 @@ namespace Trilha;
 /// <summary>Gives the errors of Trilha's SQL their codes, by the rules of sql/errors.json.</summary>
 internal static partial class DatabaseErrors
 {
-    public const string Migrate = "Run `dotnet ef migrations add NAME` and apply it; without migrations, call TrilhaOutbox.InstallAsync().";
+    public const string Migrate =
+        "Run `dotnet ef migrations add NAME` and apply it; without migrations, call TrilhaOutbox.InstallAsync().";
 
     private static readonly JsonElement Catalogue = Load();
 
     /// <summary>Returns null for an error that should keep its driver's type, as an execution strategy needs for transient ones.</summary>
     public static TrilhaException? Translate(DbException error)
     {
-        var text = error.SqlState is null ? SqliteText().Match(error.Message).Groups[1].Value : error.Message.Split('\n')[0];
+        var text = error.SqlState is null
+            ? SqliteText().Match(error.Message).Groups[1].Value
+            : error.Message.Split('\n')[0];
         if (error.SqlState == "TL072" || (error.SqlState is null or "42P01" && MissingTrail().IsMatch(text)))
         {
-            return new TrilhaException("STORE_NOT_INITIALIZED", $"The database has no audit trail of this release. Call WithAudit() in one of its modules. {Migrate}", error);
+            return new TrilhaException(
+                "STORE_NOT_INITIALIZED",
+                $"The database has no audit trail of this release. Call WithAudit() in one of its modules. {Migrate}",
+                error
+            );
         }
-        if (Regex.IsMatch(error.SqlState ?? text, Catalogue.GetProperty(error.SqlState is null ? "sqlite" : "postgres").GetProperty("not_installed").GetString()!))
+        if (
+            Regex.IsMatch(
+                error.SqlState ?? text,
+                Catalogue
+                    .GetProperty(error.SqlState is null ? "sqlite" : "postgres")
+                    .GetProperty("not_installed")
+                    .GetString()!
+            )
+        )
         {
-            return new TrilhaException("OUTBOX_NOT_INSTALLED", $"The database has no outbox of this release ({text}). {Migrate}", error);
+            return new TrilhaException(
+                "OUTBOX_NOT_INSTALLED",
+                $"The database has no outbox of this release ({text}). {Migrate}",
+                error
+            );
         }
         foreach (var rule in Catalogue.GetProperty("rules").EnumerateArray())
         {
@@ -29,16 +48,28 @@ internal static partial class DatabaseErrors
             var matches = error.SqlState is null
                 ? text.StartsWith(code + ":", StringComparison.Ordinal)
                 : error.SqlState.StartsWith(rule.GetProperty("sqlstate").GetString()!, StringComparison.Ordinal)
-                    && (!rule.TryGetProperty("contains", out var part) || text.Contains(part.GetString()!, StringComparison.Ordinal));
-            if (!matches) continue;
+                    && (
+                        !rule.TryGetProperty("contains", out var part)
+                        || text.Contains(part.GetString()!, StringComparison.Ordinal)
+                    );
+            if (!matches)
+                continue;
             return code switch
             {
-                "DATABASE_ERROR" when error.SqlState == "42501" => new(code, $"The login lacks a right ({text}). As the owner, run `trilha outbox grant LOGIN --schema SCHEMA --duty producer` for enqueues, "
-                    + "the same with consumer for handlers, or `trilha grant LOGIN --duty operator` for the audit query.", error),
+                "DATABASE_ERROR" when error.SqlState == "42501" => new(
+                    code,
+                    $"The login lacks a right ({text}). As the owner, run `trilha outbox grant LOGIN --schema SCHEMA --duty producer` for enqueues, "
+                        + "the same with consumer for handlers, or `trilha grant LOGIN --duty operator` for the audit query.",
+                    error
+                ),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,
                 "NO_ROUTE" => new(code, $"The database has no route for a message ({text}). {Migrate}", error),
-                "TRANSACTION_ABORTED" => new(code, "An earlier statement of the transaction failed and its error was caught, so nothing is committed. "
-                    + "Let that error propagate, or roll back to a savepoint.", error),
+                "TRANSACTION_ABORTED" => new(
+                    code,
+                    "An earlier statement of the transaction failed and its error was caught, so nothing is committed. "
+                        + "Let that error propagate, or roll back to a savepoint.",
+                    error
+                ),
                 _ => new(code, text, error),
             };
         }
@@ -47,12 +78,21 @@ internal static partial class DatabaseErrors
 
     /// <summary>Finds the refusal of a statement in an aborted transaction among an exception's causes.</summary>
     public static TrilhaException? FindAborted(Exception? error) =>
-        error is null ? null : error is DbException { SqlState: "25P02" } refused ? Translate(refused) : FindAborted(error.InnerException);
+        error is null ? null
+        : error is DbException { SqlState: "25P02" } refused ? Translate(refused)
+        : FindAborted(error.InnerException);
 
     /// <summary>Whether the database could not be reached or used, whatever the message.</summary>
-    public static bool IsUnavailable(Exception? error) => error is not null
-        && (error is DbException { IsTransient: true, SqlState: not ['4', '0', ..] } or DbException { SqlState: ['2', '8', ..] } or TimeoutException
-            or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" } || IsUnavailable(error.InnerException));
+    public static bool IsUnavailable(Exception? error) =>
+        error is not null
+        && (
+            error
+                is DbException { IsTransient: true, SqlState: not ['4', '0', ..] }
+                    or DbException { SqlState: ['2', '8', ..] }
+                    or TimeoutException
+                    or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" }
+            || IsUnavailable(error.InnerException)
+        );
 
     private static JsonElement Load()
     {

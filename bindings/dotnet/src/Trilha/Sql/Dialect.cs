@@ -34,18 +34,23 @@ internal abstract class Dialect
     protected static readonly Column[] DelayedColumns =
     [
         .. MessageColumns,
-        new("due_at", "timestamptz", message => message.Headers.DueAt?.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture)),
+        new("due_at", "timestamptz", message =>
+            message.Headers.DueAt?.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture)
+        ),
         new("delay_key", "text", message => message.Headers.DelayKey),
     ];
 
     public abstract string Name { get; }
 
-    public static Dialect Of(DbConnection connection) => connection.GetType().FullName switch
-    {
-        "Npgsql.NpgsqlConnection" => Postgres,
-        "Microsoft.Data.Sqlite.SqliteConnection" => Sqlite,
-        var other => throw new NotSupportedException($"Trilha needs a connection of Npgsql or Microsoft.Data.Sqlite, but got {other}."),
-    };
+    public static Dialect Of(DbConnection connection) =>
+        connection.GetType().FullName switch
+        {
+            "Npgsql.NpgsqlConnection" => Postgres,
+            "Microsoft.Data.Sqlite.SqliteConnection" => Sqlite,
+            var other => throw new NotSupportedException(
+                $"Trilha needs a connection of Npgsql or Microsoft.Data.Sqlite, but got {other}."
+            ),
+        };
 
     /// <summary>What stands before the name of an outbox's table or function.</summary>
     public abstract string Prefix(string schema);
@@ -62,12 +67,24 @@ internal abstract class Dialect
 
     /// <summary>Enqueues and audits in list order, and sets the mark if one is given. The result has the mark from before.</summary>
     public abstract Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint);
+        Session session,
+        ModuleDefinition module,
+        List<OutgoingMessage> immediate,
+        List<OutgoingMessage> delayed,
+        List<AuditRow> audit,
+        long? mark,
+        bool releaseSavepoint
+    );
 
     public abstract Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key);
 
     /// <summary>Returns new, duplicate, conflict or held.</summary>
-    public abstract Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered);
+    public abstract Task<(string Outcome, TransactionState State)> AcceptAsync(
+        Session session,
+        ModuleDefinition module,
+        MessageContext message,
+        bool ordered
+    );
 
     public abstract Task<TransactionState> ReadStateAsync(Session session);
 
@@ -79,9 +96,24 @@ internal abstract class Dialect
 
     protected static object[] InboxArguments(ModuleDefinition module, MessageContext message, bool ordered)
     {
-        object[] identity = [message.TenantId, module.Name, message.MessageId.ToString(), Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span))];
+        object[] identity =
+        [
+            message.TenantId,
+            module.Name,
+            message.MessageId.ToString(),
+            Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span)),
+        ];
         // Two modules may have a table of the same name, and each numbers its aggregates by itself.
-        return ordered ? [.. identity, $"{message.Source}.{message.Aggregate.Type}", message.Aggregate.Key, message.Sequence, message.PreviousSequence] : identity;
+        return ordered
+            ?
+            [
+                .. identity,
+                $"{message.Source}.{message.Aggregate.Type}",
+                message.Aggregate.Key,
+                message.Sequence,
+                message.PreviousSequence,
+            ]
+            : identity;
     }
 
     protected sealed record Column(string Name, string Type, Func<OutgoingMessage, string?> Value);

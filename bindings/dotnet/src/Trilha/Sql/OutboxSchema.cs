@@ -18,8 +18,11 @@ internal static partial class OutboxSchema
     {
         var sql = Read(dialect, schema, release);
         // One statement is atomic even where the tool that runs it begins no transaction.
-        if (dialect == Dialect.Postgres) return $"DO $trilha_install$ BEGIN\n{sql}END $trilha_install$;";
-        return fromRelease is null ? sql : Without(sql, [.. Parts().Split(Read(dialect, schema, fromRelease)).Select(NameOf)]);
+        if (dialect == Dialect.Postgres)
+            return $"DO $trilha_install$ BEGIN\n{sql}END $trilha_install$;";
+        return fromRelease is null
+            ? sql
+            : Without(sql, [.. Parts().Split(Read(dialect, schema, fromRelease)).Select(NameOf)]);
     }
 
     /// <summary>Applies what the database lacks of a release. It has no time limit, because an upgrade waits for the application's transactions.</summary>
@@ -29,25 +32,38 @@ internal static partial class OutboxSchema
         if (session.Dialect == Dialect.Sqlite)
         {
             var createTable = Parts().Split(sql)[0];
-            var applied = await session.QueryAsync($"{createTable}SELECT name FROM {schema}_{(schema == Log ? "trilha" : "outbox")}_migration").ConfigureAwait(false);
+            var applied = await session
+                .QueryAsync($"{createTable}SELECT name FROM {schema}_{(schema == Log ? "trilha" : "outbox")}_migration")
+                .ConfigureAwait(false);
             sql = Without(sql, [.. applied.Select(row => (string)row[0])]);
         }
         await (session with { TimeoutSeconds = 0 }).QueryAsync(sql).ConfigureAwait(false);
     }
 
     /// <summary>The log's tables as SQL literals. An application may have tables of its own in a schema of that name.</summary>
-    public static string LogTables(Dialect dialect) => string.Join(", ", CreatedTable().Matches(Read(dialect, Log, CurrentRelease)).Select(table => $"'{table.Groups[1].Value}'"));
+    public static string LogTables(Dialect dialect) =>
+        string.Join(
+            ", ",
+            CreatedTable().Matches(Read(dialect, Log, CurrentRelease)).Select(table => $"'{table.Groups[1].Value}'")
+        );
 
-    private static string Without(string sql, HashSet<string> applied) => string.Concat(Parts().Split(sql).Where((part, index) => index == 0 || !applied.Contains(NameOf(part))));
+    private static string Without(string sql, HashSet<string> applied) =>
+        string.Concat(Parts().Split(sql).Where((part, index) => index == 0 || !applied.Contains(NameOf(part))));
 
     private static string NameOf(string part) => part[..part.IndexOf('\n', StringComparison.Ordinal)].Split(' ')[^1];
 
     private static string Read(Dialect dialect, string schema, string release)
     {
-        using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream($"{release}-{dialect.Name}{(schema == Log ? "-log" : "")}.sql.gz")
-            ?? throw new InvalidOperationException($"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages.");
+        using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream(
+            $"{release}-{dialect.Name}{(schema == Log ? "-log" : "")}.sql.gz"
+        )
+            ?? throw new InvalidOperationException(
+                $"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages."
+            );
         using StreamReader reader = new(new GZipStream(stream, CompressionMode.Decompress));
-        return schema == Log ? reader.ReadToEnd() : reader.ReadToEnd().Replace(Placeholder, Names.Schema(schema), StringComparison.Ordinal);
+        return schema == Log
+            ? reader.ReadToEnd()
+            : reader.ReadToEnd().Replace(Placeholder, Names.Schema(schema), StringComparison.Ordinal);
     }
 
     [GeneratedRegex(@"^(?=-- (?:migration )?\d{14}_\w+$)", RegexOptions.Multiline)]

@@ -11,14 +11,17 @@ internal static class PlanCache
     public static async Task KeepAsync(Session session, int backendId)
     {
         // A pooler announces a process id of its own. Its clients share sessions, where the names of their statements would collide.
-        if (!backendId.Equals(session.Connection.GetType().GetProperty("ProcessID")?.GetValue(session.Connection))) return;
+        if (!backendId.Equals(session.Connection.GetType().GetProperty("ProcessID")?.GetValue(session.Connection)))
+            return;
         using var command = session.Connection.CreateCommand();
         command.CommandText = "SELECT 'Trilha keeps its plans'";
         try
         {
             // The write has succeeded, so it is too late to cancel.
-            if (session.Async) await command.PrepareAsync(CancellationToken.None).ConfigureAwait(false);
-            else command.Prepare();
+            if (session.Async)
+                await command.PrepareAsync(CancellationToken.None).ConfigureAwait(false);
+            else
+                command.Prepare();
         }
         catch (NotSupportedException)
         {

@@ -8,7 +8,8 @@ internal sealed class PostgresDialect : Dialect
     public const string ServerStart = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
 
     // The mark is a setting local to the transaction, so ROLLBACK TO restores it and RELEASE keeps it.
-    private const string State = $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
+    private const string State =
+        $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
 
     public override string Name => "postgresql";
 
@@ -25,12 +26,27 @@ internal sealed class PostgresDialect : Dialect
 
     public override string AvailabilitySql(ModuleDefinition module) =>
         "SELECT pg_catalog.current_setting('transaction_read_only') = 'off', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_function_privilege(p.oid, 'EXECUTE') "
-        + (module.Routes.Count > 0 ? "AND EXISTS (SELECT FROM pg_catalog.pg_proc e WHERE e.pronamespace = n.oid AND e.proname = 'outbox_enqueue' AND pg_catalog.has_function_privilege(e.oid, 'EXECUTE')) " : "")
+        + (
+            module.Routes.Count > 0
+                ? "AND EXISTS (SELECT FROM pg_catalog.pg_proc e WHERE e.pronamespace = n.oid AND e.proname = 'outbox_enqueue' AND pg_catalog.has_function_privilege(e.oid, 'EXECUTE')) "
+                : ""
+        )
         + $"FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = '{module.Schema}' AND p.proname = 'outbox_require_standby'"
-        + (module.InstallsAudit ? " AND EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'core' AND tablename = 'audit_tenant')" : "");
+        + (
+            module.InstallsAudit
+                ? " AND EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'core' AND tablename = 'audit_tenant')"
+                : ""
+        );
 
     public override async Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)
+        Session session,
+        ModuleDefinition module,
+        List<OutgoingMessage> immediate,
+        List<OutgoingMessage> delayed,
+        List<AuditRow> audit,
+        long? mark,
+        bool releaseSavepoint
+    )
     {
         List<string> statements = [];
         List<object> parameters = [];
@@ -38,12 +54,17 @@ internal sealed class PostgresDialect : Dialect
         AddEnqueue("outbox_enqueue_delayed", DelayedColumns, delayed);
         if (audit.Count > 0)
         {
-            statements.Add($"{State}, count({Prefix(module.Schema)}outbox_tenant_audit_write(a ->> 0, a ->> 1, a ->> 2, a ->> 3, a ->> 4, a ->> 5, (a ->> 6)::jsonb)) "
-                + $"FROM pg_catalog.json_array_elements({Parameter(AuditRow.ToJson(audit))}::json) a");
+            statements.Add(
+                $"{State}, count({Prefix(module.Schema)}outbox_tenant_audit_write(a ->> 0, a ->> 1, a ->> 2, a ->> 3, a ->> 4, a ->> 5, (a ->> 6)::jsonb)) "
+                    + $"FROM pg_catalog.json_array_elements({Parameter(AuditRow.ToJson(audit))}::json) a"
+            );
         }
-        if (statements.Count == 0) statements.Add(State);
-        if (mark is { } next) statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
-        if (releaseSavepoint) statements.Add($"RELEASE SAVEPOINT {Savepoint}");
+        if (statements.Count == 0)
+            statements.Add(State);
+        if (mark is { } next)
+            statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
+        if (releaseSavepoint)
+            statements.Add($"RELEASE SAVEPOINT {Savepoint}");
         return StateOf(await CallAsync(session, string.Join(";\n", statements), parameters).ConfigureAwait(false));
 
         string Parameter(object? value)
@@ -54,14 +75,18 @@ internal sealed class PostgresDialect : Dialect
 
         void AddEnqueue(string function, Column[] columns, List<OutgoingMessage> messages)
         {
-            if (messages.Count == 0) return;
+            if (messages.Count == 0)
+                return;
             // The server plans the statement for each save, which takes far longer with arrays.
             if (messages is [var only])
             {
                 statements.Add($"{State} FROM {Call(column => Parameter(column.Value(only)))}");
                 return;
             }
-            var arrays = string.Join(", ", columns.Select(column => Parameter(messages.Select(column.Value).ToArray())));
+            var arrays = string.Join(
+                ", ",
+                columns.Select(column => Parameter(messages.Select(column.Value).ToArray()))
+            );
             var names = string.Join(", ", columns.Select(column => column.Name));
             statements.Add($"{State}, count({Call(column => $"m.{column.Name}")}) FROM unnest({arrays}) m({names})");
 
@@ -71,16 +96,32 @@ internal sealed class PostgresDialect : Dialect
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>
-        await session.QueryAsync($"SELECT {Prefix(schema)}outbox_cancel_delayed(@p0, @p1)", tenant, key).ConfigureAwait(false) is [[true]];
+        await session
+            .QueryAsync($"SELECT {Prefix(schema)}outbox_cancel_delayed(@p0, @p1)", tenant, key)
+            .ConfigureAwait(false)
+            is [[true]];
 
-    public override async Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered)
+    public override async Task<(string Outcome, TransactionState State)> AcceptAsync(
+        Session session,
+        ModuleDefinition module,
+        MessageContext message,
+        bool ordered
+    )
     {
-        var call = ordered ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)" : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
-        var row = await CallAsync(session, $"{State}, outcome FROM {Prefix(module.Schema)}{call}", InboxArguments(module, message, ordered)).ConfigureAwait(false);
+        var call = ordered
+            ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)"
+            : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
+        var row = await CallAsync(
+                session,
+                $"{State}, outcome FROM {Prefix(module.Schema)}{call}",
+                InboxArguments(module, message, ordered)
+            )
+            .ConfigureAwait(false);
         return ((string)row[^1], StateOf(row));
     }
 
-    public override async Task<TransactionState> ReadStateAsync(Session session) => StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
+    public override async Task<TransactionState> ReadStateAsync(Session session) =>
+        StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
 
     public override Task CommitAsync(Session session, string schema, TransactionState state) =>
         PostgresCommit.RunAsync(session, $"SELECT {Prefix(schema)}outbox_require_standby()", state);
@@ -90,8 +131,11 @@ internal sealed class PostgresDialect : Dialect
     {
         using var other = (DbConnection)((ICloneable)session.Connection).Clone();
         await other.OpenAsync().ConfigureAwait(false);
-        var sql = $"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE backend_xid = @p0::xid8::xid AND {ServerStart} = @p1";
-        await (session with { Connection = other, Transaction = null }).QueryAsync(sql, state.Id!, state.ServerStart!).ConfigureAwait(false);
+        var sql =
+            $"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE backend_xid = @p0::xid8::xid AND {ServerStart} = @p1";
+        await (session with { Connection = other, Transaction = null })
+            .QueryAsync(sql, state.Id!, state.ServerStart!)
+            .ConfigureAwait(false);
     }
 
     // Returns the first row, which begins with the state. The server computes a select list after the functions in FROM and in aggregates.
@@ -103,5 +147,9 @@ internal sealed class PostgresDialect : Dialect
     }
 
     private static TransactionState StateOf(object[] row) =>
-        new(row[0] is string { Length: > 0 } mark ? long.Parse(mark, CultureInfo.InvariantCulture) : 0, row[1] as string, (string)row[2]);
+        new(
+            row[0] is string { Length: > 0 } mark ? long.Parse(mark, CultureInfo.InvariantCulture) : 0,
+            row[1] as string,
+            (string)row[2]
+        );
 }

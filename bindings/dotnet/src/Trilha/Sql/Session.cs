@@ -4,7 +4,13 @@ using System.Diagnostics;
 namespace Trilha;
 
 /// <summary>Runs SQL on the application's connection, past EF Core's logging. Unless it is <paramref name="Async"/>, every task is complete when it is returned.</summary>
-internal sealed record Session(Dialect Dialect, DbConnection Connection, DbTransaction? Transaction, bool Async, CancellationToken CancellationToken)
+internal sealed record Session(
+    Dialect Dialect,
+    DbConnection Connection,
+    DbTransaction? Transaction,
+    bool Async,
+    CancellationToken CancellationToken
+)
 {
     /// <summary>Null keeps the connection's limit, and 0 means none.</summary>
     public int? TimeoutSeconds { get; init; }
@@ -27,8 +33,10 @@ internal sealed record Session(Dialect Dialect, DbConnection Connection, DbTrans
     {
         using var command = Connection.CreateCommand();
         command.CommandText = sql;
-        if (Transaction is not null) command.Transaction = Transaction;
-        if (TimeoutSeconds is { } timeout) command.CommandTimeout = timeout;
+        if (Transaction is not null)
+            command.Transaction = Transaction;
+        if (TimeoutSeconds is { } timeout)
+            command.CommandTimeout = timeout;
         foreach (var value in parameters)
         {
             var parameter = command.CreateParameter();
@@ -39,7 +47,9 @@ internal sealed record Session(Dialect Dialect, DbConnection Connection, DbTrans
         try
         {
             List<object[]> rows = [];
-            using var reader = Async ? await command.ExecuteReaderAsync(CancellationToken).ConfigureAwait(false) : command.ExecuteReader();
+            using var reader = Async
+                ? await command.ExecuteReaderAsync(CancellationToken).ConfigureAwait(false)
+                : command.ExecuteReader();
             do
             {
                 while (Async ? await reader.ReadAsync(CancellationToken).ConfigureAwait(false) : reader.Read())
@@ -47,8 +57,9 @@ internal sealed record Session(Dialect Dialect, DbConnection Connection, DbTrans
                     rows.Add(new object[reader.FieldCount]);
                     reader.GetValues(rows[^1]);
                 }
-            }
-            while (Async ? await reader.NextResultAsync(CancellationToken).ConfigureAwait(false) : reader.NextResult());
+            } while (
+                Async ? await reader.NextResultAsync(CancellationToken).ConfigureAwait(false) : reader.NextResult()
+            );
             return rows;
         }
         catch (DbException error) when (DatabaseErrors.Translate(error) is { } translated)

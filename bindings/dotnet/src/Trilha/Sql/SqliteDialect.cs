@@ -5,7 +5,8 @@ namespace Trilha;
 internal sealed class SqliteDialect : Dialect
 {
     // ROLLBACK TO restores a temporary table. Without a rowid it leaves last_insert_rowid() alone.
-    private const string ReadMark = "CREATE TEMP TABLE IF NOT EXISTS trilha_mark (one INTEGER PRIMARY KEY, mark INTEGER NOT NULL) WITHOUT ROWID;\nSELECT mark FROM temp.trilha_mark";
+    private const string ReadMark =
+        "CREATE TEMP TABLE IF NOT EXISTS trilha_mark (one INTEGER PRIMARY KEY, mark INTEGER NOT NULL) WITHOUT ROWID;\nSELECT mark FROM temp.trilha_mark";
 
     public override string Name => "sqlite";
 
@@ -14,43 +15,82 @@ internal sealed class SqliteDialect : Dialect
     public override string RouteSql(string schema, string routine, Route route) =>
         $"INSERT INTO {Prefix(schema)}{routine} (type_pattern, destination_name) VALUES ('{route.Message}', '{route.Destination}');";
 
-    public override string ResetSql(string schema) => $"INSERT INTO {Prefix(schema)}outbox_reset (confirmation) VALUES ({ResetConfirmation})";
+    public override string ResetSql(string schema) =>
+        $"INSERT INTO {Prefix(schema)}outbox_reset (confirmation) VALUES ({ResetConfirmation})";
 
     public override string TablesSql(string schema) =>
         $"SELECT NULL, name FROM sqlite_schema WHERE type = 'table' AND (name GLOB '{Prefix(schema)}outbox_*' OR name GLOB '{Prefix(schema)}inbox_*' OR name IN ({OutboxSchema.LogTables(this)}))";
 
-    public override string AvailabilitySql(ModuleDefinition module) => $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(module.Schema)}outbox_enqueue'"
+    public override string AvailabilitySql(ModuleDefinition module) =>
+        $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(module.Schema)}outbox_enqueue'"
         + (module.InstallsAudit ? " AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'core_audit_tenant')" : "");
 
     public override async Task<TransactionState> WriteAsync(
-        Session session, ModuleDefinition module, List<OutgoingMessage> immediate, List<OutgoingMessage> delayed, List<AuditRow> audit, long? mark, bool releaseSavepoint)
+        Session session,
+        ModuleDefinition module,
+        List<OutgoingMessage> immediate,
+        List<OutgoingMessage> delayed,
+        List<AuditRow> audit,
+        long? mark,
+        bool releaseSavepoint
+    )
     {
         await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
         await EnqueueAsync(session, module, "outbox_enqueue_delayed", DelayedColumns, delayed).ConfigureAwait(false);
         if (audit.Count > 0)
         {
-            await session.QueryAsync("INSERT INTO core_tenant_audit_write (tenant_id, entity, entity_id, change_type, action, user_name, metadata) "
-                + "SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 FROM json_each(@p0) ORDER BY key", AuditRow.ToJson(audit)).ConfigureAwait(false);
+            await session
+                .QueryAsync(
+                    "INSERT INTO core_tenant_audit_write (tenant_id, entity, entity_id, change_type, action, user_name, metadata) "
+                        + "SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 FROM json_each(@p0) ORDER BY key",
+                    AuditRow.ToJson(audit)
+                )
+                .ConfigureAwait(false);
         }
-        var state = StateOf(mark is { } next ? await session.QueryAsync($"{ReadMark};\nREPLACE INTO temp.trilha_mark (one, mark) VALUES (1, @p0)", next).ConfigureAwait(false) : []);
-        if (releaseSavepoint) await session.QueryAsync($"RELEASE SAVEPOINT {Savepoint}").ConfigureAwait(false);
+        var state = StateOf(
+            mark is { } next
+                ? await session
+                    .QueryAsync($"{ReadMark};\nREPLACE INTO temp.trilha_mark (one, mark) VALUES (1, @p0)", next)
+                    .ConfigureAwait(false)
+                : []
+        );
+        if (releaseSavepoint)
+            await session.QueryAsync($"RELEASE SAVEPOINT {Savepoint}").ConfigureAwait(false);
         return state;
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>
-        await session.QueryAsync($"DELETE FROM {Prefix(schema)}outbox_delayed WHERE tenant_id = @p0 AND delay_key = @p1 RETURNING message_id", tenant, key).ConfigureAwait(false) is [_];
+        await session
+            .QueryAsync(
+                $"DELETE FROM {Prefix(schema)}outbox_delayed WHERE tenant_id = @p0 AND delay_key = @p1 RETURNING message_id",
+                tenant,
+                key
+            )
+            .ConfigureAwait(false)
+            is [_];
 
-    public override async Task<(string Outcome, TransactionState State)> AcceptAsync(Session session, ModuleDefinition module, MessageContext message, bool ordered)
+    public override async Task<(string Outcome, TransactionState State)> AcceptAsync(
+        Session session,
+        ModuleDefinition module,
+        MessageContext message,
+        bool ordered
+    )
     {
         var insert = ordered
             ? "inbox_accept_ordered (tenant_id, consumer, message_id, payload_sha256, aggregate_type, aggregate_key, aggregate_sequence, previous_sequence) VALUES (@p0, @p1, @p2, @p3, @p4, @p5, @p6, @p7)"
             : "inbox_accept (tenant_id, consumer, message_id, payload_sha256) VALUES (@p0, @p1, @p2, @p3)";
         var prefix = Prefix(module.Schema);
-        var rows = await session.QueryAsync($"INSERT INTO {prefix}{insert};\nDELETE FROM {prefix}inbox_answer RETURNING outcome", InboxArguments(module, message, ordered)).ConfigureAwait(false);
+        var rows = await session
+            .QueryAsync(
+                $"INSERT INTO {prefix}{insert};\nDELETE FROM {prefix}inbox_answer RETURNING outcome",
+                InboxArguments(module, message, ordered)
+            )
+            .ConfigureAwait(false);
         return ((string)rows.Single()[0], new(0));
     }
 
-    public override async Task<TransactionState> ReadStateAsync(Session session) => StateOf(await session.QueryAsync(ReadMark).ConfigureAwait(false));
+    public override async Task<TransactionState> ReadStateAsync(Session session) =>
+        StateOf(await session.QueryAsync(ReadMark).ConfigureAwait(false));
 
     public override Task CommitAsync(Session session, string schema, TransactionState state)
     {
@@ -73,13 +113,30 @@ internal sealed class SqliteDialect : Dialect
     }
 
     // One statement for all messages, because compiling the view's trigger costs more than running it.
-    private async Task EnqueueAsync(Session session, ModuleDefinition module, string view, Column[] columns, List<OutgoingMessage> messages)
+    private async Task EnqueueAsync(
+        Session session,
+        ModuleDefinition module,
+        string view,
+        Column[] columns,
+        List<OutgoingMessage> messages
+    )
     {
-        if (messages.Count == 0) return;
-        JsonArray rows = [.. messages.Select(message => new JsonArray([.. columns.Select(column => (JsonNode?)column.Value(message))]))];
+        if (messages.Count == 0)
+            return;
+        JsonArray rows =
+        [
+            .. messages.Select(message => new JsonArray([
+                .. columns.Select(column => (JsonNode?)column.Value(message)),
+            ])),
+        ];
         var names = string.Join(", ", columns.Select(column => column.Name));
         var values = string.Join(", ", columns.Select((_, index) => $"json_extract(value, '$[{index}]')"));
-        await session.QueryAsync($"INSERT INTO {Prefix(module.Schema)}{view} (origin, {names}) SELECT @p0, {values} FROM json_each(@p1) ORDER BY key", module.Name, rows.ToJsonString())
+        await session
+            .QueryAsync(
+                $"INSERT INTO {Prefix(module.Schema)}{view} (origin, {names}) SELECT @p0, {values} FROM json_each(@p1) ORDER BY key",
+                module.Name,
+                rows.ToJsonString()
+            )
             .ConfigureAwait(false);
     }
 

@@ -1,6 +1,11 @@
 namespace Trilha;
 
-internal sealed record RecordedMessage(ModuleDefinition Module, OutgoingMessage Message, long Sequence, DateTimeOffset WrittenAt)
+internal sealed record RecordedMessage(
+    ModuleDefinition Module,
+    OutgoingMessage Message,
+    long Sequence,
+    DateTimeOffset WrittenAt
+)
 {
     /// <summary>The destinations that have handled it.</summary>
     public HashSet<string> Delivered { get; } = [];
@@ -17,22 +22,33 @@ internal sealed class MessageRecorder(bool keepsRelay)
 
     public void Add(ModuleDefinition module, IEnumerable<OutgoingMessage> written)
     {
-        lock (guard) messages.AddRange(written.Select(message => new RecordedMessage(module, message, ++sequence, DateTimeOffset.UtcNow)));
+        lock (guard)
+            messages.AddRange(
+                written.Select(message => new RecordedMessage(module, message, ++sequence, DateTimeOffset.UtcNow))
+            );
     }
 
     /// <summary>For the InMemory provider, which has no table of delayed messages.</summary>
     public bool CancelDelayed(ModuleDefinition module, string tenant, string key)
     {
-        lock (guard) return messages.RemoveAll(each => each.Module == module && each.Delivered.Count == 0 && each.Message.Headers.TenantId == tenant && each.Message.Headers.DelayKey == key) > 0;
+        lock (guard)
+            return messages.RemoveAll(each =>
+                    each.Module == module
+                    && each.Delivered.Count == 0
+                    && each.Message.Headers.TenantId == tenant
+                    && each.Message.Headers.DelayKey == key
+                ) > 0;
     }
 
     public List<RecordedMessage> Snapshot()
     {
-        lock (guard) return [.. messages];
+        lock (guard)
+            return [.. messages];
     }
 
     public void Clear()
     {
-        lock (guard) messages.Clear();
+        lock (guard)
+            messages.Clear();
     }
 }

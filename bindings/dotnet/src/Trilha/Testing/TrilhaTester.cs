@@ -8,7 +8,8 @@ namespace Trilha;
 public sealed class TrilhaTester
 {
     private const int RoundsMax = 100;
-    private static readonly TimeSpan RelayTimeout = TimeSpan.FromSeconds(30), RelayPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RelayTimeout = TimeSpan.FromSeconds(30),
+        RelayPause = TimeSpan.FromMilliseconds(20);
 
     private readonly TrilhaHost host;
     private readonly MessageRecorder recorder;
@@ -20,10 +21,21 @@ public sealed class TrilhaTester
     }
 
     /// <summary>Returns the messages of a type that this host has committed, in order, as a handler would read them. Delayed and delivered ones count too.</summary>
-    public async Task<IReadOnlyList<TMessage>> GetMessagesAsync<TMessage>(CancellationToken cancellationToken = default) =>
-        [.. (await CommittedAsync(cancellationToken).ConfigureAwait(false))
-            .Where(each => each.Message.Definition.Type.IsAssignableTo(typeof(TMessage)))
-            .Select(each => (TMessage)JsonSerializer.Deserialize(each.Message.Payload, each.Message.Definition.Type, each.Module.Json)!)];
+    public async Task<IReadOnlyList<TMessage>> GetMessagesAsync<TMessage>(
+        CancellationToken cancellationToken = default
+    ) =>
+        [
+            .. (await CommittedAsync(cancellationToken).ConfigureAwait(false))
+                .Where(each => each.Message.Definition.Type.IsAssignableTo(typeof(TMessage)))
+                .Select(each =>
+                    (TMessage)
+                        JsonSerializer.Deserialize(
+                            each.Message.Payload,
+                            each.Message.Definition.Type,
+                            each.Module.Json
+                        )!
+                ),
+        ];
 
     /// <summary>Runs the handlers of the committed messages, and of those that they produce. A handler's exception ends the call, and the next call tries that message again.</summary>
     /// <remarks>With <c>keepRelay</c> it waits up to 30 seconds for the relay to do so, and throws when a message has failed.</remarks>
@@ -33,7 +45,11 @@ public sealed class TrilhaTester
     {
         if (recorder.KeepsRelay)
         {
-            if (dueBy is not null) throw new ArgumentException("The relay follows the database's clock. Call AddTrilhaTesting() without keepRelay.", nameof(dueBy));
+            if (dueBy is not null)
+                throw new ArgumentException(
+                    "The relay follows the database's clock. Call AddTrilhaTesting() without keepRelay.",
+                    nameof(dueBy)
+                );
             await WaitForRelayAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
@@ -42,12 +58,23 @@ public sealed class TrilhaTester
             var due = (await CommittedAsync(cancellationToken).ConfigureAwait(false))
                 .Where(each => !(each.Message.Headers.DueAt > (dueBy ?? DateTimeOffset.UtcNow)))
                 .OrderBy(each => each.Message.Headers.DueAt)
-                .SelectMany(each => each.Module.Routes.Where(route => route.Message == each.Message.Definition.Name), (each, route) => (each, route.Destination))
-                .Where(pair => host.Destinations.ContainsKey(pair.Destination) && !pair.each.Delivered.Contains(pair.Destination)).ToList();
-            if (due.Count == 0) return;
-            foreach (var (each, destination) in due) await DeliverOneAsync(each, host.Destinations[destination], cancellationToken).ConfigureAwait(false);
+                .SelectMany(
+                    each => each.Module.Routes.Where(route => route.Message == each.Message.Definition.Name),
+                    (each, route) => (each, route.Destination)
+                )
+                .Where(pair =>
+                    host.Destinations.ContainsKey(pair.Destination) && !pair.each.Delivered.Contains(pair.Destination)
+                )
+                .ToList();
+            if (due.Count == 0)
+                return;
+            foreach (var (each, destination) in due)
+                await DeliverOneAsync(each, host.Destinations[destination], cancellationToken).ConfigureAwait(false);
         }
-        throw new TrilhaException("NESTED_TOO_DEEP", $"Handlers produced messages for each other {RoundsMax} times in a row. Break the cycle.");
+        throw new TrilhaException(
+            "NESTED_TOO_DEEP",
+            $"Handlers produced messages for each other {RoundsMax} times in a row. Break the cycle."
+        );
     }
 
     /// <summary>Deletes all messages and inbox rows of every module, and keeps the routes and the audit trail. A relay may keep running. On PostgreSQL it needs the schema's owner.</summary>
@@ -58,10 +85,23 @@ public sealed class TrilhaTester
     }
 
     /// <summary>Lists Trilha's tables, which a tool such as Respawn must leave alone. The schema is null on SQLite.</summary>
-    public async Task<IReadOnlyList<(string? Schema, string Name)>> GetTablesAsync(CancellationToken cancellationToken = default) =>
-        [.. (await QueryAllAsync((dialect, schema) => dialect.TablesSql(schema), cancellationToken).ConfigureAwait(false)).Select(row => (row[0] as string, (string)row[1])).Distinct()];
+    public async Task<IReadOnlyList<(string? Schema, string Name)>> GetTablesAsync(
+        CancellationToken cancellationToken = default
+    ) =>
+        [
+            .. (
+                await QueryAllAsync((dialect, schema) => dialect.TablesSql(schema), cancellationToken)
+                    .ConfigureAwait(false)
+            )
+                .Select(row => (row[0] as string, (string)row[1]))
+                .Distinct(),
+        ];
 
-    private async Task DeliverOneAsync(RecordedMessage recorded, Destination destination, CancellationToken cancellationToken)
+    private async Task DeliverOneAsync(
+        RecordedMessage recorded,
+        Destination destination,
+        CancellationToken cancellationToken
+    )
     {
         var (id, definition, aggregate, headers, payload) = recorded.Message;
         MessageContext context = new()
@@ -81,7 +121,10 @@ public sealed class TrilhaTester
             OccurredAt = headers.DueAt ?? recorded.WrittenAt,
             Payload = Encoding.UTF8.GetBytes(payload),
         };
-        if (!destination.Takes(context)) throw new InvalidOperationException($"\"{destination.Name}\" has no handler for {definition.Name} {definition.Version}. Add one with Handle.");
+        if (!destination.Takes(context))
+            throw new InvalidOperationException(
+                $"\"{destination.Name}\" has no handler for {definition.Name} {definition.Version}. Add one with Handle."
+            );
         await new Delivery(host, destination, context, cancellationToken).RunDetachedAsync().ConfigureAwait(false);
         recorded.Delivered.Add(destination.Name);
     }
@@ -92,19 +135,37 @@ public sealed class TrilhaTester
         {
             // A handler may enqueue in an outbox that this pass has already read.
             var written = recorder.Snapshot().Count;
-            var rows = await QueryAllAsync((dialect, schema) => $"SELECT destination, message_type, status, message_id FROM {dialect.Prefix(schema)}producer_outbox", cancellationToken).ConfigureAwait(false);
-            var open = rows.FindAll(row => (host.Destinations.ContainsKey((string)row[0]) || host.Relay?.HasWebhook((string)row[0]) == true) && row[2] is not ("Dispatched" or "Discarded"));
+            var rows = await QueryAllAsync(
+                    (dialect, schema) =>
+                        $"SELECT destination, message_type, status, message_id FROM {dialect.Prefix(schema)}producer_outbox",
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+            var open = rows.FindAll(row =>
+                (host.Destinations.ContainsKey((string)row[0]) || host.Relay?.HasWebhook((string)row[0]) == true)
+                && row[2] is not ("Dispatched" or "Discarded")
+            );
             if (open.Find(row => row[2] is "Failed" or "DeadLettered") is { } failed)
             {
-                throw new InvalidOperationException($"\"{failed[0]}\" failed to handle {failed[1]}. The log has the exception.");
+                throw new InvalidOperationException(
+                    $"\"{failed[0]}\" failed to handle {failed[1]}. The log has the exception."
+                );
             }
             var seen = rows.Select(row => Guid.Parse(row[3].ToString()!)).ToHashSet();
-            if (open.Count == 0 && (await CommittedAsync(cancellationToken).ConfigureAwait(false)).TrueForAll(each => seen.Contains(each.Message.Id) || each.Message.Headers.DueAt > DateTimeOffset.UtcNow)
-                && written == recorder.Snapshot().Count)
+            if (
+                open.Count == 0
+                && (await CommittedAsync(cancellationToken).ConfigureAwait(false)).TrueForAll(each =>
+                    seen.Contains(each.Message.Id) || each.Message.Headers.DueAt > DateTimeOffset.UtcNow
+                )
+                && written == recorder.Snapshot().Count
+            )
             {
                 return;
             }
-            if (clock.Elapsed > RelayTimeout) throw new TimeoutException($"The relay has not delivered {open.Count} messages. Check that AddTrilhaRelay() is called, that the host is started, and that each webhook answers.");
+            if (clock.Elapsed > RelayTimeout)
+                throw new TimeoutException(
+                    $"The relay has not delivered {open.Count} messages. Check that AddTrilhaRelay() is called, that the host is started, and that each webhook answers."
+                );
         }
     }
 
@@ -112,20 +173,32 @@ public sealed class TrilhaTester
     {
         var written = recorder.Snapshot();
         var addresses = await host.AddressesAsync().ConfigureAwait(false);
-        var rows = await QueryAllAsync((dialect, schema) => written.Exists(each => each.Module.Schema == schema)
-            ? $"SELECT message_id FROM {dialect.Prefix(schema)}outbox_message UNION ALL SELECT message_id FROM {dialect.Prefix(schema)}outbox_delayed"
-            : null, cancellationToken).ConfigureAwait(false);
+        var rows = await QueryAllAsync(
+                (dialect, schema) =>
+                    written.Exists(each => each.Module.Schema == schema)
+                        ? $"SELECT message_id FROM {dialect.Prefix(schema)}outbox_message UNION ALL SELECT message_id FROM {dialect.Prefix(schema)}outbox_delayed"
+                        : null,
+                cancellationToken
+            )
+            .ConfigureAwait(false);
         var stored = rows.Select(row => Guid.Parse(row[0].ToString()!)).ToHashSet();
         return written.FindAll(each => addresses[each.Module].Dialect is null || stored.Contains(each.Message.Id));
     }
 
-    private async Task<List<object[]>> QueryAllAsync(Func<Dialect, string, string?> sqlOf, CancellationToken cancellationToken)
+    private async Task<List<object[]>> QueryAllAsync(
+        Func<Dialect, string, string?> sqlOf,
+        CancellationToken cancellationToken
+    )
     {
         List<object[]> rows = [];
         foreach (var (module, address) in await host.AddressesAsync().ConfigureAwait(false))
         {
-            if (address.Dialect is null || sqlOf(address.Dialect, module.Schema) is not { } sql) continue;
-            rows.AddRange(await host.ConnectAsync(module, session => session.QueryAsync(sql), cancellationToken).ConfigureAwait(false));
+            if (address.Dialect is null || sqlOf(address.Dialect, module.Schema) is not { } sql)
+                continue;
+            rows.AddRange(
+                await host.ConnectAsync(module, session => session.QueryAsync(sql), cancellationToken)
+                    .ConfigureAwait(false)
+            );
         }
         return rows;
     }

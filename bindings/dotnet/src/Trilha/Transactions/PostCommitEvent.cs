@@ -12,16 +12,28 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
     /// <summary>Runs the handlers in the order of the events. It never throws, because the commit has succeeded.</summary>
     public static Task RunAsync(IReadOnlyList<PostCommitEvent> events, bool async)
     {
-        if (events.Count == 0) return Task.CompletedTask;
-        if (async) return RunAllAsync(events);
+        if (events.Count == 0)
+            return Task.CompletedTask;
+        if (async)
+            return RunAllAsync(events);
         // A handler must not wait for the synchronization context that its caller blocks.
-        (SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default ? RunAllAsync(events) : Task.Run(() => RunAllAsync(events))).GetAwaiter().GetResult();
+        (
+            SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default
+                ? RunAllAsync(events)
+                : Task.Run(() => RunAllAsync(events))
+        )
+            .GetAwaiter()
+            .GetResult();
         return Task.CompletedTask;
     }
 
     public static void ReportUndelivered(IReadOnlyList<PostCommitEvent> events)
     {
-        if (events.Count > 0) events[0].Producer.Host.Logger.EventsUndelivered([.. events.Select(each => each.Event.GetType().Name).Distinct()]);
+        if (events.Count > 0)
+            events[0]
+                .Producer.Host.Logger.EventsUndelivered([
+                    .. events.Select(each => each.Event.GetType().Name).Distinct(),
+                ]);
     }
 
     private static async Task RunAllAsync(IReadOnlyList<PostCommitEvent> events)
@@ -29,7 +41,11 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
         Depth.Value++;
         foreach (var each in events)
         {
-            foreach (var listener in each.Producer.Module.Listeners.Where(listener => listener.Event.IsInstanceOfType(each.Event)))
+            foreach (
+                var listener in each.Producer.Module.Listeners.Where(listener =>
+                    listener.Event.IsInstanceOfType(each.Event)
+                )
+            )
             {
                 await each.RunAsync(listener).ConfigureAwait(false);
             }
@@ -40,7 +56,11 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
     {
         try
         {
-            if (Depth.Value > DepthMax) throw new TrilhaException("NESTED_TOO_DEEP", $"AfterCommit handlers raised events for each other {DepthMax} times in a row. Break the cycle.");
+            if (Depth.Value > DepthMax)
+                throw new TrilhaException(
+                    "NESTED_TOO_DEEP",
+                    $"AfterCommit handlers raised events for each other {DepthMax} times in a row. Break the cycle."
+                );
             var scope = Producer.Host.Scopes.CreateAsyncScope();
             await using var disposing = scope.ConfigureAwait(false);
             await listener.Handle(Event, new(scope.ServiceProvider, TenantId)).ConfigureAwait(false);
@@ -49,7 +69,12 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
         {
             var type = Event.GetType();
             var isMessage = Producer.Module.Messages.ContainsKey(type);
-            Producer.Host.Logger.EventHandlerFailed(isMessage ? MaskedException.Of(error, JsonSerializer.SerializeToUtf8Bytes(Event, type, Producer.Module.Json)) : error, type);
+            Producer.Host.Logger.EventHandlerFailed(
+                isMessage
+                    ? MaskedException.Of(error, JsonSerializer.SerializeToUtf8Bytes(Event, type, Producer.Module.Json))
+                    : error,
+                type
+            );
         }
     }
 }

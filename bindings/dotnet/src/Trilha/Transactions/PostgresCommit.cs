@@ -14,12 +14,19 @@ namespace Trilha;
 internal static class PostgresCommit
 {
     private const string RecoveryTime = "extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time())::text";
-    private static readonly TimeSpan ResolveTimeout = TimeSpan.FromSeconds(10), ResolvePause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ResolveTimeout = TimeSpan.FromSeconds(10),
+        ResolvePause = TimeSpan.FromMilliseconds(50);
 
     // By the server's start time. The value is null if the server refuses the function.
     private static readonly ConcurrentDictionary<string, string?> RecoveryTimes = new();
 
-    private enum Outcome { Unknown, InProgress, Committed, Aborted }
+    private enum Outcome
+    {
+        Unknown,
+        InProgress,
+        Committed,
+        Aborted,
+    }
 
     public static async Task RunAsync(Session session, string requireStandby, TransactionState state)
     {
@@ -35,71 +42,113 @@ internal static class PostgresCommit
             {
                 // An interceptor's or a profiler's wrapper must see the call.
                 await session.QueryAsync(requireStandby).ConfigureAwait(false);
-                if (session.Async) await session.Transaction.CommitAsync().ConfigureAwait(false);
-                else session.Transaction.Commit();
+                if (session.Async)
+                    await session.Transaction.CommitAsync().ConfigureAwait(false);
+                else
+                    session.Transaction.Commit();
             }
         }
         catch (Exception lost) when (session.Connection.State != ConnectionState.Open)
         {
             var outcome = await ResolveAsync(session, requireStandby, state, recoveryTime).ConfigureAwait(false);
-            if (outcome == Outcome.Committed) return;
+            if (outcome == Outcome.Committed)
+                return;
             RecoveryTimes.TryRemove(state.ServerStart!, out _);
-            if (outcome == Outcome.Aborted) throw;
-            throw new TrilhaException("COMMIT_UNKNOWN", "The answer to COMMIT was lost, and the server could not say whether it committed. "
-                + "The rows and their messages are both stored or both missing: check the rows before you repeat the work.", lost);
+            if (outcome == Outcome.Aborted)
+                throw;
+            throw new TrilhaException(
+                "COMMIT_UNKNOWN",
+                "The answer to COMMIT was lost, and the server could not say whether it committed. "
+                    + "The rows and their messages are both stored or both missing: check the rows before you repeat the work.",
+                lost
+            );
         }
         if (watch.WaitWasCancelled)
         {
-            throw new TrilhaException("COMMIT_UNKNOWN", "The primary committed, but the synchronous standby did not confirm it, so a failover may lose the transaction. Check the standby.");
+            throw new TrilhaException(
+                "COMMIT_UNKNOWN",
+                "The primary committed, but the synchronous standby did not confirm it, so a failover may lose the transaction. Check the standby."
+            );
         }
     }
 
     private static async Task<string?> ReadRecoveryTimeAsync(Session session, string serverStart)
     {
-        if (RecoveryTimes.TryGetValue(serverStart, out var known)) return known;
+        if (RecoveryTimes.TryGetValue(serverStart, out var known))
+            return known;
         try
         {
-            var rows = await session.QueryAsync($"SAVEPOINT trilha_probe;\nSELECT {RecoveryTime};\nRELEASE SAVEPOINT trilha_probe").ConfigureAwait(false);
+            var rows = await session
+                .QueryAsync($"SAVEPOINT trilha_probe;\nSELECT {RecoveryTime};\nRELEASE SAVEPOINT trilha_probe")
+                .ConfigureAwait(false);
             return RecoveryTimes[serverStart] = rows[0][0] as string;
         }
-        catch (Exception error) when (error is DbException { IsTransient: false, SqlState: not null } or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" or "DATABASE_ERROR" })
+        catch (Exception error)
+            when (error
+                    is DbException { IsTransient: false, SqlState: not null }
+                        or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" or "DATABASE_ERROR" }
+            )
         {
             await session.QueryAsync("ROLLBACK TO SAVEPOINT trilha_probe").ConfigureAwait(false);
             return RecoveryTimes[serverStart] = null;
         }
     }
 
-    private static async Task<Outcome> ResolveAsync(Session lost, string requireStandby, TransactionState state, string? recoveryTime)
+    private static async Task<Outcome> ResolveAsync(
+        Session lost,
+        string requireStandby,
+        TransactionState state,
+        string? recoveryTime
+    )
     {
-        if (state.Id is null || lost.Connection is not ICloneable original) return Outcome.Unknown;
-        for (var clock = Stopwatch.StartNew(); clock.Elapsed < ResolveTimeout;)
+        if (state.Id is null || lost.Connection is not ICloneable original)
+            return Outcome.Unknown;
+        for (var clock = Stopwatch.StartNew(); clock.Elapsed < ResolveTimeout; )
         {
             try
             {
                 using var connection = (DbConnection)original.Clone();
-                if (lost.Async) await connection.OpenAsync().ConfigureAwait(false);
-                else connection.Open();
-                var session = lost with { Connection = connection, Transaction = null, TimeoutSeconds = (int)ResolveTimeout.TotalSeconds };
+                if (lost.Async)
+                    await connection.OpenAsync().ConfigureAwait(false);
+                else
+                    connection.Open();
+                var session = lost with
+                {
+                    Connection = connection,
+                    Transaction = null,
+                    TimeoutSeconds = (int)ResolveTimeout.TotalSeconds,
+                };
                 var outcome = await AskAsync(session, requireStandby, state, recoveryTime).ConfigureAwait(false);
-                if (outcome != Outcome.InProgress) return outcome;
+                if (outcome != Outcome.InProgress)
+                    return outcome;
             }
             catch (Exception error)
             {
                 // No failure here may escape: an execution strategy would repeat work that is perhaps committed.
-                if (!DatabaseErrors.IsUnavailable(error)) break;
+                if (!DatabaseErrors.IsUnavailable(error))
+                    break;
             }
-            if (lost.Async) await Task.Delay(ResolvePause).ConfigureAwait(false);
-            else Thread.Sleep(ResolvePause);
+            if (lost.Async)
+                await Task.Delay(ResolvePause).ConfigureAwait(false);
+            else
+                Thread.Sleep(ResolvePause);
         }
         return Outcome.Unknown;
     }
 
-    private static async Task<Outcome> AskAsync(Session session, string requireStandby, TransactionState state, string? recoveryTime)
+    private static async Task<Outcome> AskAsync(
+        Session session,
+        string requireStandby,
+        TransactionState state,
+        string? recoveryTime
+    )
     {
-        var sql = $"SELECT pg_catalog.pg_xact_status(@p0::xid8), {PostgresDialect.ServerStart}, {(recoveryTime is null ? "NULL" : RecoveryTime)}";
+        var sql =
+            $"SELECT pg_catalog.pg_xact_status(@p0::xid8), {PostgresDialect.ServerStart}, {(recoveryTime is null ? "NULL" : RecoveryTime)}";
         var row = (await session.QueryAsync(sql, state.Id!).ConfigureAwait(false))[0];
         var unbroken = row[2].Equals(recoveryTime);
-        if (!unbroken && !row[1].Equals(state.ServerStart)) return Outcome.Unknown;
+        if (!unbroken && !row[1].Equals(state.ServerStart))
+            return Outcome.Unknown;
         switch (row[0])
         {
             case "in progress":

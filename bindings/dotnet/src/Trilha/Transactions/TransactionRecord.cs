@@ -54,14 +54,19 @@ internal sealed class TransactionRecord
     public bool IsActive => Status is TransactionStatus.Open or TransactionStatus.Doomed;
 
     /// <summary>Whether a delivery or ExecuteInTransactionAsync is running in it. The application's own transactions then join.</summary>
-    public bool IsManaged { get => field && IsActive; set; }
+    public bool IsManaged
+    {
+        get => field && IsActive;
+        set;
+    }
 
     /// <summary>The application's transactions that have joined and not ended, outermost first.</summary>
     public List<object> Joined { get; } = [];
 
     public int? TimeoutSeconds { get; set; }
 
-    public static TransactionRecord Begin(Dialect dialect, DbConnection connection, DbTransaction transaction) => new(dialect, connection, transaction, adopted: false);
+    public static TransactionRecord Begin(Dialect dialect, DbConnection connection, DbTransaction transaction) =>
+        new(dialect, connection, transaction, adopted: false);
 
     /// <summary>Returns the record of a transaction that other code began. Call <see cref="Leave"/> afterwards.</summary>
     public static TransactionRecord Share(Dialect dialect, DbConnection connection, DbTransaction transaction)
@@ -72,7 +77,9 @@ internal sealed class TransactionRecord
     }
 
     public static TransactionRecord? Find(DbConnection connection, DbTransaction transaction) =>
-        Records.TryGetValue(connection, out var record) && record.IsActive && record.Transaction == transaction ? record : null;
+        Records.TryGetValue(connection, out var record) && record.IsActive && record.Transaction == transaction
+            ? record
+            : null;
 
     public static long NewMark() => Interlocked.Increment(ref lastMark);
 
@@ -90,30 +97,38 @@ internal sealed class TransactionRecord
         }
     }
 
-    public static TrilhaException EndedEarly() => new("TRANSACTION_ENDED",
-        "The transaction ended before its work did: its connection broke and the error was caught, or code committed or rolled it back directly. "
-        + "Let such errors propagate, and leave the commit to Trilha.");
+    public static TrilhaException EndedEarly() =>
+        new(
+            "TRANSACTION_ENDED",
+            "The transaction ended before its work did: its connection broke and the error was caught, or code committed or rolled it back directly. "
+                + "Let such errors propagate, and leave the commit to Trilha."
+        );
 
-    public Session Session(bool async, CancellationToken cancellationToken) => new(dialect, connection, Transaction, async, cancellationToken) { TimeoutSeconds = TimeoutSeconds };
+    public Session Session(bool async, CancellationToken cancellationToken) =>
+        new(dialect, connection, Transaction, async, cancellationToken) { TimeoutSeconds = TimeoutSeconds };
 
     /// <summary>From now on the commit is verified.</summary>
     public void Involve(Producer producer, bool enqueues)
     {
         schema ??= producer.Module.Schema;
-        if (enqueues) enqueuers.Add(producer);
+        if (enqueues)
+            enqueuers.Add(producer);
     }
 
     /// <summary>Takes the state that a statement returned, and the events of the mark that it set. Events without a mark end only with the whole transaction.</summary>
     public void Wrote(TransactionState returned, long? mark, IReadOnlyList<PostCommitEvent> events)
     {
         state = returned;
-        if (mark is { } number) marked[number] = (returned.Mark, events);
-        else unmarked.AddRange(events);
+        if (mark is { } number)
+            marked[number] = (returned.Mark, events);
+        else
+            unmarked.AddRange(events);
     }
 
     public void Doom()
     {
-        if (IsActive) Status = TransactionStatus.Doomed;
+        if (IsActive)
+            Status = TransactionStatus.Doomed;
     }
 
     /// <summary>Commits, and returns the events that are due. A COMMIT that has been sent is not cancelled.</summary>
@@ -121,13 +136,19 @@ internal sealed class TransactionRecord
     {
         if (Status == TransactionStatus.Doomed || Joined.Count > 0)
         {
-            throw new TrilhaException("TRANSACTION_DOOMED", "An enqueue failed, or an inner transaction failed or was never committed, so the whole transaction rolls back. Use a savepoint for work that may fail.");
+            throw new TrilhaException(
+                "TRANSACTION_DOOMED",
+                "An enqueue failed, or an inner transaction failed or was never committed, so the whole transaction rolls back. Use a savepoint for work that may fail."
+            );
         }
         if (schema is null || !IsActive || HasEnded(Transaction))
         {
-            if (IsManaged && schema is not null) throw EndedEarly();
-            if (async) await Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
-            else Transaction.Commit();
+            if (IsManaged && schema is not null)
+                throw EndedEarly();
+            if (async)
+                await Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            else
+                Transaction.Commit();
             Status = TransactionStatus.Committed;
             return [];
         }
@@ -135,7 +156,8 @@ internal sealed class TransactionRecord
         cancellationToken.ThrowIfCancellationRequested();
         var session = Session(async, CancellationToken.None);
         // The owner of an adopted transaction may have begun another one on the same object.
-        if (state is null || adopted || marked.Count > 0) state = await dialect.ReadStateAsync(session).ConfigureAwait(false);
+        if (state is null || adopted || marked.Count > 0)
+            state = await dialect.ReadStateAsync(session).ConfigureAwait(false);
         var due = SurvivingEvents(state.Mark);
         try
         {
@@ -152,7 +174,8 @@ internal sealed class TransactionRecord
             throw;
         }
         Status = TransactionStatus.Committed;
-        foreach (var producer in enqueuers) producer.Host.Relay?.Wake(producer.Module, connection);
+        foreach (var producer in enqueuers)
+            producer.Host.Relay?.Wake(producer.Module, connection);
         return due;
     }
 
@@ -165,24 +188,28 @@ internal sealed class TransactionRecord
 
     public void RolledBack()
     {
-        if (IsActive) Status = TransactionStatus.RolledBack;
+        if (IsActive)
+            Status = TransactionStatus.RolledBack;
     }
 
     /// <summary>Call it before disposing the transaction, which rolls back unless someone has ended it directly.</summary>
     public void End()
     {
-        if (IsActive && connection.State == ConnectionState.Open && HasEnded(Transaction)) EndUnseen();
+        if (IsActive && connection.State == ConnectionState.Open && HasEnded(Transaction))
+            EndUnseen();
         RolledBack();
     }
 
     public void Leave()
     {
-        if (--sharers == 0 && adopted) EndUnseen();
+        if (--sharers == 0 && adopted)
+            EndUnseen();
     }
 
     public void EndUnseen()
     {
-        if (!IsActive) return;
+        if (!IsActive)
+            return;
         Status = TransactionStatus.Unknown;
         PostCommitEvent.ReportUndelivered([.. marked.Values.SelectMany(save => save.Events), .. unmarked]);
     }
@@ -190,7 +217,8 @@ internal sealed class TransactionRecord
     private List<PostCommitEvent> SurvivingEvents(long mark)
     {
         Stack<IReadOnlyList<PostCommitEvent>> saves = [];
-        for (; marked.TryGetValue(mark, out var save); mark = save.Previous) saves.Push(save.Events);
+        for (; marked.TryGetValue(mark, out var save); mark = save.Previous)
+            saves.Push(save.Events);
         return [.. saves.SelectMany(events => events), .. unmarked];
     }
 }

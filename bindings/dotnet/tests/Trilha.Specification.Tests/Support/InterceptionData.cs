@@ -9,6 +9,8 @@ public class InterceptionData<TSetup> : InterceptionTestBase.InterceptionFixture
     protected override ITestStoreFactory TestStoreFactory => new TSetup();
     protected override bool ShouldSubscribeToDiagnosticListener => true;
 
-    protected override IServiceCollection InjectInterceptors(IServiceCollection serviceCollection, IEnumerable<IInterceptor> injectedInterceptors) =>
-        base.InjectInterceptors(TestStoreFactory.AddProviderServices(serviceCollection), injectedInterceptors);
+    protected override IServiceCollection InjectInterceptors(
+        IServiceCollection serviceCollection,
+        IEnumerable<IInterceptor> injectedInterceptors
+    ) => base.InjectInterceptors(TestStoreFactory.AddProviderServices(serviceCollection), injectedInterceptors);
 }

@@ -19,17 +19,27 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
 
     private string CountAll => $"SELECT count(*) FROM {database.Outbox(Module, "outbox_message")}";
 
-    public DbContextOptionsBuilder UseModule(DbContextOptionsBuilder options) => options.UseTrilha<DbContext>(Module, t => t
-        .CollectFrom<object>(entity => events.TryGetValue(entity, out var raised) ? raised : null, entity => events.Remove(entity))
-        .Message<Saved>("suite.saved")
-        .AfterCommit<Saved>((_, _) => Task.CompletedTask));
+    public DbContextOptionsBuilder UseModule(DbContextOptionsBuilder options) =>
+        options.UseTrilha<DbContext>(Module, t =>
+            t.CollectFrom<object>(
+                    entity => events.TryGetValue(entity, out var raised) ? raised : null,
+                    entity => events.Remove(entity)
+                )
+                .Message<Saved>("suite.saved")
+                .AfterCommit<Saved>((_, _) => Task.CompletedTask)
+        );
 
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
         var (context, message) = (eventData.Context!, new Saved(Guid.NewGuid()));
         var changed = context.ChangeTracker.Entries().Where(entry => entry.State != EntityState.Unchanged).ToList();
-        foreach (var entry in changed) events.AddOrUpdate(entry.Entity, [.. events.TryGetValue(entry.Entity, out var unsaved) ? unsaved : [], message]);
-        if (changed.Count == 0) context.Enqueue(message, new AggregateKey("save", $"{message.Id}"));
+        foreach (var entry in changed)
+            events.AddOrUpdate(
+                entry.Entity,
+                [.. events.TryGetValue(entry.Entity, out var unsaved) ? unsaved : [], message]
+            );
+        if (changed.Count == 0)
+            context.Enqueue(message, new AggregateKey("save", $"{message.Id}"));
         // This interceptor is the last, so a result means that another one has suppressed the save.
         expected = (message, result.HasResult ? 0 : Math.Max(changed.Count, 1));
         return result;
@@ -41,7 +51,8 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
         var (message, copies) = expected!.Value;
         expected = null;
         // A scope is SERIALIZABLE, so this scan would make two of them conflict. Those cases count their messages afterwards.
-        if (System.Transactions.Transaction.Current is not null) return result;
+        if (System.Transactions.Transaction.Current is not null)
+            return result;
         // Most cases never commit, so only their own connection sees the message.
         facade.OpenConnection();
         using var command = facade.GetDbConnection().CreateCommand();
@@ -53,8 +64,15 @@ public sealed class MessageSource(ScratchDatabase database) : SaveChangesInterce
         return result;
     }
 
-    public override ValueTask<InterceptionResult<int>> SavingChangesAsync(DbContextEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default) =>
-        new(SavingChanges(eventData, result));
+    public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+        DbContextEventData eventData,
+        InterceptionResult<int> result,
+        CancellationToken cancellationToken = default
+    ) => new(SavingChanges(eventData, result));
 
-    public override ValueTask<int> SavedChangesAsync(SaveChangesCompletedEventData eventData, int result, CancellationToken cancellationToken = default) => new(SavedChanges(eventData, result));
+    public override ValueTask<int> SavedChangesAsync(
+        SaveChangesCompletedEventData eventData,
+        int result,
+        CancellationToken cancellationToken = default
+    ) => new(SavedChanges(eventData, result));
 }

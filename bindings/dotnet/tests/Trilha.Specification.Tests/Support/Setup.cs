@@ -26,7 +26,9 @@ public abstract class Setup(Store store, Mode mode) : RelationalTestStoreFactory
 
     public override IServiceCollection AddProviderServices(IServiceCollection serviceCollection)
     {
-        var services = IsPostgres ? serviceCollection.AddEntityFrameworkNpgsql() : serviceCollection.AddEntityFrameworkSqlite();
+        var services = IsPostgres
+            ? serviceCollection.AddEntityFrameworkNpgsql()
+            : serviceCollection.AddEntityFrameworkSqlite();
         return mode == Mode.Plain ? services : services.AddEntityFrameworkTrilha();
     }
 }

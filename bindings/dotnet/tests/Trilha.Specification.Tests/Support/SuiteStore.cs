@@ -8,7 +8,8 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace Trilha.Specification.Tests;
 
 /// <summary>One fixture's database, copied from a template that has the outbox.</summary>
-public sealed class SuiteStore(Setup setup, ScratchDatabase database) : RelationalTestStore(database.Name, shared: false, database.Connect())
+public sealed class SuiteStore(Setup setup, ScratchDatabase database)
+    : RelationalTestStore(database.Name, shared: false, database.Connect())
 {
     private static readonly ConcurrentDictionary<Store, Lazy<ScratchDatabase>> Templates = new();
 
@@ -16,14 +17,24 @@ public sealed class SuiteStore(Setup setup, ScratchDatabase database) : Relation
 
     public static SuiteStore Create(Setup setup)
     {
-        var copy = ScratchDatabase.Create(setup.Store, Templates.GetOrAdd(setup.Store, store => new(() => CreateTemplate(store))).Value);
+        var copy = ScratchDatabase.Create(
+            setup.Store,
+            Templates.GetOrAdd(setup.Store, store => new(() => CreateTemplate(store))).Value
+        );
         // SQLite has READ UNCOMMITTED only with a shared cache.
         return new(setup, setup.IsPostgres ? copy : copy.With("Cache=Shared"));
     }
 
-    public override DbContextOptionsBuilder AddProviderOptions(DbContextOptionsBuilder builder) => AddTrilha(setup.IsPostgres
-        ? builder.UseNpgsql(Connection, npgsql => npgsql.UseQuerySplittingBehavior(QuerySplittingBehavior.SingleQuery))
-        : builder.UseSqlite(Connection, sqlite => sqlite.UseQuerySplittingBehavior(QuerySplittingBehavior.SingleQuery)));
+    public override DbContextOptionsBuilder AddProviderOptions(DbContextOptionsBuilder builder) =>
+        AddTrilha(
+            setup.IsPostgres
+                ? builder.UseNpgsql(Connection, npgsql =>
+                    npgsql.UseQuerySplittingBehavior(QuerySplittingBehavior.SingleQuery)
+                )
+                : builder.UseSqlite(Connection, sqlite =>
+                    sqlite.UseQuerySplittingBehavior(QuerySplittingBehavior.SingleQuery)
+                )
+        );
 
     public DbContextOptionsBuilder WithOwnConnection() => AddTrilha(database.Use(new()));
 
@@ -33,12 +44,19 @@ public sealed class SuiteStore(Setup setup, ScratchDatabase database) : Relation
         database.Dispose();
     }
 
-    protected override async Task InitializeAsync(Func<DbContext> createContext, Func<DbContext, Task>? seed, Func<DbContext, Task>? clean)
+    protected override async Task InitializeAsync(
+        Func<DbContext> createContext,
+        Func<DbContext, Task>? seed,
+        Func<DbContext, Task>? clean
+    )
     {
         await using var context = createContext();
         var model = context.GetService<IDesignTimeModel>().Model;
         // The SQL operations are Trilha's, and the template has them.
-        var tables = context.GetService<IMigrationsModelDiffer>().GetDifferences(null, model.GetRelationalModel()).Where(operation => operation is not SqlOperation);
+        var tables = context
+            .GetService<IMigrationsModelDiffer>()
+            .GetDifferences(null, model.GetRelationalModel())
+            .Where(operation => operation is not SqlOperation);
         var commands = context.GetService<IMigrationsSqlGenerator>().Generate([.. tables], model);
         database.Execute($"BEGIN; {string.Concat(commands.Select(command => command.CommandText))} COMMIT");
 
@@ -47,7 +65,8 @@ public sealed class SuiteStore(Setup setup, ScratchDatabase database) : Relation
         await context.SaveChangesAsync();
         Assert.Equal(setup.HasMessages ? 1 : 0, Messages.Committed);
 
-        if (seed is not null) await seed(context);
+        if (seed is not null)
+            await seed(context);
     }
 
     private static ScratchDatabase CreateTemplate(Store store)
@@ -59,10 +78,11 @@ public sealed class SuiteStore(Setup setup, ScratchDatabase database) : Relation
         return template;
     }
 
-    private DbContextOptionsBuilder AddTrilha(DbContextOptionsBuilder options) => setup.Mode switch
-    {
-        Mode.Plain => options,
-        Mode.Idle => Messages.UseModule(options),
-        _ => Messages.UseModule(options).AddInterceptors(Messages),
-    };
+    private DbContextOptionsBuilder AddTrilha(DbContextOptionsBuilder options) =>
+        setup.Mode switch
+        {
+            Mode.Plain => options,
+            Mode.Idle => Messages.UseModule(options),
+            _ => Messages.UseModule(options).AddInterceptors(Messages),
+        };
 }

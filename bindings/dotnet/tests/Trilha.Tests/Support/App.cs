@@ -22,7 +22,8 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     private readonly bool ownsDatabase;
     private IHost? host;
 
-    public App(Store store, bool audited = false) : this(TestDatabase.Installed(store, audited)) => ownsDatabase = true;
+    public App(Store store, bool audited = false)
+        : this(TestDatabase.Installed(store, audited)) => ownsDatabase = true;
 
     public TestDatabase Database => database;
     public string Settings { get; set; } = "";
@@ -33,7 +34,8 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     public Action<TrilhaBuilder<PurchasingDb>> Purchasing { get; set; } = _ => { };
     public Action<TrilhaBuilder<BudgetDb>> Budget { get; set; } = _ => { };
     public Action<IServiceCollection>? Register { get; set; }
-    public Func<Call, Task> Handle { get; set; } = call => call.Context.Destination == "budget" ? Task.FromResult(call.Reserve()) : Task.CompletedTask;
+    public Func<Call, Task> Handle { get; set; } =
+        call => call.Context.Destination == "budget" ? Task.FromResult(call.Reserve()) : Task.CompletedTask;
 
     /// <summary>Makes it a web application on a free port.</summary>
     public Action<WebApplication>? Map { get; set; }
@@ -49,43 +51,66 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     public TrilhaTester Tester => Host.Services.GetRequiredService<TrilhaTester>();
     public List<string> Orders => database.Query("SELECT name FROM orders ORDER BY \"Id\"");
     public List<string> Reservations => database.Query("SELECT note FROM reservations ORDER BY id");
-    public List<string> Statuses => database.Query("SELECT status FROM outbox_purchasing.producer_outbox ORDER BY aggregate_key, aggregate_sequence, destination");
-    public List<string> Messages => Stored("payload").ConvertAll(payload => JsonElement.Parse(payload).GetProperty("note").GetString()!);
+    public List<string> Statuses =>
+        database.Query(
+            "SELECT status FROM outbox_purchasing.producer_outbox ORDER BY aggregate_key, aggregate_sequence, destination"
+        );
+    public List<string> Messages =>
+        Stored("payload").ConvertAll(payload => JsonElement.Parse(payload).GetProperty("note").GetString()!);
 
-    public List<string> Stored(string columns) => database.Query($"SELECT {columns} FROM outbox_purchasing.outbox_message ORDER BY aggregate_id, aggregate_sequence");
+    public List<string> Stored(string columns) =>
+        database.Query(
+            $"SELECT {columns} FROM outbox_purchasing.outbox_message ORDER BY aggregate_id, aggregate_sequence"
+        );
 
     public IHost Build()
     {
-        var web = Map is null ? null : WebApplication.CreateEmptyBuilder(new() { EnvironmentName = Environment, ApplicationName = "Trilha.Tests" });
-        web?.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0").ConfigureServices(services => services.AddRouting());
-        var builder = (IHostApplicationBuilder?)web ?? Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
+        var web = Map is null
+            ? null
+            : WebApplication.CreateEmptyBuilder(
+                new() { EnvironmentName = Environment, ApplicationName = "Trilha.Tests" }
+            );
+        web?.WebHost.UseKestrelCore()
+            .UseUrls("http://127.0.0.1:0")
+            .ConfigureServices(services => services.AddRouting());
+        var builder = (IHostApplicationBuilder?)web
+            ?? Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
         builder.ConfigureContainer(new DefaultServiceProviderFactory(new() { ValidateScopes = true }));
         builder.Logging.AddProvider(this).AddFilter("Trilha", LogLevel.Trace);
         var services = builder.Services.AddSingleton(this).AddScoped<CurrentTenant>();
         // One module is registered before its context, and one after.
-        services.AddTrilha<PurchasingDb>("purchasing", t => Purchasing(t
-            .CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
-            .Message<Approved>("order.approved", to: "budget")
-            .Message<Announced>("order.announced", to: "budget")
-            .Message<Announced>("order.announced")
-            .Message<Exported>("order.exported", to: "erp")
-            .Transport<Scripted>("erp")
-            .Handle<Announced, Scripted>()
-            .Handle<Reserved, Scripted>()
-            .AfterCommit<INote>(Record)
-            .OnFailure((_, error) => Failures.Enqueue(error))));
-        if (Pooled) services.AddDbContextPool<PurchasingDb>(Configure, poolSize: 1);
-        else services.AddDbContext<PurchasingDb>(Configure);
+        services.AddTrilha<PurchasingDb>("purchasing", t =>
+            Purchasing(
+                t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                    .Message<Approved>("order.approved", to: "budget")
+                    .Message<Announced>("order.announced", to: "budget")
+                    .Message<Announced>("order.announced")
+                    .Message<Exported>("order.exported", to: "erp")
+                    .Transport<Scripted>("erp")
+                    .Handle<Announced, Scripted>()
+                    .Handle<Reserved, Scripted>()
+                    .AfterCommit<INote>(Record)
+                    .OnFailure((_, error) => Failures.Enqueue(error))
+            )
+        );
+        if (Pooled)
+            services.AddDbContextPool<PurchasingDb>(Configure, poolSize: 1);
+        else
+            services.AddDbContext<PurchasingDb>(Configure);
         services.AddDbContextFactory<BudgetDb>(Configure, ServiceLifetime.Scoped);
-        services.AddTrilha<BudgetDb>("budget", t => Budget(t
-            .CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
-            .Message<Reserved>("budget.reserved", to: "purchasing")
-            .Handle<Approved, Scripted>()
-            .Handle<Announced, Scripted>()
-            .AfterCommit<INote>(Record)
-            .OnFailure((_, error) => Failures.Enqueue(error))));
+        services.AddTrilha<BudgetDb>("budget", t =>
+            Budget(
+                t.CollectFrom<Entity>(entity => entity.Events, entity => entity.Events!.Clear())
+                    .Message<Reserved>("budget.reserved", to: "purchasing")
+                    .Handle<Approved, Scripted>()
+                    .Handle<Announced, Scripted>()
+                    .AfterCommit<INote>(Record)
+                    .OnFailure((_, error) => Failures.Enqueue(error))
+            )
+        );
         Register?.Invoke(services);
-        if (web is null) return ((HostApplicationBuilder)builder).Build();
+        if (web is null)
+            return ((HostApplicationBuilder)builder).Build();
         var built = web.Build();
         Map!(built);
         return built;
@@ -99,11 +124,12 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     public Task StartRelayAsync(Action<RelayOptions>? configure = null)
     {
-        Register += services => services.AddTrilhaRelay(options =>
-        {
-            options.InitialBackoff = options.MaxBackoff = TimeSpan.FromMilliseconds(20);
-            configure?.Invoke(options);
-        });
+        Register += services =>
+            services.AddTrilhaRelay(options =>
+            {
+                options.InitialBackoff = options.MaxBackoff = TimeSpan.FromMilliseconds(20);
+                configure?.Invoke(options);
+            });
         return Host.StartAsync();
     }
 
@@ -134,11 +160,16 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
     {
         for (var clock = Stopwatch.StartNew(); !await reached(); await Task.Delay(40))
         {
-            if (clock.Elapsed.TotalSeconds > 90) Assert.Fail("The state was not reached. The log ends with:\n" + string.Join('\n', Log.Where(line => !line.StartsWith("Information")).TakeLast(6)));
+            if (clock.Elapsed.TotalSeconds > 90)
+                Assert.Fail(
+                    "The state was not reached. The log ends with:\n"
+                        + string.Join('\n', Log.Where(line => !line.StartsWith("Information")).TakeLast(6))
+                );
         }
     }
 
-    public Task FindingAsync(Func<RelayFinding, bool> wanted) => UntilAsync(async () => (await Host.Services.GetRequiredService<TrilhaRelay>().CheckHealthAsync()).Any(wanted));
+    public Task FindingAsync(Func<RelayFinding, bool> wanted) =>
+        UntilAsync(async () => (await Host.Services.GetRequiredService<TrilhaRelay>().CheckHealthAsync()).Any(wanted));
 
     /// <summary>Asserts that exactly these orders are stored, each with one message and one event.</summary>
     public void AssertSaved(params string[] names)
@@ -150,25 +181,41 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var scope in scopes) await scope.DisposeAsync();
-        if (host is not null) await host.StopAsync();
+        foreach (var scope in scopes)
+            await scope.DisposeAsync();
+        if (host is not null)
+            await host.StopAsync();
         host?.Dispose();
-        if (ownsDatabase) database.Dispose();
+        if (ownsDatabase)
+            database.Dispose();
     }
 
     ILogger ILoggerProvider.CreateLogger(string categoryName) => this;
+
     IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
     bool ILogger.IsEnabled(LogLevel logLevel) => true;
+
     void IDisposable.Dispose() { }
 
-    void ILogger.Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        Log.Enqueue($"{logLevel}: {formatter(state, exception)} {exception}");
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => Log.Enqueue($"{logLevel}: {formatter(state, exception)} {exception}");
 
     private void Configure(DbContextOptionsBuilder options)
     {
-        if (Provider is not null) Provider(options);
-        else if (database.Store == Store.Sqlite) options.UseSqlite(database.ConnectionString + Settings);
-        else options.UseNpgsql(database.ConnectionString + Settings, npgsql => _ = Retries ? npgsql.EnableRetryOnFailure(3, TimeSpan.FromMilliseconds(10), null) : npgsql);
+        if (Provider is not null)
+            Provider(options);
+        else if (database.Store == Store.Sqlite)
+            options.UseSqlite(database.ConnectionString + Settings);
+        else
+            options.UseNpgsql(database.ConnectionString + Settings, npgsql =>
+                _ = Retries ? npgsql.EnableRetryOnFailure(3, TimeSpan.FromMilliseconds(10), null) : npgsql
+            );
         Options?.Invoke(options);
     }
 }
@@ -182,5 +229,6 @@ public sealed class Scripted(App app) : IMessageHandler<INote>, IOutboxTransport
         return app.Handle(call);
     }
 
-    public Task SendAsync(MessageContext context, CancellationToken cancellationToken) => HandleAsync(context.Read<INote>(), context, cancellationToken);
+    public Task SendAsync(MessageContext context, CancellationToken cancellationToken) =>
+        HandleAsync(context.Read<INote>(), context, cancellationToken);
 }

@@ -8,9 +8,23 @@ namespace Trilha.Tests;
 /// <summary>Runs a theory with every combination of its enum and bool parameters.</summary>
 public sealed class EveryCaseAttribute : DataAttribute
 {
-    public override IEnumerable<object[]> GetData(MethodInfo testMethod) => testMethod.GetParameters().Aggregate(
-        (IEnumerable<object[]>)[[]],
-        (rows, parameter) => rows.SelectMany(_ => parameter.ParameterType.IsEnum ? Enum.GetValues(parameter.ParameterType).Cast<object>() : [false, true], (row, value) => (object[])[.. row, value]));
+    public override IEnumerable<object[]> GetData(MethodInfo testMethod) =>
+        testMethod
+            .GetParameters()
+            .Aggregate(
+                (IEnumerable<object[]>)
+                    [
+                        [],
+                    ],
+                (rows, parameter) =>
+                    rows.SelectMany(
+                        _ =>
+                            parameter.ParameterType.IsEnum
+                                ? Enum.GetValues(parameter.ParameterType).Cast<object>()
+                                : [false, true],
+                        (row, value) => (object[])[.. row, value]
+                    )
+            );
 }
 
 public static class Cases
@@ -19,7 +33,8 @@ public static class Cases
     [ModuleInitializer]
     internal static void AddThreads() => ThreadPool.SetMinThreads(32, 32);
 
-    public static async Task Save(this DbContext db, bool async) => _ = async ? await db.SaveChangesAsync() : db.SaveChanges();
+    public static async Task Save(this DbContext db, bool async) =>
+        _ = async ? await db.SaveChangesAsync() : db.SaveChanges();
 
     public static Task Save(this DbContext db, object entity, bool async = true)
     {
@@ -29,18 +44,25 @@ public static class Cases
 
     public static async Task Commit(this IDbContextTransaction transaction, bool async)
     {
-        if (async) await transaction.CommitAsync();
-        else transaction.Commit();
+        if (async)
+            await transaction.CommitAsync();
+        else
+            transaction.Commit();
     }
 
-    public static async Task FailsWith(this Task work, string code) => Assert.Equal(code, (await Assert.ThrowsAsync<TrilhaException>(() => work)).Code);
+    public static async Task FailsWith(this Task work, string code) =>
+        Assert.Equal(code, (await Assert.ThrowsAsync<TrilhaException>(() => work)).Code);
 
-    public static async Task IsRefused(this Task work, string advice) => Assert.Contains(advice, (await Assert.ThrowsAsync<InvalidOperationException>(() => work)).Message);
+    public static async Task IsRefused(this Task work, string advice) =>
+        Assert.Contains(advice, (await Assert.ThrowsAsync<InvalidOperationException>(() => work)).Message);
 
     /// <summary>Makes the first insert into a table fail with a serialization failure. A sequence is not rolled back.</summary>
-    public static void FailOnce(this TestDatabase database, string table) => database.Query($"""
-        CREATE SEQUENCE tries;
-        CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF nextval('public.tries') = 1 THEN RAISE serialization_failure; END IF; RETURN NEW; END $$;
-        CREATE TRIGGER fail_once BEFORE INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION fail_once()
-        """);
+    public static void FailOnce(this TestDatabase database, string table) =>
+        database.Query(
+            $"""
+            CREATE SEQUENCE tries;
+            CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF nextval('public.tries') = 1 THEN RAISE serialization_failure; END IF; RETURN NEW; END $$;
+            CREATE TRIGGER fail_once BEFORE INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION fail_once()
+            """
+        );
 }

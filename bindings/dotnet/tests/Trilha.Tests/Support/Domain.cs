@@ -9,10 +9,15 @@ public interface INote
 }
 
 public record Approved(string Note) : INote;
+
 public record Announced(string Note) : INote;
+
 public record Reserved(string Note) : INote;
+
 public record Exported(string Note) : INote;
+
 public record Unrouted(string Note) : INote;
+
 public record Started(Order Order);
 
 public abstract class Entity
@@ -29,6 +34,7 @@ public class Order : Entity
     public string Name { get; set; } = "";
     public string? Status { get; private set; }
     public uint Stamp { get; private set; }
+
     [ConcurrencyCheck]
     public int Version { get; set; }
     public List<Line> Lines { get; } = [];
@@ -82,8 +88,10 @@ public class PurchasingDb(DbContextOptions<PurchasingDb> options) : DbContext(op
         order.Property(each => each.Status).HasDefaultValue("draft");
         order.Property(each => each.Name).HasColumnName("name");
         order.Property(each => each.Version).HasColumnName("version");
-        if (Database.IsNpgsql()) order.Property(each => each.Stamp).IsRowVersion();
-        else order.Property(each => each.Stamp).HasComputedColumnSql("version + 7");
+        if (Database.IsNpgsql())
+            order.Property(each => each.Stamp).IsRowVersion();
+        else
+            order.Property(each => each.Stamp).HasComputedColumnSql("version + 7");
     }
 }
 
@@ -95,7 +103,10 @@ public class BudgetDb(DbContextOptions<BudgetDb> options, CurrentTenant current)
 
     protected override void OnModelCreating(ModelBuilder modelBuilder)
     {
-        var reservation = modelBuilder.Entity<Reservation>().ToTable("reservations").HasQueryFilter(each => each.Tenant == tenant);
+        var reservation = modelBuilder
+            .Entity<Reservation>()
+            .ToTable("reservations")
+            .HasQueryFilter(each => each.Tenant == tenant);
         reservation.Property(each => each.Id).HasColumnName("id");
         reservation.Property(each => each.Note).HasColumnName("note");
     }

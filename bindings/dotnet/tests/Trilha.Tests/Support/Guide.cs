@@ -20,14 +20,19 @@ internal sealed partial class Snippets
     public TrilhaOperator operations = null!;
     public TrilhaTester tester = null!;
     public CancellationToken ct = default;
-    public string connectionString = "", userId = "";
+    public string connectionString = "",
+        userId = "";
     public int id = 1;
 }
 
 internal interface IDomainEvent : MediatR.INotification;
+
 internal sealed record OrderApproved(int OrderId) : IDomainEvent;
+
 internal sealed record OrderOverdue(int OrderId);
+
 internal sealed record OrderPlaced(int OrderId, decimal Total);
+
 internal sealed record OrderStarted(Order Order);
 
 internal abstract class AggregateRoot

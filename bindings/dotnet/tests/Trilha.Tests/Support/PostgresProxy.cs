@@ -4,7 +4,11 @@ using Npgsql;
 
 namespace Trilha.Tests;
 
-public enum Cut { BeforeCommit, AfterCommit }
+public enum Cut
+{
+    BeforeCommit,
+    AfterCommit,
+}
 
 /// <summary>Passes connections on to the tests' server. It counts round trips, and can cut the connection of a COMMIT.</summary>
 public sealed class PostgresProxy : IDisposable
@@ -20,7 +24,8 @@ public sealed class PostgresProxy : IDisposable
         listener.Start();
         _ = Task.Run(async () =>
         {
-            while (true) _ = ServeAsync(await listener.AcceptTcpClientAsync());
+            while (true)
+                _ = ServeAsync(await listener.AcceptTcpClientAsync());
         });
     }
 
@@ -44,24 +49,31 @@ public sealed class PostgresProxy : IDisposable
     private static async Task CopyAsync(TcpClient from, TcpClient to, Func<ReadOnlyMemory<byte>, bool> passes)
     {
         var buffer = new byte[1 << 16];
-        while (await from.GetStream().ReadAsync(buffer) is > 0 and var size && passes(buffer.AsMemory(0, size))) await to.GetStream().WriteAsync(buffer.AsMemory(0, size));
+        while (await from.GetStream().ReadAsync(buffer) is > 0 and var size && passes(buffer.AsMemory(0, size)))
+            await to.GetStream().WriteAsync(buffer.AsMemory(0, size));
     }
 
     private async Task ServeAsync(TcpClient accepted)
     {
-        using TcpClient client = accepted, server = new() { NoDelay = true };
+        using TcpClient client = accepted,
+            server = new() { NoDelay = true };
         client.NoDelay = true;
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Plan? taken = null;
-        await Task.WhenAny(CopyAsync(client, server, Request), CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0));
+        await Task.WhenAny(
+            CopyAsync(client, server, Request),
+            CopyAsync(server, client, answer => taken is null || answer.Span.IndexOf("COMMIT\0"u8) < 0)
+        );
         HasCut |= taken is not null;
         taken?.Meanwhile?.Invoke();
 
         bool Request(ReadOnlyMemory<byte> bytes)
         {
             // The client waits after a Sync message, or after a simple query, which ends with a zero.
-            if (bytes.Span.EndsWith("S\0\0\0\x04"u8) || bytes.Span is [(byte)'Q', .., 0]) Interlocked.Increment(ref roundTrips);
-            if (bytes.Span.IndexOf("COMMIT\0"u8) >= 0) taken = Interlocked.Exchange(ref plan, null);
+            if (bytes.Span.EndsWith("S\0\0\0\x04"u8) || bytes.Span is [(byte)'Q', .., 0])
+                Interlocked.Increment(ref roundTrips);
+            if (bytes.Span.IndexOf("COMMIT\0"u8) >= 0)
+                taken = Interlocked.Exchange(ref plan, null);
             return taken?.Cut != Cut.BeforeCommit;
         }
     }

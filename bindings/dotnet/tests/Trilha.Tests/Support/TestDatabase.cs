@@ -10,17 +10,29 @@ using Npgsql;
 
 namespace Trilha.Tests;
 
-public enum Store { Sqlite, Postgres }
+public enum Store
+{
+    Sqlite,
+    Postgres,
+}
 
 /// <summary>A database of one test, on the private server or in a temporary folder.</summary>
 public sealed record TestDatabase(Store Store, string ConnectionString) : IDisposable
 {
     private static readonly ConcurrentDictionary<(Store, bool Audited), Lazy<TestDatabase>> Templates = new();
 
-    public static string Server => FromUrl(Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")
-        ?? throw new InvalidOperationException("Run the tests with `make test T=dotnet-core`, which starts PostgreSQL."));
+    public static string Server =>
+        FromUrl(
+            Environment.GetEnvironmentVariable("TRILHA_TEST_POSTGRES_URL")
+                ?? throw new InvalidOperationException(
+                    "Run the tests with `make test T=dotnet-core`, which starts PostgreSQL."
+                )
+        );
 
-    private string Name => Store == Store.Sqlite ? new SqliteConnectionStringBuilder(ConnectionString).DataSource : new NpgsqlConnectionStringBuilder(ConnectionString).Database!;
+    private string Name =>
+        Store == Store.Sqlite
+            ? new SqliteConnectionStringBuilder(ConnectionString).DataSource
+            : new NpgsqlConnectionStringBuilder(ConnectionString).Database!;
 
     public static string FromUrl(string url)
     {
@@ -30,23 +42,33 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     }
 
     /// <summary>Names a database that does not exist yet.</summary>
-    public static TestDatabase Missing(Store store) => new(store, store == Store.Sqlite
-        ? $"Data Source={Directory.CreateTempSubdirectory("trilha joão ").FullName}/app.db"
-        : new NpgsqlConnectionStringBuilder(Server) { Database = $"dotnet_{Guid.NewGuid():N}" }.ConnectionString);
+    public static TestDatabase Missing(Store store) =>
+        new(
+            store,
+            store == Store.Sqlite
+                ? $"Data Source={Directory.CreateTempSubdirectory("trilha joão ").FullName}/app.db"
+                : new NpgsqlConnectionStringBuilder(Server) { Database = $"dotnet_{Guid.NewGuid():N}" }.ConnectionString
+        );
 
     public static TestDatabase Empty(Store store)
     {
         var database = Missing(store);
-        if (store == Store.Postgres) OnServer($"CREATE DATABASE {database.Name}");
+        if (store == Store.Postgres)
+            OnServer($"CREATE DATABASE {database.Name}");
         return database;
     }
 
     /// <summary>Copies a database that has both modules of <see cref="App"/>.</summary>
     public static TestDatabase Installed(Store store, bool audited = false)
     {
-        var (template, copy) = (Templates.GetOrAdd((store, audited), _ => new(() => Template(store, audited))).Value, Missing(store));
-        if (store == Store.Sqlite) File.Copy(template.Name, copy.Name);
-        else OnServer($"CREATE DATABASE {copy.Name} TEMPLATE {template.Name}");
+        var (template, copy) = (
+            Templates.GetOrAdd((store, audited), _ => new(() => Template(store, audited))).Value,
+            Missing(store)
+        );
+        if (store == Store.Sqlite)
+            File.Copy(template.Name, copy.Name);
+        else
+            OnServer($"CREATE DATABASE {copy.Name} TEMPLATE {template.Name}");
         return copy;
     }
 
@@ -58,7 +80,8 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
     }
 
     /// <summary>The checkout's folder ("Root") or that of the C build ("Build").</summary>
-    public static string Folder(string key) => Environment.GetEnvironmentVariable($"TRILHA_TEST_{key}") // under Wine they are elsewhere
+    public static string Folder(string key) =>
+        Environment.GetEnvironmentVariable($"TRILHA_TEST_{key}") // under Wine they are elsewhere
         ?? typeof(App).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(each => each.Key == key).Value!;
 
     public static string Run(string program, params string[] arguments)
@@ -70,29 +93,41 @@ public sealed record TestDatabase(Store Store, string ConnectionString) : IDispo
         return output;
     }
 
-    public DbConnection Connect() => Store == Store.Sqlite ? new SqliteConnection(ConnectionString + ";Pooling=False") : new NpgsqlConnection(ConnectionString + ";Enlist=false");
+    public DbConnection Connect() =>
+        Store == Store.Sqlite
+            ? new SqliteConnection(ConnectionString + ";Pooling=False")
+            : new NpgsqlConnection(ConnectionString + ";Enlist=false");
 
     /// <summary>Runs SQL in which `outbox_NAME.` stands for an outbox's schema or prefix.</summary>
     public List<string> Query(string sql)
     {
         using var connection = Connect();
-        var own = Store == Store.Sqlite ? System.Text.RegularExpressions.Regex.Replace(sql, @"(outbox_\w+)\.", "$1_") : sql;
+        var own =
+            Store == Store.Sqlite ? System.Text.RegularExpressions.Regex.Replace(sql, @"(outbox_\w+)\.", "$1_") : sql;
         return [.. connection.Query(own).Select(row => string.Join('|', ((IDictionary<string, object>)row).Values))];
     }
 
     public void Dispose()
     {
-        if (OperatingSystem.IsWindows() && Store == Store.Sqlite) return; // pooled connections keep the file open, so it goes with the Wine prefix
-        if (Store == Store.Sqlite) Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
-        else OnServer($"DROP DATABASE IF EXISTS {Name} WITH (FORCE)");
+        if (OperatingSystem.IsWindows() && Store == Store.Sqlite)
+            return; // pooled connections keep the file open, so it goes with the Wine prefix
+        if (Store == Store.Sqlite)
+            Directory.Delete(Path.GetDirectoryName(Name)!, recursive: true);
+        else
+            OnServer($"DROP DATABASE IF EXISTS {Name} WITH (FORCE)");
     }
 
-    private static void OnServer(string sql) => new TestDatabase(Store.Postgres, Server + ";Command Timeout=300").Query(sql);
+    private static void OnServer(string sql) =>
+        new TestDatabase(Store.Postgres, Server + ";Command Timeout=300").Query(sql);
 
     private static TestDatabase Template(Store store, bool audited)
     {
         var template = Missing(store);
-        using var host = new App(template) { Settings = ";Pooling=False", Purchasing = t => _ = audited ? t.WithAudit() : t }.Build();
+        using var host = new App(template)
+        {
+            Settings = ";Pooling=False",
+            Purchasing = t => _ = audited ? t.WithAudit() : t,
+        }.Build();
         Create(host.Services);
         AppDomain.CurrentDomain.ProcessExit += (_, _) => template.Dispose();
         return template;
