@@ -67,8 +67,9 @@ demo: ## install what is missing, build, and run a guided demonstration
 check: ## check format, module boundaries, linters and compiler warnings
 	@.ci/run --checks
 
-format: ## format C, TypeScript and the console's JavaScript in place
+format: ## format C, C#, TypeScript and the console's JavaScript in place
 	@git ls-files '*.c' '*.h' '*.cc' | xargs clang-format-14 -i
+	@tools/csharpier format
 	@tools/install-tools typescript
 	@git ls-files '*.ts' 'console/src/*.js' ':!console/src/vendor' | xargs tools/node/node_modules/.bin/prettier --write --log-level=warn
 
