@@ -112,4 +112,10 @@ def test_released_exports_of_the_npm_package_are_still_there():
     assert not (gone := surface.missing(released, surface.npm(ROOT))), "\n".join(gone)
 
 
+def test_released_dotnet_members_are_still_there():
+    released = surface.released("dotnet")
+    gone = surface.missing(released, surface.dotnet(ROOT))
+    assert released and not gone, "\n".join(gone)
+
+
 tap.run(globals())

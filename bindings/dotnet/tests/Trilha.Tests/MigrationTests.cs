@@ -17,10 +17,17 @@ public class MigrationTests
     [Theory]
     [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.4.0", "e20f80db9cfc6152")]
     [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.4.0", "e9d3496ae002a7ad")]
+    [InlineData("Microsoft.EntityFrameworkCore.Sqlite", "0.5.0", "85f3792a32d4c472")]
+    [InlineData("Npgsql.EntityFrameworkCore.PostgreSQL", "0.5.0", "09076e6093d4b167")]
     public void The_SQL_of_a_released_migration_never_changes(string provider, string release, string digest)
     {
         MigrationBuilder builder = new(provider);
         builder.InstallTrilha("shop", release);
+        if (release != "0.4.0")
+        {
+            builder.InstallTrilha("shop", release, fromRelease: "0.4.0");
+            builder.InstallTrilhaAudit(release);
+        }
         builder.AddTrilhaRoute("shop", "a", "b");
         builder.RemoveTrilhaRoute("shop", "a", "b");
         Assert.Equal(

@@ -1,0 +1,75 @@
+# release: builds and runs the .NET application of a release's folder, on any version of the packages.
+"""dotnet_application.py RELEASE records that application's migrations and databases, with the release's own packages."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import urllib.parse
+
+import previous
+from deployment import HERE, ROOT, TIMEOUT_S, Deployment, tap
+
+CONTEXTS = {"sqlite": "SqliteDb", "postgresql": "PostgresDb"}
+
+
+def use_sdk():
+    sdk = subprocess.run([ROOT / "tools/install-dotnet", "--find"], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
+    if not sdk:
+        tap.skip("the .NET 10 SDK is not installed")
+    os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1",
+                      DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false")
+
+
+def connection_string(site):
+    if not site.postgres:
+        return f"Data Source={site.path}/trilha.db"
+    url = urllib.parse.urlsplit(site.url())
+    return f"Host={url.hostname};Port={url.port};Username={url.username};Password={url.password};Database={site.name}"
+
+
+class Application:
+    """A copy in `scratch`, built on `packages`. NuGet never unpacks a version twice, so `cache` must be the application's own."""
+
+    def __init__(self, release, packages, scratch, cache):
+        self.folder = shutil.copytree(HERE / release / "dotnet", pathlib.Path(scratch, "Depot"))
+        version = next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+        self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": version, "NUGET_PACKAGES": str(cache)}
+        for stale in cache.glob("trilha*"):
+            shutil.rmtree(stale)
+        self.ef = cache / ".ef/dotnet-ef"
+        if not self.ef.exists():
+            self.command("dotnet", "tool", "install", "dotnet-ef", "--version", "10.*", "--tool-path", self.ef.parent)
+        self.command("dotnet", "build")
+
+    def command(self, *words, timeout=None, **variables):
+        done = subprocess.run(words, cwd=self.folder, env=os.environ | self.variables | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, timeout=timeout, check=False)
+        assert done.returncode == 0, done.stdout[-4000:]
+        return done.stdout
+
+    def add_migrations(self, name):
+        for store, unused in (("sqlite", "Data Source=unused.db"), ("postgresql", f"Host={self.folder}")):
+            self.command(self.ef, "migrations", "add", name, "--no-build", "--context", CONTEXTS[store], "--output-dir", f"Migrations/{store}", Database=unused)
+        self.command("dotnet", "build", "--no-restore")
+
+    def run(self, site, action):
+        return self.command("bin/Debug/net10.0/Depot", action, timeout=TIMEOUT_S, Database=connection_string(site), Logging__LogLevel__Default="Warning")
+
+
+def record(release):
+    use_sdk()
+    folder, packages = HERE / release / "dotnet", previous.build_nuget(release)
+    with tempfile.TemporaryDirectory() as scratch:
+        application = Application(release, packages, scratch, packages.with_name("nuget-cache"))
+        application.add_migrations("Initial")
+        for store in CONTEXTS:
+            with Deployment(store, packages.with_name("trilha")) as site:
+                application.run(site, "create")
+                (folder / f"{store}.dump").write_text(site.dump(), encoding="utf-8")
+        shutil.copytree(application.folder / "Migrations", folder / "Migrations")
+
+
+if __name__ == "__main__":
+    record(sys.argv[1])
