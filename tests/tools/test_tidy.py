@@ -64,13 +64,6 @@ static int forward(row *r) { return names[0][0] + table[0].a + r->time; }
 }
 
 
-def manual_of(pages, words):
-    """Pages that bring the clean tree's manual to this size."""
-    present = [text for path, text in CLEAN.items() if path.startswith("docs/")]
-    added = {f"docs/guide/{number}.md": "" for number in range(pages - len(present))}
-    return {**added, "docs/guide/0.md": "word\n" * (words - len(" ".join(present).split()))}
-
-
 # rule: the trees that break it, each as the files that differ from the clean tree, and a word that the message must hold.
 BROKEN = {
     "table_names_the_modules_that_exist_and_has_no_circle": [
@@ -155,7 +148,6 @@ BROKEN = {
     "links_of_documents_resolve": [({"README.md": "[x](docs/none.md)\n"}, "nowhere"), ({"README.md": "# A\n[x](#b)\n"}, "no heading"),
                                    ({"README.md": "[x](../../outside.md)\n"}, "nowhere"),
                                    ({"README.md": "[x](docs/reference/limits.md#none)\n"}, "no heading")],
-    "manual_is_short": [(manual_of(46, 100), "46 pages")],
     "sql_queries_say_their_locks_and_index": [({"sql/sqlite/queries/log.sql": "-- name: append\nSELECT 1;\n"}, "locks")],
     "programs_can_be_run": [({"tools/x": "#!/bin/sh\n"}, "run bit")],
 }
@@ -186,11 +178,6 @@ def test_tree_that_keeps_the_rules_passes():
 def test_the_dump_of_the_migrations_may_be_long_and_no_other_sql():
     with tree({"sql/postgres/schema.sql": "\n" * 801, "sql/postgres/queries/schema.sql": "\n" * 801}) as folder:
         assert [path for path, _, _ in RULES["files_are_short"](Tree(folder))] == ["sql/postgres/queries/schema.sql"]
-
-
-def test_the_manual_may_reach_its_limits_and_other_documents_do_not_count():
-    with tree({**manual_of(45, 76_999), "docs/adr/0001-why.md": "word\n", "docs/openapi.yaml": "word\n"}) as folder:
-        assert not list(RULES["manual_is_short"](Tree(folder)))
 
 
 def test_tree_that_breaks_a_rule_is_refused_with_place_and_rule():

@@ -5,7 +5,6 @@ import re
 FAULTS = "tests/fault/fault-points.md"
 LIMITS = "docs/reference/limits.md"
 DIAGNOSTICS = "docs/reference/diagnostics.md"
-MANUAL_PAGES_MAX = 45
 
 # Data of others, and the texts that must name what they forbid.
 EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus/")
@@ -186,13 +185,6 @@ def links_of_documents_resolve(tree):
                     yield path, number, f"the link to {target} names no heading there"
 
 
-def manual_is_short(tree):
-    """The manual is the Markdown in docs/, without the design decisions."""
-    pages = [path for path, _ in tree.texts() if re.match(r"docs/(?!adr/).*\.md$", path)]
-    if len(pages) > MANUAL_PAGES_MAX:
-        yield "docs/README.md", 1, f"the manual has {len(pages)} pages, and may have {MANUAL_PAGES_MAX}: join two topics"
-
-
 def sql_queries_say_their_locks_and_index(tree):
     for path, text in tree.texts():
         if not re.match(r"sql/.*/queries/.*\.sql$", path):
@@ -213,5 +205,5 @@ def programs_can_be_run(tree):
 
 RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents,
          users_read_no_name_of_an_absent_file, fault_points_are_unique_and_listed,
-         limits_are_listed, diagnostics_are_listed, links_of_documents_resolve, manual_is_short,
+         limits_are_listed, diagnostics_are_listed, links_of_documents_resolve,
          sql_queries_say_their_locks_and_index, programs_can_be_run]
