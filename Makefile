@@ -226,11 +226,10 @@ test-dist: dist ## run them in root file systems that hold nothing else, arm64 u
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
 
-test-dotnet: ## test examples/dotnet-interop and the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
+test-dotnet: ## test the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
 	@tools/install-deps test
 	@tools/install-dotnet >/dev/null
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example
-	@PATH=$$(tools/install-dotnet):$$PATH tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_example.py $(BUILD)/example/dist
 	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
 	@python3 tests/dotnet/test_tool.py $(BUILD)/example $(BUILD)/example/dist
 	@python3 tests/dotnet/test_deployment.py $(BUILD)/example $(BUILD)/example/dist

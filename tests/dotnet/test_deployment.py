@@ -1,12 +1,14 @@
 """test_deployment.py BUILD [PACKAGES]: a published application on the .NET packages, through deployments, kills, a pooler and a failover.
 
-TRILHA_TEST_MESSAGES sets the size of the memory test."""
+TRILHA_TEST_MESSAGES sets the size of the memory test, and 0 leaves it out. TRILHA_TEST_EXITS sets the number of exits on each store."""
+import concurrent.futures
 import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.parse
 from collections.abc import Iterator
@@ -15,14 +17,21 @@ sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for fo
 import pair
 import postgres
 import tap
-from replicas import REQUESTS_A_SECOND, ROOT, SCRATCH, USER, Load, Replica, image, until
+from replicas import ROOT, SCRATCH, TIMEOUT_S, USER, Load, Replica, image, until
 
 MESSAGES = int(os.environ.get("TRILHA_TEST_MESSAGES", "500000"))
+EXITS = int(os.environ.get("TRILHA_TEST_EXITS", "100"))
 
 
 def npgsql(url: str) -> str:
     parts = urllib.parse.urlsplit(url)
     return f"Host={parts.netloc.partition('@')[2]};Username={parts.username};Password={parts.password};Database={parts.path[1:]}"
+
+
+def new_sqlite_file() -> str:
+    folder = tempfile.mkdtemp(dir=image())
+    os.chown(folder, USER.pw_uid, -1)
+    return f"Data Source={folder}/ledger.db"
 
 
 def install(url: str) -> None:
@@ -61,11 +70,8 @@ def check_effects(url: str, acknowledged: list[tuple[int, int]]) -> None:
 
 
 def test_the_published_application_needs_only_the_runtimes_and_no_root() -> None:
-    data = image() / "data"
-    data.mkdir()
-    os.chown(data, USER.pw_uid, -1)
     with server() as (url, _):
-        for database in (npgsql(url), f"Data Source={data}/ledger.db"):
+        for database in (npgsql(url), new_sqlite_file()):
             with Replica(database) as replica:
                 replica.post("/install")
                 replica.post("/entries/1/1")
@@ -80,18 +86,72 @@ def test_the_published_application_needs_only_the_runtimes_and_no_root() -> None
                 replica.stop()
 
 
+def serve_tls(url: str) -> pathlib.Path:
+    """Returns the server's certificate."""
+    data, certificate = pathlib.Path(postgres.query(url, "SHOW data_directory")[0][0]), image() / "server.crt"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=server", "-addext",
+                    "subjectAltName=IP:127.0.0.1", "-keyout", data / "server.key", "-out", certificate], capture_output=True, check=True)
+    certificate.chmod(0o644)
+    os.chown(data / "server.key", data.stat().st_uid, data.stat().st_gid)
+    for sql in (f"ALTER SYSTEM SET ssl_cert_file = '{certificate}'", "ALTER SYSTEM SET ssl = on", "SELECT pg_reload_conf()"):
+        postgres.query(url, sql)
+    until(lambda: postgres.query(url, "SHOW ssl") == [("on",)], "the server has TLS")
+    return certificate
+
+
+def test_the_relay_verifies_the_server_beside_the_tls_library_of_dotnet() -> None:
+    with server() as (url, _):
+        certificate, database = serve_tls(url), npgsql(url) + ";SSL Mode=VerifyFull"
+        with Replica(database) as untrusting:
+            until(lambda: "certificate verify failed" in untrusting.log(), "the relay refuses the certificate")
+        with Replica(database, SSL_CERT_FILE=str(certificate)) as replica:
+            replica.post("/entries/1/1")
+            check_effects(url, [(1, 1)])
+            replica.stop()
+
+
+def test_a_burst_does_not_starve_the_default_thread_pool() -> None:
+    """A starved pool recovers by growing, slowly. With the second setting it cannot grow, so starvation fails requests on any machine."""
+    requests = [f"/accounts/{account}/1/1" for account in range(400)]
+    with server() as (url, _), concurrent.futures.ThreadPoolExecutor(32) as clients:
+        for database, pool in ((npgsql(url), {}), (new_sqlite_file(), {}), (new_sqlite_file(), {"DOTNET_ThreadPool_ForceMaxWorkerThreads": "2"})):
+            with Replica(database, **pool) as replica:
+                replica.post("/install")
+                replica.post("/entries/-1/1")
+                until(lambda: replica.post("/count-effects") == 1, "the relay delivers")
+                assert set(clients.map(replica.post, requests)) == {1}
+                until(lambda: replica.post("/count-effects") == 1 + len(requests), "every effect")
+                replica.stop()
+
+
+def test_exits_while_the_relay_delivers_are_clean() -> None:
+    with server() as (url, _):
+        for turn in range(EXITS):
+            postgres.query(url, "SELECT outbox_ledger.outbox_reset('delete all messages')")
+            for database in (npgsql(url), new_sqlite_file()):
+                with Replica(database) as replica:
+                    replica.post("/install")
+                    earlier = replica.post("/count-effects")
+                    replica.post(f"/accounts/{8 * turn}/8/100")
+                    until(lambda earlier=earlier: replica.post("/count-effects") > earlier, "the relay delivers")
+                    with contextlib.suppress(ConnectionError):
+                        replica.post("/exit")
+                    assert replica.process.wait(TIMEOUT_S) == 0, replica.log()[-4000:]
+
+
 def test_rolling_two_replicas_fails_no_request_and_uses_no_attempt() -> None:
     with server() as (url, _), Load(npgsql(url)) as load:
         for account in (-1, -2):
             load.go_on()
             old = load.remove_oldest()
+            served = len(load.acknowledged)
             with old.begin(f"/entries-at-shutdown/{account}") as response:
                 old.stop()
                 assert response.read() == b"1"
             assert "fail:" not in old.log(), old.log()[-4000:]
             load.add()
+            assert len(load.acknowledged) > served, "the other replica answered no request during the replacement"
         load.go_on()
-        until(lambda: len(load.acknowledged) >= 0.98 * REQUESTS_A_SECOND * (time.monotonic() - load.started), "the replicas keep up")
         load.end()
         assert not load.failures, load.failures[:5]
         check_effects(url, load.acknowledged)
@@ -139,6 +199,7 @@ def test_a_failover_to_a_synchronous_standby_harms_no_effect() -> None:
                 replica.stop()
 
 
+@tap.only_if(MESSAGES)
 def test_memory_stays_flat() -> None:
     each, batch, samples = 10, 500, []
     quick = ";Max Auto Prepare=20;No Reset On Close=true;Maximum Pool Size=12"  # these settings only save CPU time

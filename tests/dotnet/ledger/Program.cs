@@ -42,6 +42,8 @@ app.MapPost("/accounts/{first}/{accounts}/{entries}", (Ledger db, int first, int
 
 app.MapPost("/count-effects", (Ledger db) => db.Effects.CountAsync());
 
+app.MapPost("/exit", () => Environment.Exit(0));
+
 app.MapPost("/collect-garbage", () =>
 {
     var live = GC.GetTotalMemory(forceFullCollection: true);

@@ -14,8 +14,7 @@ var chosen = sink.Cases.Where(test =>
 );
 var first = await RunAsync(chosen, sink);
 
-// In about one PostgreSQL case of 100, Wine 8 ends an asynchronous read of Npgsql early, also without Trilha's DLL.
-var repeated = sink.Failed.Where(test => !test.DisplayName.Contains("Sqlite")).ToList();
+var repeated = sink.FailedByWine;
 var failed = first.TestsFailed - repeated.Count + (await RunAsync(repeated, new())).TestsFailed;
 Console.WriteLine($"{first.TestsRun} ran, {failed} failed, {first.TestsSkipped} skipped, {repeated.Count} repeated");
 Environment.Exit(0);
@@ -29,7 +28,7 @@ Task<ITestAssemblyFinished> RunAsync(IEnumerable<ITestCase> cases, Sink results)
 internal sealed class Sink : IMessageSink
 {
     public List<ITestCase> Cases { get; } = [];
-    public List<ITestCase> Failed { get; } = [];
+    public List<ITestCase> FailedByWine { get; } = [];
     public TaskCompletionSource Discovered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     public TaskCompletionSource<ITestAssemblyFinished> Finished { get; } =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -48,11 +47,11 @@ internal sealed class Sink : IMessageSink
                 Console.WriteLine($"started: {started.Test.DisplayName}");
                 break;
             case IFailureInformation failure:
-                if (message is ITestFailed test)
-                    Failed.Add(test.TestCase);
-                Console.WriteLine(
-                    $"failed: {(message as ITestFailed)?.Test.DisplayName}: {string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ")}"
-                );
+                var test = message as ITestFailed;
+                var text = string.Join(' ', [.. failure.Messages, .. failure.StackTraces]).ReplaceLineEndings(" ");
+                if (test is not null && IsWineReadError(text))
+                    FailedByWine.Add(test.TestCase);
+                Console.WriteLine($"failed: {test?.Test.DisplayName}: {text}");
                 break;
             case ITestAssemblyFinished finished:
                 Finished.SetResult(finished);
@@ -60,6 +59,10 @@ internal sealed class Sink : IMessageSink
         }
         return true;
     }
+
+    // In about one PostgreSQL case of 100, Wine 8 ends an asynchronous read of Npgsql early, also without Trilha's DLL.
+    private static bool IsWineReadError(string text) =>
+        text.Contains(new EndOfStreamException().Message) && text.Contains("NpgsqlReadBuffer");
 }
 
 internal sealed class DefaultOptions : ITestFrameworkDiscoveryOptions, ITestFrameworkExecutionOptions

@@ -51,6 +51,7 @@ public class RelayTests
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.DeliveredAsync();
+        Assert.Equal(["a"], app.Reservations);
     }
 
     [Theory, EveryCase]

@@ -121,6 +121,7 @@ internal static unsafe partial class Native
             attempt;
         public uint timeout_ms;
         public Text credential;
+        public long enqueued_at_us;
     }
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]

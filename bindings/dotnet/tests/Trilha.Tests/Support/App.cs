@@ -152,7 +152,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
 
     public bool Logged(string text) => Log.Any(line => line.Contains(text));
 
-    public Task DeliveredAsync() => UntilAsync(() => Statuses.TrueForAll(status => status == "Dispatched"));
+    public Task DeliveredAsync() => UntilAsync(() => Statuses.Distinct().SequenceEqual(["Dispatched"]));
 
     public Task UntilAsync(Func<bool> reached) => UntilAsync(() => Task.FromResult(reached()));
 

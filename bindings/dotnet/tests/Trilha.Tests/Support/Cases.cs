@@ -30,8 +30,13 @@ public sealed class EveryCaseAttribute : DataAttribute
 public static class Cases
 {
     // Synchronous saves block pool threads, and the proxy that they wait for needs one.
+    // The processes that tests start from this assembly keep the default pool.
     [ModuleInitializer]
-    internal static void AddThreads() => ThreadPool.SetMinThreads(32, 32);
+    internal static void AddThreads()
+    {
+        if (Assembly.GetEntryAssembly() != typeof(Cases).Assembly)
+            ThreadPool.SetMinThreads(32, 32);
+    }
 
     public static async Task Save(this DbContext db, bool async) =>
         _ = async ? await db.SaveChangesAsync() : db.SaveChanges();
