@@ -36,14 +36,15 @@ build: ## build the program (build/trilha) and the library
 	@rm -f $(BUILD).log
 	@ninja -C $(BUILD) $$(test -t 1 || echo --quiet)
 
-RUN_TESTS = tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true --setup=-Ddebug=false --setup=-Doptimization=2 \
+# $(1) comes before RUN_FLAGS, which can therefore override it.
+RUN_TESTS = tools/run-tests $(TEST_BUILD) $(1) --postgres --times=4 --setup=-Dfault_points=true --setup=-Ddebug=false --setup=-Doptimization=2 \
   $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 TEST_ALL_ADDS = make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18
 
 test: ## test the library, the program and the packages (T=NAME: one test)
 	@tools/install-deps build core
 	@tools/install-tools core || echo "going on: the tests that need those are skipped"
-	@$(RUN_TESTS) $(or $(T),--part=core "--note=$(TEST_ALL_ADDS)")
+	@$(call RUN_TESTS,$(or $(T),--part=core "--note=$(TEST_ALL_ADDS)"))
 
 test-all: ## run all tests (PART=rest: those that make test leaves out)
 	@tools/install-deps build test check valgrind
@@ -244,7 +245,7 @@ test-windows: build ## build for Windows, and test the program and the npm and N
 test-portable: ## the tests of make test, waiting as on macOS (-Dos=portable)
 	@$(MAKE) --no-print-directory test TEST_BUILD=build-portable MESON_FLAGS='-Dos=portable $(MESON_FLAGS)'
 
-test-node: ## run the npm package's tests on Node 20, 22 and 24 (T=MAJOR: one), after `make test`; needs micromamba
+test-node: ## run the npm package's tests on those of Node 20, 22 and 24 that `make test` does not use (T=MAJOR: one); needs micromamba
 	@tools/test-on-node build-test $(T)
 
 example-nestjs: node-package ## build examples/nestjs and run it on a temporary PostgreSQL server

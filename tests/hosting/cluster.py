@@ -27,7 +27,7 @@ READ = "SELECT count(*) FROM core.event_log"
 
 class Server:
     def __init__(self):
-        self.environment = dict(os.environ)
+        self.environment = {name: value for name, value in os.environ.items() if name != "TRILHA_POSTGRES_BIN"}
         self.bin = ""
         if VERSION != "default":
             found = subprocess.run([ROOT / "tools/install-postgres", VERSION, "--find"], capture_output=True, text=True, check=False)

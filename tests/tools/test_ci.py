@@ -1,24 +1,22 @@
-# tools: the gate chooses the tests of what changed, and a full run adds up over several calls.
+# tools: the gate chooses the tests of what changed, and a full run runs every program once.
 import contextlib
 import io
-import math
 import os
 import pathlib
 import shutil
 import subprocess
 import sys
 import tempfile
-import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
 import tap
-from ci_steps import catalogue, changes, durations, full, gate, runner, unavailable
+from ci_steps import catalogue, changes, durations, full, gate, linters, needs, runner, unavailable
 from ci_steps.catalogue import Variant
 from ci_steps.changes import Program
 
 TESTS = {"relay": "tests/relay/one.sh", "relay slow": "tests/relay/two.sh", "log": "tests/log/one.sh"}
-PLAIN = Variant("plain", f"{sys.executable} {ROOT}/tools/run-tests build $RUN_FLAGS", "build")
+PLAIN = Variant("plain", f"{sys.executable} {ROOT}/tools/run-tests build $RUN_FLAGS")
 PASSES = 'echo "$1" >>ran; echo 1..2; echo ok 1; echo ok 2\n'
 
 
@@ -38,7 +36,6 @@ def commit(*paths):
 @contextlib.contextmanager
 def project():
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), contextlib.redirect_stdout(io.StringIO()):
-        os.environ["XDG_CACHE_HOME"] = f"{folder}/build-cache"
         write("meson.build", "project('x')\n" + "".join(
             f"test('{name}', find_program('sh'), args : [files('{path}'), '{name}'], protocol : 'tap', timeout : 600, workdir : meson.current_build_dir())\n"
             for name, path in TESTS.items()))
@@ -60,12 +57,17 @@ def affected():
     return [name for name in affects.ranked(changes.changed_files(), durations.of([*TESTS, "pack"])) if name != "pack"]
 
 
-def call(seconds=math.inf, pack="echo pack >>build/ran"):
-    """One call of the full run: what ran, what is left, the totals and the record."""
+def call(pack="echo pack >>build/ran", variants=(PLAIN,)):
+    """A full run: what ran, the programs that did not pass, the totals and the summary."""
     write("build/ran", "")
-    run = runner.Runner()
-    record, left = full.run(run, [PLAIN], {Program("pack"): pack}, time.time() + runner.WIND_DOWN_S + seconds)
-    return sorted(pathlib.Path("build/ran").read_text(encoding="utf-8").splitlines()), [name for _, name in left], (run.passed, run.failed), record
+    run, head = runner.Runner(), changes.head()
+    times, repeats = full.run(run, variants, {"pack": pack})
+    summary = full.finish(run, head, times, repeats)
+    return sorted(pathlib.Path("build/ran").read_text(encoding="utf-8").splitlines()), sorted(TESTS.keys() - times), (run.passed, run.failed), summary
+
+
+def verified():
+    return changes.VERIFIED.read_text(encoding="utf-8").strip()
 
 
 def test_the_newest_change_comes_first_and_an_unknown_file_affects_everything_last():
@@ -106,44 +108,57 @@ def test_a_budget_charges_a_serial_program_in_full_and_passes_over_what_does_not
     assert durations.fill([Program(name, parallel=name != "serial") for name in seconds], seconds, 100) == ["serial", "fits", "short"]
 
 
-def test_a_full_run_repeats_only_what_failed_or_is_affected_and_then_records_the_commit():
+def test_a_budget_charges_an_installation_once():
+    browser, broker = needs.Need("browser", "", 60, ""), needs.Need("broker", "", 30, "")
+    needed = {"page": {browser}, "login": {browser}, "topic": {broker}, "plain": set()}
+    assert durations.fill(map(Program, needed), dict.fromkeys(needed, 50), 100, needed) == ["page", "login", "plain"]
+
+
+def test_linters_get_the_changed_files_and_after_a_change_of_their_settings_all():
     with project():
+        commit("a.c", "b.c", "A.cs", "B.cs", "tests/release/0.5.0/Recorded.cs")
+        assert set(linters.commands(linters.files_to_check(["README.md", "deleted.c"]))) == {"tidy"}
+        commands = linters.commands(linters.files_to_check(["a.c", ".csharpierrc.json"]))
+        assert commands["format-c"].endswith("-Werror a.c") and commands["format-csharp"].endswith("check A.cs B.cs"), commands
+
+
+def test_a_full_run_keeps_no_pass_and_records_the_commit_only_if_nothing_failed():
+    with project():
+        everything = ["log", "pack", "relay", "relay slow"]
         write(TESTS["log"], PASSES + "exit 1\n")
-        assert call(pack="false")[:3] == (["log", "relay", "relay slow"], ["log", "pack"], (6, 2))
-        assert call()[:2] == (["log", "pack"], ["log"])
+        ran, failed, totals, summary = call(pack="echo pack >>build/ran; false")
+        assert (ran, failed, totals) == (everything, ["log"], (6, 2)) and verified() != changes.head()
+        assert "T=log\n" in summary and "; false\n" in summary, summary
         write(TESTS["log"], PASSES)
-        assert call()[:3] == (["log"], [], (7, 0))
-        write("src/relay/claim.c")
-        ran, left, totals, record = call()
-        assert (ran, left, totals) == (["relay", "relay slow"], [], (7, 0))
-        assert "commit your changes" in full.finish(record, "plain")
-        head = commit()
-        ran, _, _, record = call()
-        full.finish(record, "plain")
-        assert ran == [] and changes.VERIFIED.read_text(encoding="utf-8").strip() == head and "pack" in durations.read()
-        assert len(call()[0]) == 4
+        assert call()[:3] == (everything, [], (7, 0)) and verified() == changes.head()
 
 
-def test_a_pass_does_not_count_if_its_files_changed_during_the_call():
+def test_a_program_runs_in_its_share_and_the_first_build_runs_the_rest():
     with project():
-        assert call(pack="mkdir sql; touch sql/new.sql README.md")[1] == ["log", "pack"]
-        changes.git("clean", "-fd")
-        assert call()[:2] == (["pack"], [])
+        write("meson.build", pathlib.Path("meson.build").read_text().replace("'log'], ", "'log'], suite : 'threads', "))
+        thread = Variant("thread", PLAIN.command.replace(" build ", " build-thread "))
+        assert call(variants=(PLAIN, thread))[:3] == (["pack", "relay", "relay slow"], [], (7, 0))
+        assert pathlib.Path("build-thread/ran").read_text() == "log\n"
+
+
+def test_a_full_run_fails_if_the_commit_changes_meanwhile():
+    with project():
+        before = verified()
+        assert call(pack="git reset --soft HEAD~")[2] == (7, 1) and verified() == before
 
 
 def test_a_slow_serial_program_still_fits_the_gate():
     with project():
         durations.write({"broker": 500, "soak": 500})
         programs = [Program("broker", parallel=False), Program("soak"), Program("new")]
-        assert durations.fill(programs, gate.charged_seconds(programs), gate.BUDGET_S[catalogue.GCC]) == ["broker", "new"]
+        assert durations.fill(programs, gate.charged_seconds(programs), gate.BUDGET_S) == ["broker", "new"]
 
 
-def test_a_build_folder_from_before_the_run_gets_warnings_as_errors():
+def test_a_build_folder_that_accepts_warnings_is_recognised():
     with project():
-        assert catalogue.build("build-new") == "make test-build"
-        write("Makefile", "test-build:\n")
-        assert catalogue.build("build") != "make test-build" and runner.Runner().step("build", catalogue.build("build"))
-        assert catalogue.build("build") == "make test-build"
+        assert catalogue.accepts_warnings("build") and not catalogue.accepts_warnings("build-new")
+        subprocess.run(["meson", "configure", "build", "-Dwerror=true"], capture_output=True, check=True)
+        assert not catalogue.accepts_warnings("build")
 
 
 def test_the_callers_environment_does_not_choose_the_tests():
@@ -184,20 +199,7 @@ def test_a_listed_tool_excuses_only_its_own_skips_and_only_while_it_is_missing()
         assert call()[1] == ["log"]
         assert unavailable.notices() == ["unavailable: Broker (from Far) is not installed, so nothing is sent"]
         write("build/broker-1", "")
-        write(TESTS["log"], "echo '1..0 # SKIP no broker'")
-        assert call()[1] == ["log"] and not unavailable.notices()
-
-
-def test_a_call_stops_in_time_keeps_its_passes_and_the_next_one_goes_on():
-    with project():
-        write(TESTS["log"], f"{PASSES}test -e go || exec sleep 500\n")
-        for seconds in (6, 20, 60):  # a loaded machine may need a longer call
-            ran, left, totals, _ = call(seconds)
-            if "log" in ran and len(left) == 2:
-                break
-        assert (left, totals) == (["log", "pack"], (4, 0))
-        write("build/go")
-        assert call()[:3] == (["log", "pack"], [], (7, 0))
+        assert call()[1] == ["log", "relay"] and not unavailable.notices()
 
 
 if __name__ == "__main__":

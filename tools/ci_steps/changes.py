@@ -2,7 +2,6 @@
 import dataclasses
 import fnmatch
 import functools
-import hashlib
 import json
 import math
 import os
@@ -23,10 +22,18 @@ class Program:
     def folder(self) -> str:
         return os.path.dirname(self.sources[0]) if self.sources else ""
 
+    @property
+    def is_compiled(self) -> bool:
+        return bool(self.sources) and self.sources[0].endswith(".c")
+
 
 def git(*words: str) -> list[str]:
     output = subprocess.run(["git", "-c", "core.quotePath=false", *words], capture_output=True, text=True, check=True).stdout
     return output.splitlines()
+
+
+def head() -> str:
+    return git("rev-parse", "HEAD")[0]
 
 
 def files() -> list[str]:
@@ -74,7 +81,7 @@ class Affects:
     def named(self, target: str) -> list[str]:
         names = [each.name for each in self.programs if f"{each.folder}/".startswith(target) or fnmatch.fnmatchcase(each.name, target)]
         if not names:
-            raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps/gate.py")
+            raise LookupError(f"'{target}' matches no test program or step: correct it in {AFFECTS} or tools/ci_steps")
         return names
 
     def distances_from(self, path: str) -> dict[str, float]:
@@ -98,12 +105,3 @@ class Affects:
                 rank = (distance == math.inf, age, distance)
                 ranks[name] = min(rank, ranks.get(name, rank))
         return sorted(ranks, key=lambda name: (ranks[name], seconds[name], name))
-
-    def digests(self) -> dict[str, str]:
-        """For each program, a digest of all files that affect it."""
-        digests = {each.name: hashlib.sha256() for each in self.programs}
-        for path in files():
-            content = hashlib.sha256(f"{path}\0".encode() + Path(path).read_bytes()).digest()
-            for name in self.of_file(path):
-                digests[name].update(content)
-        return {name: digest.hexdigest() for name, digest in digests.items()}

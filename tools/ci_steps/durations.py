@@ -3,10 +3,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from .changes import Program
+from .needs import Need
 
 FILE = Path(".ci/durations")
 AT_ONCE = 5  # programs that tools/run-tests runs side by side on two cores
 UNRECORDED_S = 30.0
+COMPILATION_S = 0.5  # of a test program in C
 
 
 def read() -> dict[str, float]:
@@ -15,7 +17,7 @@ def read() -> dict[str, float]:
 
 
 def write(seconds: dict[str, float]) -> None:
-    heading = "# Seconds of each test program under gcc, beside four others on two cores. A finished `.ci/run --full` rewrites this file.\n"
+    heading = "# Seconds of each test program, beside four others on two cores. `.ci/run --full` rewrites this file.\n"
     FILE.write_text(heading + "".join(f"{name}\t{seconds[name]:.1f}\n" for name in sorted(seconds)), encoding="utf-8")
 
 
@@ -24,12 +26,18 @@ def of(names: Iterable[str]) -> dict[str, float]:
     return {name: recorded.get(name, UNRECORDED_S) for name in names}
 
 
-def fill(programs: Iterable[Program], seconds: dict[str, float], budget_s: float) -> list[str]:
-    """Takes, in their order, the programs that still fit the budget. Returns the longest first, so that they start early."""
+def fill(programs: Iterable[Program], seconds: dict[str, float], budget_s: float, needed: dict[str, set[Need]] | None = None) -> list[str]:
+    """Takes, in their order, the programs that still fit the budget. Returns the longest first, so that they start early.
+
+    A need is charged to the first program that has it."""
     chosen, left_s = [], budget_s
+    prepared: set[Need] = set()
     for program in programs:
-        cost_s = seconds[program.name] / (AT_ONCE if program.parallel else 1)
+        new = needed[program.name] - prepared if needed else set()
+        preparation_s = sum(need.seconds for need in new) + (COMPILATION_S if program.is_compiled else 0)
+        cost_s = preparation_s + seconds[program.name] / (AT_ONCE if program.parallel else 1)
         if cost_s <= left_s and seconds[program.name] <= budget_s:
             chosen.append(program.name)
+            prepared |= new
             left_s -= cost_s
     return sorted(chosen, key=lambda name: -seconds[name])

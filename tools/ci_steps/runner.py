@@ -2,7 +2,6 @@
 import contextlib
 import dataclasses
 import json
-import math
 import os
 import re
 import signal
@@ -13,14 +12,7 @@ from pathlib import Path
 from . import unavailable
 
 LOGS = Path("build-ci")
-STEP_LIMIT_S = 7200
-WIND_DOWN_S = 10  # before the deadline, for interrupted tests and their server to end
-
-
-@dataclasses.dataclass(frozen=True)
-class Pass:
-    cases: int
-    seconds: float
+STEP_LIMIT_S = 4 * 3600  # make test-dist with empty caches is the longest
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,14 +46,10 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 class Runner:
     def __init__(self) -> None:
         self.started = time.time()
-        self.deadline = math.inf  # a step that reaches it is stopped, and has neither passed nor failed
         self.passed = self.failed = self.skipped = 0
         self.failures: list[str] = []
         self.steps: list[Step] = []
         LOGS.mkdir(exist_ok=True)
-
-    def seconds_left(self) -> float:
-        return self.deadline - WIND_DOWN_S - time.time()
 
     def start(self, name: str, command: str, flags: str = "", background: bool = False) -> Step:
         """`flags` reach tools/run-tests. A background step gets only the CPU time that the others leave."""
@@ -73,22 +61,18 @@ class Runner:
         self.steps.append(Step(name, log, process, time.time()))
         return self.steps[-1]
 
-    def wait(self, step: Step) -> int | None:
-        """The exit status, or None at the deadline."""
+    def wait(self, step: Step) -> int:
         try:
-            return step.process.wait(min(self.deadline, step.started + STEP_LIMIT_S) - time.time())
+            return step.process.wait(step.started + STEP_LIMIT_S - time.time())
         except subprocess.TimeoutExpired:
             stop(step.process)
-            return None if self.seconds_left() <= 0 else 124
+            return 124
 
-    def collect(self, step: Step, report: Path | None = None) -> Pass | None:
+    def collect(self, step: Step) -> bool:
         """Counts a step as one check, or as the checks that its closing line counts. The time shown is the time waited."""
         began = time.time()
         status = self.wait(step)
         lines = step.log.read_text(encoding="utf-8", errors="replace").splitlines()
-        if status is None or (report and self.seconds_left() <= 0 and not (report.exists() and json.loads(report.read_bytes()))):
-            print(f"{step.name:24} {time.time() - began:5.0f}s  stopped: the time is up")
-            return None
         totals = [match for line in lines[-5:] if (match := re.fullmatch(r"(\d+) passed, (\d+) failed", line))]
         passed, failed = (int(totals[-1][1]), int(totals[-1][2])) if totals else (int(status == 0), 0)
         unexpected = [f"failed: not in .ci/allowed-skips: {line}" for line in unexpected_skips(lines)]
@@ -100,13 +84,13 @@ class Runner:
         if failed:
             first = next((number for number, line in enumerate(lines) if line.startswith("failed: ")), -40)
             self.fail(f"{step.name} ({'ran out of time; ' if status == 124 else ''}{step.log})", unexpected + (lines[first:] if status else []), failed)
-        return None if failed else Pass(passed, time.time() - step.started)
+        return not failed
 
     def fail(self, name: str, lines: list[str], count: int = 1) -> None:
         self.failed += count
         self.failures += [f"broken: {name}", *(f"  {line[:400]}" for line in lines[:120])]
 
-    def step(self, name: str, command: str) -> Pass | None:
+    def step(self, name: str, command: str) -> bool:
         return self.collect(self.start(name, command))
 
     def listed(self, name: str, command: str, flags: str = "") -> list[str]:
@@ -122,18 +106,17 @@ class Runner:
         path.write_text(json.dumps(programs), encoding="utf-8")
         return f"--only={path}"
 
-    def programs(self, name: str, command: str, programs: list[str]) -> dict[str, Pass]:
-        """Runs these programs of a command, and returns those that passed."""
+    def programs(self, name: str, command: str, programs: list[str]) -> dict[str, float]:
+        """Runs these programs of a command, and returns the seconds of those that passed."""
         if not programs:
             return {}
         report = LOGS / f"{name}.report.json"
         report.unlink(missing_ok=True)
-        until = "" if self.deadline == math.inf else f"--until={self.deadline - WIND_DOWN_S}"
-        passed = self.collect(self.start(name, command, f"{self.only(name, programs)} --report={report} {until}"), report)
+        passed = self.collect(self.start(name, command, f"{self.only(name, programs)} --report={report}"))
         results = json.loads(report.read_bytes()) if report.exists() else {}
-        if passed and self.seconds_left() > 0 and (missing := sorted(set(programs) - set(results))):
+        if passed and (missing := sorted(set(programs) - set(results))):
             self.fail(name, [f"did not run: {program}" for program in missing])
-        return {program: Pass(result["passed"], result["seconds"]) for program, result in results.items()
+        return {program: result["seconds"] for program, result in results.items()
                 if not result["failed"] and not unexpected_skips([f"skipped: {line}" for line in result["skipped"]])}
 
     def stop_all(self) -> None:

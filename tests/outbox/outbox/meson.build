@@ -23,7 +23,7 @@ foreach name : ['upkeep', 'purge']
 endforeach
 test('outbox-table', python, args : files('test_table.py'), protocol : 'tap', suite : 'outbox')
 foreach store : stores_of_tests
-  test('outbox-schema-' + store, python, args : [files('test_schema.py'), exe_trilha], protocol : 'tap', suite : 'outbox',
+  test('outbox-schema-' + store, python, args : [files('test_schema.py'), exe_trilha], protocol : 'tap', suite : ['outbox', 'gcc'],
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 120)
 endforeach
 foreach store : stores_of_tests

@@ -25,7 +25,7 @@ def dump(database):
 
 
 def runs_on_another_version_on_purpose():
-    """As under tools/test-on-postgres. If the default server is not version 15, the test is reported as skipped."""
+    """Chosen with TRILHA_POSTGRES_BIN. If the default server is not version 15, the test is reported as skipped."""
     folder = os.environ.get("TRILHA_POSTGRES_BIN")
     if not folder or os.environ.get("TRILHA_TEST_STORE") == "sqlite":
         return False
