@@ -3857,6 +3857,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_service_may(text, smallint, text[], text[], text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_handler_declare(text, text, text, text)', 'relay', 'EXECUTE', ''),
     ('table', 'producer_outbox', 'operator', 'SELECT', ''),
+    ('function', 'outbox_route_states()', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_routes()', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_revisions(uuid)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_receipts(uuid)', 'operator', 'EXECUTE', ''),
@@ -3879,6 +3880,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('sequence', 'outbox_lease_token', '', 'USAGE', ''),
     ('table', 'outbox_destination', '', 'SELECT', ''),
     ('table', 'outbox_route', '', 'SELECT', ''),
+    ('table', 'outbox_route_history', '', 'SELECT', ''),
     ('table', 'outbox_path', '', 'SELECT', ''),
     ('table', 'outbox_routing', '', 'SELECT', ''),
     ('table', 'outbox_aggregate', '', 'SELECT', ''),
@@ -4192,6 +4194,8 @@ BEGIN
         END IF;
     END IF;
     INSERT INTO "billing".outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
+    INSERT INTO "billing".outbox_route_history (type_pattern, destination_name)
+    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name) ON CONFLICT DO NOTHING;
 END
 $$;
 CREATE FUNCTION billing.outbox_route_remove(type_pattern text, destination_name text) RETURNS boolean
@@ -4222,6 +4226,16 @@ BEGIN
         RAISE EXCEPTION 'no route takes this message_type: add one with outbox_route_add' USING ERRCODE = 'TL002';
     END IF;
     RETURN targets;
+END
+$$;
+CREATE FUNCTION billing.outbox_route_states() RETURNS TABLE(type_pattern text, destination text, installed boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    PERFORM FROM "billing".outbox_routing LIMIT 0;
+    RETURN QUERY SELECT coalesce(r.type_pattern, h.type_pattern), coalesce(r.destination, h.destination_name), r.type_pattern IS NOT NULL
+    FROM "billing".outbox_routes() r FULL JOIN "billing".outbox_route_history h ON h.type_pattern = r.type_pattern AND h.destination_name = r.destination;
 END
 $$;
 CREATE FUNCTION billing.outbox_routes() RETURNS TABLE(type_pattern text, destination text)
@@ -5600,6 +5614,10 @@ CREATE TABLE billing.outbox_revision (
     CONSTRAINT outbox_revision_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
 ALTER TABLE ONLY billing.outbox_revision ALTER COLUMN payload SET STATISTICS 0;
+CREATE TABLE billing.outbox_route_history (
+    type_pattern text NOT NULL,
+    destination_name text NOT NULL
+);
 CREATE TABLE billing.outbox_routing (
     lowest text NOT NULL COLLATE pg_catalog."C",
     destinations bigint,
@@ -5771,6 +5789,8 @@ ALTER TABLE ONLY billing.outbox_restore_step
     ADD CONSTRAINT outbox_restore_step_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_revision
     ADD CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision);
+ALTER TABLE ONLY billing.outbox_route_history
+    ADD CONSTRAINT outbox_route_history_pkey PRIMARY KEY (type_pattern, destination_name);
 ALTER TABLE ONLY billing.outbox_route
     ADD CONSTRAINT outbox_route_pkey PRIMARY KEY (type_pattern, destination);
 ALTER TABLE ONLY billing.outbox_routing

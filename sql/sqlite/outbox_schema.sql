@@ -1129,6 +1129,11 @@ CREATE TABLE billing_outbox_route (
         AND instr(substr(type_pattern, 1, length(type_pattern) - 1), '*') = 0)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TRIGGER billing_outbox_route_history_add AFTER INSERT ON billing_outbox_route BEGIN
+    INSERT INTO billing_outbox_route_history (type_pattern, destination_name)
+    SELECT NEW.type_pattern, d.name FROM billing_outbox_destination d WHERE d.destination = NEW.destination ON CONFLICT DO NOTHING;
+END;
+
 CREATE VIEW billing_outbox_route_add (type_pattern, destination_name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER billing_outbox_route_add_insert INSTEAD OF INSERT ON billing_outbox_route_add BEGIN
@@ -1152,6 +1157,12 @@ CREATE TRIGGER billing_outbox_route_add_insert INSTEAD OF INSERT ON billing_outb
     INSERT INTO billing_outbox_route (type_pattern, destination)
     SELECT NEW.type_pattern, d.destination FROM billing_outbox_destination d WHERE d.name = NEW.destination_name ON CONFLICT DO NOTHING;
 END;
+
+CREATE TABLE billing_outbox_route_history (
+    type_pattern     TEXT NOT NULL,
+    destination_name TEXT NOT NULL,
+    CONSTRAINT outbox_route_history_pkey PRIMARY KEY (type_pattern, destination_name)
+) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_outbox_route_remove (type_pattern, destination_name) AS SELECT NULL, NULL WHERE 0;
 

@@ -160,6 +160,9 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261231235959_needs_0_3_0.sql',
     '../../../sql/postgres/outbox/20270101230000_outbox_routines.sql',
     '../../../sql/postgres/outbox/20270101235959_needs_0_3_0.sql',
+    '../../../sql/postgres/outbox/20270102005000_outbox_route_history.sql',
+    '../../../sql/postgres/outbox/20270102230000_outbox_routines.sql',
+    '../../../sql/postgres/outbox/20270102235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -16,5 +16,7 @@ BEGIN
         END IF;
     END IF;
     INSERT INTO {{p}}outbox_route (type_pattern, destination) VALUES (outbox_route_add.type_pattern, d) ON CONFLICT DO NOTHING;
+    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+    VALUES (outbox_route_add.type_pattern, outbox_route_add.destination_name) ON CONFLICT DO NOTHING;
 END
 $$;

@@ -1,0 +1,15 @@
+-- Every route that the outbox has had. It lets a producer distinguish a route that was removed from one whose migration is still to come.
+-- It holds the destination's name, because a number can be reused.
+CREATE TABLE {{p}}outbox_route_history (
+    type_pattern     TEXT NOT NULL,
+    destination_name TEXT NOT NULL,
+    CONSTRAINT outbox_route_history_pkey PRIMARY KEY (type_pattern, destination_name)
+) STRICT, WITHOUT ROWID;
+
+INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+SELECT r.type_pattern, d.name FROM {{p}}outbox_route r JOIN {{p}}outbox_destination d ON d.destination = r.destination;
+
+CREATE TRIGGER {{p}}outbox_route_history_add AFTER INSERT ON {{p}}outbox_route BEGIN
+    INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+    SELECT NEW.type_pattern, d.name FROM {{p}}outbox_destination d WHERE d.destination = NEW.destination ON CONFLICT DO NOTHING;
+END;
