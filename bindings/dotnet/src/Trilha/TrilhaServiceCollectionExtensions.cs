@@ -40,6 +40,7 @@ public static class TrilhaServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         services.TryAddSingleton<TrilhaHost>();
+        services.TryAddSingleton(new IgnoredSetup(services));
         services.TryAddSingleton(provider => new TrilhaOutbox(provider.GetRequiredService<TrilhaHost>()));
         services.TryAddScoped(provider => new TrilhaAudit(provider.GetRequiredService<TrilhaHost>(), provider));
         return services.AddHostedService<StartupCheck>();

@@ -53,7 +53,7 @@ public class MigrationTests
         Assert.NotEmpty(releases);
         Assert.All(releases, release =>
             Assert.Equal(
-                release == "0.4.0" ? 2 : 4,
+                release == "0.4.0" ? 2 : 2 * MigrationsOf(release!).DistinctBy(path => path.Split('/')[2]).Count(),
                 Directory
                     .GetFiles(
                         TestDatabase.Folder("Root") + "bindings/dotnet/src/Trilha/Sql/Releases",
@@ -110,14 +110,14 @@ public class MigrationTests
         using var database = TestDatabase.Missing(Store.Postgres);
         using var host = Build(database);
         await host.StartAsync()
-            .IsRefused($"from 0.4.0 to {Current}. Run `dotnet ef migrations add NAME --context ShopDb`");
+            .IsRefused($"from 0.4.0 to {LastChange("outbox")}. Run `dotnet ef migrations add NAME --context ShopDb`");
         var db = host.Services.GetRequiredService<ShopDb>();
         var before = db.GetService<IModelRuntimeInitializer>().Initialize(new Snapshot().Model).GetRelationalModel();
         var operations = db.GetService<IMigrationsModelDiffer>()
             .GetDifferences(before, db.GetService<IDesignTimeModel>().Model.GetRelationalModel());
         Assert.Equal(
             [
-                $"InstallTrilha(schema: \"outbox_shop\", release: \"{Current}\", fromRelease: \"0.4.0\")",
+                $"InstallTrilha(schema: \"outbox_shop\", release: \"{LastChange("outbox")}\", fromRelease: \"0.4.0\")",
                 "AddTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"shop\")",
                 "RemoveTrilhaRoute(schema: \"outbox_shop\", message: \"order.approved\", destination: \"gone\")",
             ],
@@ -142,6 +142,73 @@ public class MigrationTests
         await app.DeliveredAsync();
         Assert.Single(app.Calls);
         Assert.True(app.Log.Sum(line => line.Length) < 100_000, "The installation's SQL is in the log.");
+    }
+
+    [Theory, EveryCase]
+    public async Task Replicas_that_all_apply_an_upgrade_all_start(Store store, bool async)
+    {
+        using var database = TestDatabase.Empty(store);
+        var limited =
+            store == Store.Sqlite
+                ? database
+                : database with
+                {
+                    ConnectionString = database.ConnectionString + ";Maximum Pool Size=3",
+                };
+        using IHost first = Build(limited),
+            second = Build(limited),
+            third = Build(limited);
+        var replicas = new[] { first, second, third }
+            .Select(host => host.Services.GetRequiredService<ShopDb>().Database)
+            .ToList();
+        await replicas[0].MigrateAsync("Old");
+        await Task.WhenAll(
+            replicas.Select(replica =>
+                async ? Task.Run(() => replica.MigrateAsync()) : Task.Run(() => replica.Migrate())
+            )
+        );
+        Assert.Empty(replicas[0].GetPendingMigrations());
+        Assert.Equal(["1"], database.Query("SELECT * FROM applied_once"));
+    }
+
+    [Fact]
+    public void A_snapshot_of_0_5_0_needs_an_upgrade_only_of_the_schemas_that_have_changed()
+    {
+        using ShopDb db = new(
+            new DbContextOptionsBuilder<ShopDb>().UseSqlite().UseTrilha("shop", t => t.WithAudit()).Options
+        );
+        var snapshot = new ModelBuilder()
+            .HasAnnotation("Trilha:Schema", "outbox_shop")
+            .HasAnnotation("Trilha:Release", "0.5.0")
+            .HasAnnotation("Trilha:Audit", "core");
+        var before = db.GetService<IModelRuntimeInitializer>().Initialize((IModel)snapshot.Model).GetRelationalModel();
+        var operations = db.GetService<IMigrationsModelDiffer>()
+            .GetDifferences(before, db.GetService<IDesignTimeModel>().Model.GetRelationalModel());
+        string[] upgrades =
+        [
+            $"InstallTrilha(schema: \"outbox_shop\", release: \"{LastChange("outbox")}\", fromRelease: \"0.5.0\")",
+            $"InstallTrilhaAudit(release: \"{LastChange("migrations")}\", fromRelease: \"0.5.0\")",
+        ];
+        Assert.Equal(
+            upgrades.Where(call => !call.Contains("release: \"0.5.0\"")),
+            operations.Select(operation => (string)operation["Trilha:Call"]!)
+        );
+    }
+
+    /// <summary>The paths of the migrations that a release added.</summary>
+    private static IEnumerable<string> MigrationsOf(string release) =>
+        File.ReadLines($"{TestDatabase.Folder("Root")}tests/release/{release}/migrations.sha256")
+            .Select(line => line.Split(' ')[^1]);
+
+    /// <summary>The release that added the last migration of a folder in sql/postgres.</summary>
+    private static string LastChange(string folder)
+    {
+        var root = TestDatabase.Folder("Root");
+        var last = Path.GetFileName(Directory.GetFiles($"{root}sql/postgres/{folder}", "2*.sql").Max());
+        return Directory
+            .GetDirectories($"{root}tests/release", "0.*")
+            .Select(path => Path.GetFileName(path))
+            .FirstOrDefault(release => MigrationsOf(release).Contains($"sql/postgres/{folder}/{last}"), Current);
     }
 
     private static IHost Build(TestDatabase database) =>
@@ -191,5 +258,14 @@ public class MigrationTests
 
         protected override void Down(MigrationBuilder migrationBuilder) =>
             migrationBuilder.RemoveTrilhaRoute("outbox_shop", "order.approved", "shop");
+    }
+
+    [DbContext(typeof(ShopDb)), Migration("20000103000000_Later")]
+    public class Later : Migration
+    {
+        protected override void Up(MigrationBuilder migrationBuilder) =>
+            migrationBuilder.Sql("CREATE TABLE applied_once AS SELECT 1 AS one;");
+
+        protected override void Down(MigrationBuilder migrationBuilder) => migrationBuilder.DropTable("applied_once");
     }
 }

@@ -9,8 +9,7 @@ public class SetupTests
 {
     private static readonly Dictionary<string, Action<App>> Mistakes = new()
     {
-        ["PrivateSetter.Total is written but cannot be read back"] = app =>
-            app.Purchasing = t => t.Message<PrivateSetter>("a"),
+        ["PrivateSetter.Tax may not be read back"] = app => app.Purchasing = t => t.Message<PrivateSetter>("a"),
         ["Holder`1.Value.Items is written but"] = app =>
             app.Purchasing = t => t.Message<Holder<List<PrivateList>>>("a"),
         ["Started.Order is an entity"] = app => app.Purchasing = t => t.Message<Started>("a"),
@@ -94,7 +93,7 @@ public class SetupTests
     {
         await using App app = new(Store.Sqlite);
         var options = new DbContextOptionsBuilder<PurchasingDb>()
-            .UseTrilha("purchasing", t => t.Message<Approved>("order.approved"))
+            .UseTrilha("purchasing", t => t.Message<Approved>("order.approved", to: "budget"))
             .UseSqlite(app.Database.ConnectionString);
         if (ownServices)
         {
@@ -157,6 +156,7 @@ public class SetupTests
     private sealed class PrivateSetter
     {
         public int Total { get; private set; } = 5;
+        internal int Tax { get; init; }
     }
 
     private sealed class PrivateList

@@ -102,6 +102,10 @@ public class WebhookTests
         (string Old, string New, int Status)[] cases =
         [
             ("tenantid", "tenant", 400),
+            ("acme", new string('a', 256), 400),
+            ("acme", "a\\u0000", 400),
+            ("\"order\"", $"\"{new string('a', 256)}\"", 400),
+            ("\"0\"", "\"1\"", 400),
             ("}}", "}", 400),
             (":1.0.0", ":2.0.0", 503),
             ("\"1\",\"previoussequence\":\"0", "\"2\",\"previoussequence\":\"1", 409),
@@ -178,6 +182,30 @@ public class WebhookTests
             "\"crm\" failed",
             (await Assert.ThrowsAsync<InvalidOperationException>(() => app.Tester.DeliverAsync())).Message
         );
+    }
+
+    [Fact]
+    public async Task The_sender_gets_the_wait_that_a_handler_asks_for()
+    {
+        await using App app = new(Store.Sqlite)
+        {
+            Handle = _ => throw new DestinationUnavailableException("down") { RetryAfter = TimeSpan.FromSeconds(89.5) },
+        };
+        app.Map = web =>
+        {
+            web.Use(
+                async (http, next) =>
+                {
+                    await next(http);
+                    app.Events.Enqueue($"{http.Response.StatusCode} {http.Response.Headers.RetryAfter}");
+                }
+            );
+            web.MapTrilhaInbox("/inbox", "budget", Web.Secret);
+        };
+        await app.Host.StartAsync();
+        await app.Client.PostSigned("/inbox", Event);
+        await app.UntilAsync(() => !app.Events.IsEmpty);
+        Assert.Equal(["503 90"], app.Events);
     }
 
     private static async Task<App> StartReceiverAsync(Store store)

@@ -6,6 +6,8 @@ namespace Trilha;
 /// <summary>Reads a message from a structured CloudEvent, as Trilha's webhooks send it.</summary>
 internal static class CloudEvent
 {
+    private const int NameCharactersMax = 255;
+
     /// <exception cref="FormatException">Its message quotes nothing of the body.</exception>
     public static MessageContext Read(byte[] body, string destination, Func<string, string> schemaOfOrigin)
     {
@@ -40,6 +42,24 @@ internal static class CloudEvent
             !attributes.TryGetValue(name, out var text) ? null
             : T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value
             : throw Fault(name);
+    }
+
+    /// <summary>Refuses what the inbox cannot store, so that the sender does not take it for a failure of the receiver.</summary>
+    public static void CheckInboxKey(MessageContext message, bool ordered)
+    {
+        CheckName("tenantid", message.TenantId);
+        if (!ordered)
+            return;
+        CheckName("aggregatetype", $"{message.Source}.{message.Aggregate.Type}");
+        CheckName("subject", message.Aggregate.Key);
+        if (message.PreviousSequence < 0 || message.Sequence <= message.PreviousSequence)
+            throw Fault("sequence");
+    }
+
+    private static void CheckName(string attribute, string value)
+    {
+        if (value.EnumerateRunes().Count() > NameCharactersMax || value.Contains('\0', StringComparison.Ordinal))
+            throw Fault(attribute);
     }
 
     private static FormatException Fault(string name) =>

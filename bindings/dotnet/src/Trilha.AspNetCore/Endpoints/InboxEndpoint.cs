@@ -43,6 +43,7 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
                 ?? host.Modules.FirstOrDefault(module => module.Name == origin)?.Schema
                 ?? ModuleDefinition.DefaultSchema(origin)
             );
+            CloudEvent.CheckInboxKey(message, destination.Module.OrderedInbox);
         }
         catch (FormatException error)
         {
@@ -88,6 +89,8 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
         }
         catch (Exception error) when (!aborted.IsCancellationRequested)
         {
+            if (error is DestinationUnavailableException { RetryAfter: { Ticks: > 0 } wait })
+                response.Headers.RetryAfter = $"{(long)Math.Ceiling(wait.TotalSeconds)}";
             var (status, code) = error switch
             {
                 MessageRejectedException rejected => (StatusCodes.Status422UnprocessableEntity, rejected.Code),

@@ -130,12 +130,22 @@ public static class TrilhaEndpointRouteBuilderExtensions
         Func<HttpContext, byte[], Task<IResult>> handle
     )
     {
-        var logger = HostOf(endpoints).Logger;
+        var host = HostOf(endpoints);
         RequestDelegate receive = TrilhaHost.IsBuildTool
             ? TypedResults.NotFound().ExecuteAsync
             : new SignedEndpoint(secret, bodyBytesMax, handle, cause =>
-                logger.WebhookRefused(pattern, cause)
+                host.Logger.WebhookRefused(pattern, cause)
             ).ReceiveAsync;
-        return endpoints.MapPost(pattern, receive).AllowAnonymous().ExcludeFromDescription();
+        var route = endpoints.MapPost(pattern, receive).AllowAnonymous().ExcludeFromDescription();
+        route.Finally(endpoint =>
+        {
+            var asksForUser = endpoint.Metadata.Any(item =>
+                item is IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData
+            );
+            var isAcknowledged = endpoint.Metadata.OfType<IAllowAnonymous>().Count() > 1;
+            if (asksForUser && !isAcknowledged && host.IsFirstReport(route))
+                host.Logger.AuthorizationIgnored(pattern);
+        });
+        return route;
     }
 }

@@ -2,13 +2,16 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Trilha;
 
+/// <summary>A finding of a health check. One that only degrades leaves the application ready.</summary>
+internal sealed record Fault(string Text, bool OnlyDegrades = false);
+
 /// <summary>A health check that runs once at a time, so that probes do not pile up on a database that does not answer.</summary>
-internal sealed class SharedCheck(Func<Task<IReadOnlyList<string>>> findFaults) : IHealthCheck
+internal sealed class SharedCheck(Func<Task<IReadOnlyList<Fault>>> findFaults) : IHealthCheck
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock guard = new();
-    private Task<IReadOnlyList<string>>? running;
+    private Task<IReadOnlyList<Fault>>? running;
 
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context,
@@ -20,7 +23,12 @@ internal sealed class SharedCheck(Func<Task<IReadOnlyList<string>>> findFaults) 
             var faults = await Join().WaitAsync(Timeout, cancellationToken).ConfigureAwait(false);
             return faults.Count == 0
                 ? HealthCheckResult.Healthy()
-                : new(context.Registration.FailureStatus, string.Join('\n', faults));
+                : new(
+                    faults.All(fault => fault.OnlyDegrades)
+                        ? HealthStatus.Degraded
+                        : context.Registration.FailureStatus,
+                    string.Join('\n', faults.Select(fault => fault.Text))
+                );
         }
         catch (TimeoutException)
         {
@@ -31,7 +39,7 @@ internal sealed class SharedCheck(Func<Task<IReadOnlyList<string>>> findFaults) 
         }
     }
 
-    private Task<IReadOnlyList<string>> Join()
+    private Task<IReadOnlyList<Fault>> Join()
     {
         lock (guard)
         {

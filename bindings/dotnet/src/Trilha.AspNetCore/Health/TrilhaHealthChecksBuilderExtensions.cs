@@ -6,7 +6,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers Trilha's health checks.</summary>
 public static class TrilhaHealthChecksBuilderExtensions
 {
-    /// <summary>Adds the check <c>trilha</c>, with the tag <c>ready</c>, which is unhealthy while a module cannot store messages.
+    /// <summary>Adds the check <c>trilha</c>, with the tag <c>ready</c>, which is unhealthy while a module cannot store messages, or its database lacks a route or an upgrade.
     /// With <c>AddTrilhaRelay</c> or <c>AddTrilhaOperator</c> it also adds <c>trilha-delivery</c>, with the tag <c>delivery</c>, which is degraded while messages are late or blocked.</summary>
     public static IHealthChecksBuilder AddTrilha(this IHealthChecksBuilder builder)
     {
@@ -32,7 +32,7 @@ public static class TrilhaHealthChecksBuilderExtensions
                         options.Registrations.Add(
                             new(
                                 "trilha-delivery",
-                                new SharedCheck(jobs.FindDelaysAsync),
+                                new SharedCheck(() => FindDelaysAsync(jobs)),
                                 HealthStatus.Degraded,
                                 ["delivery"]
                             )
@@ -41,4 +41,7 @@ public static class TrilhaHealthChecksBuilderExtensions
             );
         return builder;
     }
+
+    private static async Task<IReadOnlyList<Fault>> FindDelaysAsync(IOutboxJobs jobs) =>
+        [.. (await jobs.FindDelaysAsync().ConfigureAwait(false)).Select(text => new Fault(text))];
 }

@@ -30,7 +30,11 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
         IsolationLevel? isolationLevel = null
     ) =>
         inner.ExecuteNonQuery(
-            Replace(migrationCommands, connection),
+            ReplicaGuard.Wrap(
+                Replace(migrationCommands, connection),
+                connection.Context,
+                executionState.CurrentMigrationId
+            ),
             connection,
             executionState,
             commitTransaction,
@@ -46,7 +50,11 @@ internal sealed partial class InstallCommandExecutor(IMigrationCommandExecutor i
         CancellationToken cancellationToken = default
     ) =>
         inner.ExecuteNonQueryAsync(
-            Replace(migrationCommands, connection),
+            ReplicaGuard.Wrap(
+                Replace(migrationCommands, connection),
+                connection.Context,
+                executionState.CurrentMigrationId
+            ),
             connection,
             executionState,
             commitTransaction,

@@ -23,11 +23,10 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
         MigrationBuilder builder = new(link.Context.Database.ProviderName);
         if (after is not null)
         {
-            if (kept is null || after.IsNewerThan(kept))
+            if (SchemaState.IsNewer(after.Release, kept?.Release))
                 builder.InstallTrilha(after.Schema, after.Release, kept?.Release);
-            var audited = before is { HasAudit: true } ? before : null;
-            if (after.HasAudit && (audited is null || after.IsNewerThan(audited)))
-                builder.InstallTrilhaAudit(after.Release, audited?.Release);
+            if (SchemaState.IsNewer(after.AuditRelease, before?.AuditRelease))
+                builder.InstallTrilhaAudit(after.AuditRelease, before?.AuditRelease);
             foreach (var route in after.Routes.Except(kept?.Routes ?? []))
                 builder.AddTrilhaRoute(after.Schema, route.Message, route.Destination);
         }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata.Builders;
@@ -8,33 +9,45 @@ using Microsoft.EntityFrameworkCore.Migrations;
 namespace Trilha;
 
 /// <summary>What a module needs in its database. A model holds it as annotations, so it is also in the migrations' snapshot.</summary>
-internal sealed record SchemaState(string Schema, string Release, bool HasAudit, IReadOnlyList<Route> Routes)
+/// <remarks>Each release is the last one that changed that schema, so other updates need no migration. The audit trail's is null without one.</remarks>
+internal sealed record SchemaState(string Schema, string Release, string? AuditRelease, IReadOnlyList<Route> Routes)
 {
     // One annotation for each message, so that snapshots merge line by line.
     private const string SchemaName = "Trilha:Schema",
         ReleaseName = "Trilha:Release",
         AuditName = "Trilha:Audit",
+        AuditReleaseName = "Trilha:AuditRelease",
         RoutePrefix = "Trilha:Route:";
 
     public IEnumerable<(string Name, string Value)> Annotations =>
         [
             (SchemaName, Schema),
             (ReleaseName, Release),
-            .. HasAudit ? new[] { (AuditName, OutboxSchema.Log) } : [],
+            .. AuditRelease is not null
+                ? new[] { (AuditName, OutboxSchema.Log), (AuditReleaseName, AuditRelease) }
+                : [],
             .. Routes
                 .GroupBy(route => route.Message, route => route.Destination)
                 .Select(group => (RoutePrefix + group.Key, string.Join(',', group.Order(StringComparer.Ordinal)))),
         ];
 
     public static SchemaState Of(ModuleDefinition module) =>
-        new(module.Schema, OutboxSchema.CurrentRelease, module.InstallsAudit, [.. module.Routes]);
+        new(
+            module.Schema,
+            OutboxSchema.LastChange(module.Schema, OutboxSchema.CurrentRelease),
+            module.InstallsAudit ? OutboxSchema.LastChange(OutboxSchema.Log, OutboxSchema.CurrentRelease) : null,
+            [.. module.Routes]
+        );
 
     public static SchemaState? Of(IReadOnlyAnnotatable? model) =>
         model?[SchemaName] is string schema
             ? new(
                 schema,
                 (string)model[ReleaseName]!,
-                model[AuditName] is not null,
+                // A snapshot of 0.5.0 has one release for both.
+                model[AuditName] is null
+                    ? null
+                    : (string?)(model[AuditReleaseName] ?? model[ReleaseName]),
                 [
                     .. model
                         .GetAnnotations()
@@ -47,19 +60,23 @@ internal sealed record SchemaState(string Schema, string Release, bool HasAudit,
             )
             : null;
 
-    public bool IsNewerThan(SchemaState other) => Version.Parse(Release) > Version.Parse(other.Release);
+    /// <summary>Whether a schema must be installed or upgraded. Null stands for no schema.</summary>
+    public static bool IsNewer([NotNullWhen(true)] string? wanted, string? present) =>
+        wanted is not null && (present is null || Version.Parse(wanted) > Version.Parse(present));
 
     /// <summary>Describes the first thing that the other state lacks.</summary>
     public string? MissingFrom(SchemaState? other)
     {
         if (other?.Schema != Schema)
             return $"Trilha's schema {Schema}";
-        if (IsNewerThan(other))
+        if (IsNewer(Release, other.Release))
             return $"the upgrade of Trilha's schema from {other.Release} to {Release}";
         return Routes
             .Except(other.Routes)
-            .Select(route => $"the route of {route.Message} to \"{route.Destination}\"")
-            .FirstOrDefault(HasAudit && !other.HasAudit ? "the audit trail" : null);
+            .Select(route => $"the route of {route}")
+            .FirstOrDefault(
+                IsNewer(AuditRelease, other.AuditRelease) ? $"the audit trail of release {AuditRelease}" : null
+            );
     }
 }
 

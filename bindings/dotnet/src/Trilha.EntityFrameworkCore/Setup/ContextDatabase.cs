@@ -52,7 +52,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     {
         var database = ResolveOutsideDelivery(scope, out var standIn, out _)!.Database;
         using var disposing = standIn;
-        await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var close = await OpenAsync(database, cancellationToken).ConfigureAwait(false);
         try
         {
             return await work(
@@ -68,7 +68,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         }
         finally
         {
-            await database.CloseConnectionAsync().ConfigureAwait(false);
+            await close().ConfigureAwait(false);
         }
     }
 
@@ -101,6 +101,28 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             },
             cancellationToken
         );
+    }
+
+    /// <summary>Opens the connection outside a request, and returns the call that closes it.</summary>
+    /// <remarks>The application's interceptors run first, because one may supply the password. One that needs a tenant fails here, and Trilha's SQL can do without it.</remarks>
+    private static async Task<Func<Task>> OpenAsync(DatabaseFacade database, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+            return database.CloseConnectionAsync;
+        }
+        catch (Exception error)
+            when (error is not OperationCanceledException
+                && !DatabaseErrors.IsUnavailable(error)
+                && !string.IsNullOrEmpty(database.GetConnectionString())
+            )
+        {
+            var connection = database.GetDbConnection();
+            if (connection.State != System.Data.ConnectionState.Open)
+                await connection.OpenAsync(cancellationToken).ConfigureAwait(false);
+            return connection.CloseAsync;
+        }
     }
 
     /// <summary>A context may need a tenant to be created. A bare one with its options then stands in; if the options need a tenant too, the result is null.</summary>
@@ -175,7 +197,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         }
     }
 
-    // Without its route, a second destination would miss messages and no save would fail.
+    // Finds a forgotten migration on the developer's machine. Readiness and the save check that it was applied.
     private static void CheckMigrations(ModuleDefinition module, DbContext context)
     {
         // The assembly with the migrations need not be deployed with the application.

@@ -5,7 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
 
-/// <summary>Takes one message through a new scope, the middleware, the inbox and the handlers. When and how often is the relay's decision.</summary>
+/// <summary>Takes one message through a new scope, the middleware, the inbox and the handlers. Attempts are the relay's decision; only a lost race is repeated here.</summary>
 internal sealed class Delivery(
     TrilhaHost host,
     Destination destination,
@@ -47,37 +47,39 @@ internal sealed class Delivery(
     /// <summary>Returns when the effect is committed. A failure is logged and passed to the hooks, unless <paramref name="isWithdrawn"/> says that it costs no attempt.</summary>
     public async Task RunAsync(Func<bool> isWithdrawn)
     {
-        Ambient.Value = this;
         using var activity = StartActivity();
         using var logScope = host.Logger.BeginScope(
             new Dictionary<string, object> { ["MessageId"] = context.MessageId, ["TenantId"] = context.TenantId }
         );
-        var scope = host.Scopes.CreateAsyncScope();
-        await using var disposing = scope.ConfigureAwait(false);
-        context.Scope = scope.ServiceProvider;
         var producer = host.Modules.FirstOrDefault(module => module.Name == context.Origin) ?? Module;
         context.Json = producer.Json;
+        context.CheckRead = type => host.PayloadNames.Check(context, type);
         context.DeclaredType = producer
             .Messages.Values.FirstOrDefault(message =>
                 message.Name == context.Name && message.Major == MessageDefinition.MajorOf(context.Version)
             )
             ?.Type;
         var startedAt = Stopwatch.GetTimestamp();
-        try
+        // Each try has its own instance, so that no context or task of an earlier one counts as part of it.
+        await destination
+            .Conflicts.RunAsync(
+                mayRepeat =>
+                    new Delivery(host, destination, context, cancellationToken) { Abandoned = Abandoned }.TryAsync(
+                        mayRepeat,
+                        OnFailure
+                    ),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        host.Metrics?.Record(context, startedAt, null);
+
+        void OnFailure(Exception error)
         {
-            await RunMiddlewareAsync(0).ConfigureAwait(false);
-            host.Metrics?.Record(context, startedAt, null);
-        }
-        catch (Exception error) when (!isWithdrawn())
-        {
+            if (isWithdrawn())
+                return;
             activity?.SetStatus(ActivityStatusCode.Error).SetTag("error.type", error.GetType().FullName);
             host.Metrics?.Record(context, startedAt, error);
             Report(error);
-            throw;
-        }
-        finally
-        {
-            ended = true;
         }
     }
 
@@ -86,6 +88,40 @@ internal sealed class Delivery(
     {
         using (ExecutionContext.SuppressFlow())
             return Task.Run(() => RunAsync(() => false), cancellationToken);
+    }
+
+    /// <summary>Returns false if it lost a race and may be repeated. It reports a failure while the scope is still usable.</summary>
+    private async Task<bool> TryAsync(bool mayRepeat, Action<Exception> onFailure)
+    {
+        Ambient.Value = this;
+        var scope = host.Scopes.CreateAsyncScope();
+        await using var disposing = scope.ConfigureAwait(false);
+        context.Scope = scope.ServiceProvider;
+        try
+        {
+            await RunMiddlewareAsync(0).ConfigureAwait(false);
+            return true;
+        }
+        // A transport's effect is not rolled back, so it is not repeated.
+        catch (Exception error)
+            when (mayRepeat
+                && destination.Transport is null
+                && !cancellationToken.IsCancellationRequested
+                && DatabaseErrors.IsConflict(error)
+            )
+        {
+            host.Logger.ConflictRepeated(destination.Name, context.Name, context.MessageId);
+            return false;
+        }
+        catch (Exception error)
+        {
+            onFailure(error);
+            throw;
+        }
+        finally
+        {
+            ended = true;
+        }
     }
 
     private Activity? StartActivity()

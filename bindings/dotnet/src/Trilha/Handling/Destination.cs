@@ -13,6 +13,8 @@ internal sealed record Destination(
     ILookup<string, Subscription> Subscriptions
 )
 {
+    public ConflictQueue Conflicts { get; } = new();
+
     public static Dictionary<string, Destination> AllOf(IReadOnlyList<ModuleDefinition> modules)
     {
         Dictionary<string, Destination> all = [];

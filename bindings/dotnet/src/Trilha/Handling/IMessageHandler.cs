@@ -1,6 +1,7 @@
 namespace Trilha;
 
 /// <summary>Applies a message to its module's database. It is resolved from a new scope for each message.</summary>
+/// <remarks>Handlers of different aggregates run at once. Give a row that they share a concurrency token: a handler that loses the race is then repeated.</remarks>
 public interface IMessageHandler<in TMessage>
 {
     /// <summary>Changes the module's data. Trilha then saves, and commits with the inbox row. An exception rolls back, and the message is tried again.</summary>

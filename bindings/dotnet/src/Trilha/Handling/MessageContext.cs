@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
@@ -77,6 +78,7 @@ public sealed class MessageContext
     internal IServiceProvider? Scope { get; set; }
     internal DbTransaction? OpenTransaction { get; set; }
     internal JsonSerializerOptions Json { get; set; } = JsonSerializerOptions.Web;
+    internal Action<JsonTypeInfo>? CheckRead { get; set; }
     internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
@@ -88,6 +90,13 @@ public sealed class MessageContext
         (TMessage)Read(DeclaredType?.IsAssignableTo(typeof(TMessage)) == true ? DeclaredType : typeof(TMessage), Json);
 
     internal object Read(Type type, JsonSerializerOptions options)
+    {
+        var message = Deserialize(type, options);
+        CheckRead?.Invoke(options.GetTypeInfo(type));
+        return message;
+    }
+
+    private object Deserialize(Type type, JsonSerializerOptions options)
     {
         try
         {

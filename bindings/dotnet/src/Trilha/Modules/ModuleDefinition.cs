@@ -10,7 +10,25 @@ internal sealed record MessageDefinition(Type Type, string Name, string Version)
     public static string MajorOf(string version) => version.Split('.')[0];
 }
 
-internal sealed record Route(string Message, string Destination);
+internal sealed record Route(string Message, string Destination)
+{
+    public override string ToString() => $"{Message} to \"{Destination}\"";
+}
+
+/// <summary>What a database says of a route that the code declares.</summary>
+internal enum RouteState
+{
+    Installed,
+
+    /// <summary>It was installed once, or the outbox is too old to know. Saves go on, because old replicas meet this in a deployment.</summary>
+    Removed,
+
+    /// <summary>It was never installed, so a save of its message is refused.</summary>
+    Missing,
+
+    /// <summary>The login may not read the routes.</summary>
+    Unreadable,
+}
 
 internal sealed record Collector(Type Entity, Func<object, IEnumerable<object>?> Events, Action<object> Clear);
 
@@ -28,6 +46,8 @@ internal sealed record HandlerDefinition(
 /// <summary>What a module's builder has declared. It does not change once the application runs.</summary>
 internal sealed class ModuleDefinition(string module, Type contextType, IModuleDatabase database)
 {
+    private ProducerChecks? checks;
+
     public string Name { get; } = Names.Destination(module, nameof(module));
     public Type ContextType => contextType;
     public IModuleDatabase Database => database;
@@ -44,6 +64,7 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
 
     public Dictionary<Type, MessageDefinition> Messages { get; } = [];
     public HashSet<Route> Routes { get; } = [];
+    public HashSet<(MessageDefinition Message, string Destination)> VersionedRoutes { get; } = [];
     public List<Collector> Collectors { get; } = [];
     public List<Mapper> Mappers { get; } = [];
     public List<Listener> Listeners { get; } = [];
@@ -51,6 +72,12 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     public Dictionary<string, Type> Transports { get; } = [];
     public List<Type> Middleware { get; } = [];
     public List<Action<MessageContext, Exception>> FailureHooks { get; } = [];
+
+    public ProducerChecks Checks => LazyInitializer.EnsureInitialized(ref checks, () => new(this));
+
+    /// <summary>The types that are written or read with this module's JSON options.</summary>
+    public IEnumerable<Type> MessageTypes =>
+        Messages.Keys.Union(Handlers.Where(each => each.Named is not null).Select(each => each.Message));
 
     /// <summary>The classes that a delivery resolves from its scope.</summary>
     public IEnumerable<Type> Components =>

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Hosting;
 namespace Trilha;
 
 /// <summary>Stops the application's start on a mistake in the set-up, and logs what each module guarantees.</summary>
-internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) : IHostedService
+internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServiceProvider services) : IHostedService
 {
     public async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -12,6 +12,7 @@ internal sealed class StartupCheck(TrilhaHost host, IServiceProvider services) :
             return;
         await host.AddressesAsync().ConfigureAwait(false);
         var destinations = host.Destinations;
+        ignored.Report(host);
         var relay = services.GetService<IRelay>();
         var delivers = host.Recorder is not null || relay is not null;
         if (!delivers && destinations.Keys.Except(host.WebhookInboxes).Any())

@@ -54,6 +54,7 @@ public sealed class TrilhaBuilder<TContext>
         }
         module.Messages[message.Type] = message;
         module.Routes.Add(new(name, Names.Destination(to ?? module.Name, nameof(to))));
+        module.VersionedRoutes.Add((message, to ?? module.Name));
         return this;
     }
 
@@ -152,7 +153,7 @@ public sealed class TrilhaBuilder<TContext>
     public TrilhaBuilder<TContext> UseJson(Action<JsonSerializerOptions> configure)
     {
         ArgumentNullException.ThrowIfNull(configure);
-        configure(module.Json);
+        MessageJson.Configure(module.Json, configure);
         return this;
     }
 

@@ -38,6 +38,7 @@ internal sealed class TrilhaHost
         Recorder = recorder;
         Metrics = meters is null ? null : new(meters.Create("Trilha", OutboxSchema.CurrentRelease));
         destinations = new(() => Destination.AllOf(Modules));
+        PayloadNames = new(this);
         addresses = new(CheckModulesAsync);
     }
 
@@ -49,6 +50,7 @@ internal sealed class TrilhaHost
     public ILogger Logger { get; }
     public MessageRecorder? Recorder { get; }
     public DeliveryMetrics? Metrics { get; }
+    public PayloadNames PayloadNames { get; }
     public IRelay? Relay { get; set; }
 
     /// <summary>The modules that get messages through an endpoint.</summary>

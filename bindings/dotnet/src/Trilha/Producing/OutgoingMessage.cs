@@ -63,6 +63,9 @@ internal sealed record OutgoingMessage(
 {
     private const int PayloadBytesMax = 1024 * 1024;
 
+    /// <summary>The members that the payload does not carry, if this message was sampled.</summary>
+    public IReadOnlyCollection<string> Losses { get; private init; } = [];
+
     /// <summary>The object itself if it is a message, followed by what the mappers make of it.</summary>
     public static IEnumerable<OutgoingMessage> From(
         ModuleDefinition module,
@@ -104,6 +107,9 @@ internal sealed record OutgoingMessage(
         var bytes = Encoding.UTF8.GetByteCount(payload);
         return bytes <= PayloadBytesMax
             ? new(Guid.CreateVersion7(), definition, aggregate, headers, payload)
+            {
+                Losses = module.Checks.FindLosses(message, definition.Type, payload),
+            }
             : throw new TrilhaException(
                 "PAYLOAD_TOO_LARGE",
                 $"{definition.Name} has {bytes} bytes as JSON, and the limit is {PayloadBytesMax}. Store the content elsewhere, and send its key."

@@ -42,11 +42,15 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         long? mark =
             record is not null && events.Count > 0 && end != WriteEnd.Commit ? TransactionRecord.NewMark() : null;
 
+        Module.Checks.ReportLosses(Host.Logger, messages.SelectMany(message => message.Losses));
+        var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
+
         record?.Involve(this, enqueues: messages.Count > 0);
-        var state = await session
+        var (state, routeStates) = await session
             .Dialect.WriteAsync(
                 session,
                 Module,
+                routes,
                 immediate,
                 delayed,
                 outgoing.Audit,
@@ -54,6 +58,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                 end == WriteEnd.ReleaseSavepoint
             )
             .ConfigureAwait(false);
+        Module.Checks.NoteRoutes(Host.Logger, session.Connection, routes.Zip(routeStates));
         Host.Recorder?.Add(Module, messages);
         if (record is null)
             PostCommitEvent.ReportUndelivered(events);

@@ -70,6 +70,8 @@ public sealed class TrilhaOutbox
     {
         foreach (var (module, address) in await host.AddressesAsync().ConfigureAwait(false))
         {
+            if (address.Fault is { } fault)
+                host.Logger.NotInstalled(fault, module.Name);
             if (address.Dialect is null)
                 continue;
             await host.ConnectAsync(

@@ -63,7 +63,7 @@ internal static partial class DatabaseErrors
                     error
                 ),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,
-                "NO_ROUTE" => new(code, $"The database has no route for a message ({text}). {Migrate}", error),
+                "NO_ROUTE" => NoRoute(text, error),
                 "TRANSACTION_ABORTED" => new(
                     code,
                     "An earlier statement of the transaction failed and its error was caught, so nothing is committed. "
@@ -75,6 +75,9 @@ internal static partial class DatabaseErrors
         }
         return null;
     }
+
+    public static TrilhaException NoRoute(string detail, Exception? cause = null) =>
+        new("NO_ROUTE", $"The database has no route for a message ({detail}). {Migrate}", cause);
 
     /// <summary>Finds the refusal of a statement in an aborted transaction among an exception's causes.</summary>
     public static TrilhaException? FindAborted(Exception? error) =>
@@ -92,6 +95,24 @@ internal static partial class DatabaseErrors
                     or TimeoutException
                     or TrilhaException { Code: "OUTBOX_NOT_INSTALLED" }
             || IsUnavailable(error.InnerException)
+        );
+
+    /// <summary>Whether the transaction lost a race: a concurrency token, a serialization failure or a deadlock.</summary>
+    public static bool IsConflict(Exception? error) =>
+        error switch
+        {
+            // With these, the handler has decided what follows.
+            null or MessageRejectedException or DestinationUnavailableException => false,
+            DbException { SqlState: "40001" or "40P01" } or System.Data.DBConcurrencyException => true,
+            _ => IsConcurrencyException(error.GetType()) || IsConflict(error.InnerException),
+        };
+
+    // By name, because this package does not depend on EF Core.
+    private static bool IsConcurrencyException(Type? type) =>
+        type is not null
+        && (
+            type.FullName == "Microsoft.EntityFrameworkCore.DbUpdateConcurrencyException"
+            || IsConcurrencyException(type.BaseType)
         );
 
     private static JsonElement Load()

@@ -65,10 +65,22 @@ internal abstract class Dialect
     /// <summary>Selects a row if the outbox exists, and with it any audit trail that the module installs. On PostgreSQL it says whether the server is writable, and whether the login has the duty that the module needs.</summary>
     public abstract string AvailabilitySql(ModuleDefinition module);
 
+    /// <summary>Returns the state of each route, in their order.</summary>
+    public abstract Task<RouteState[]> ReadRoutesAsync(Session session, string schema, List<Route> routes);
+
+    /// <summary>Whether an installed schema lacks a migration of this release. It is false if the login may not know, which a relay's login may.</summary>
+    public abstract Task<bool> IsOutdatedAsync(Session session, string schema);
+
+    /// <summary>The indexes that an upgrade has skipped, because their tables were large.</summary>
+    public virtual Task<List<string>> FindUnbuiltIndexesAsync(Session session, string schema) =>
+        Task.FromResult<List<string>>([]);
+
     /// <summary>Enqueues and audits in list order, and sets the mark if one is given. The result has the mark from before.</summary>
-    public abstract Task<TransactionState> WriteAsync(
+    /// <remarks>If one of the routes is missing, it writes nothing and throws NO_ROUTE.</remarks>
+    public abstract Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
         Session session,
         ModuleDefinition module,
+        List<Route> routes,
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
@@ -93,6 +105,18 @@ internal abstract class Dialect
 
     /// <summary>Rolls back while a handler may still use the connection, and makes its further writes fail.</summary>
     public abstract Task AbortAsync(Session session, TransactionState state, Task handler);
+
+    /// <summary>An expression for the name of a route's state.</summary>
+    /// <param name="route">The route.</param>
+    /// <param name="source">Has the columns type_pattern, destination and installed.</param>
+    /// <param name="absent">The state of a route that the source lacks.</param>
+    protected static string RouteStateSql(Route route, string source, RouteState absent) =>
+        $"""
+            coalesce((SELECT CASE WHEN s.installed THEN '{RouteState.Installed}' ELSE '{RouteState.Removed}' END FROM {source} s
+                WHERE s.destination = '{route.Destination}'
+                    AND s.type_pattern IN ('{route.Message}', substr('{route.Message}', 1, length(s.type_pattern) - 1) || '*')
+                ORDER BY s.installed DESC LIMIT 1), '{absent}')
+            """;
 
     protected static object[] InboxArguments(ModuleDefinition module, MessageContext message, bool ordered)
     {

@@ -1,9 +1,14 @@
+using System.Collections.Concurrent;
 using System.IO.Compression;
 using System.Text.RegularExpressions;
 
 namespace Trilha;
 
+/// <summary>What shows that a database has a schema whole. An upgrade skips an index if its table is large.</summary>
+internal sealed record SchemaContents(string LastMigration, string[] SkippableIndexes);
+
 /// <summary>The SQL with which each release installs an outbox or the log, exactly as that release's program exports it.</summary>
+/// <remarks>A release that did not change a schema has no file for it.</remarks>
 internal static partial class OutboxSchema
 {
     /// <summary>The schema of the event log, which has the audit trail. No outbox can have this name.</summary>
@@ -12,6 +17,38 @@ internal static partial class OutboxSchema
     private const string Placeholder = "schema_placeholder";
 
     public static readonly string CurrentRelease = typeof(OutboxSchema).Assembly.GetName().Version!.ToString(3);
+
+    private static readonly string[] Files = typeof(OutboxSchema).Assembly.GetManifestResourceNames();
+    private static readonly ConcurrentDictionary<(Dialect Dialect, string Schema), SchemaContents> Contents = new();
+
+    /// <summary>The last release up to the given one that changed this schema, on either store.</summary>
+    public static string LastChange(string schema, string release)
+    {
+        var suffix = FileSuffix(Dialect.Sqlite, schema);
+        var changes = Files
+            .Where(name => name.EndsWith(suffix, StringComparison.Ordinal))
+            .Select(name => Version.Parse(name[..^suffix.Length]));
+        return
+            Version.TryParse(release, out var wanted)
+            && wanted <= Version.Parse(CurrentRelease)
+            && changes.Where(change => change <= wanted).Max() is { } last
+            ? last.ToString()
+            : throw new InvalidOperationException(
+                $"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages."
+            );
+    }
+
+    public static SchemaContents ContentsOf(Dialect dialect, string schema) => Contents.GetOrAdd((dialect, schema), _ =>
+        {
+            var sql = Read(dialect, schema, CurrentRelease);
+            return new(
+                NameOf(Parts().Split(sql)[^1]),
+                [.. SkippableIndex().Matches(sql).Select(index => index.Groups[1].Value)]
+            );
+        });
+
+    public static string MigrationTable(Dialect dialect, string schema) =>
+        $"{dialect.Prefix(schema)}{(schema == Log ? "trilha" : "outbox")}_migration";
 
     /// <summary>A script for a database that has <paramref name="fromRelease"/>, or no outbox. PostgreSQL's finds out by itself what is missing.</summary>
     public static string Script(Dialect dialect, string schema, string release, string? fromRelease)
@@ -33,7 +70,7 @@ internal static partial class OutboxSchema
         {
             var createTable = Parts().Split(sql)[0];
             var applied = await session
-                .QueryAsync($"{createTable}SELECT name FROM {schema}_{(schema == Log ? "trilha" : "outbox")}_migration")
+                .QueryAsync($"{createTable}SELECT name FROM {MigrationTable(session.Dialect, schema)}")
                 .ConfigureAwait(false);
             sql = Without(sql, [.. applied.Select(row => (string)row[0])]);
         }
@@ -52,14 +89,14 @@ internal static partial class OutboxSchema
 
     private static string NameOf(string part) => part[..part.IndexOf('\n', StringComparison.Ordinal)].Split(' ')[^1];
 
+    private static string FileSuffix(Dialect dialect, string schema) =>
+        $"-{dialect.Name}{(schema == Log ? "-log" : "")}.sql.gz";
+
     private static string Read(Dialect dialect, string schema, string release)
     {
         using var stream = typeof(OutboxSchema).Assembly.GetManifestResourceStream(
-            $"{release}-{dialect.Name}{(schema == Log ? "-log" : "")}.sql.gz"
-        )
-            ?? throw new InvalidOperationException(
-                $"Trilha {CurrentRelease} does not have the schema of release {release}, which a migration installs. Update the Trilha packages."
-            );
+            LastChange(schema, release) + FileSuffix(dialect, schema)
+        )!;
         using StreamReader reader = new(new GZipStream(stream, CompressionMode.Decompress));
         return schema == Log
             ? reader.ReadToEnd()
@@ -71,4 +108,7 @@ internal static partial class OutboxSchema
 
     [GeneratedRegex(@"CREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?(?:""?core""?\.|(?=core_))""?(\w+)")]
     private static partial Regex CreatedTable();
+
+    [GeneratedRegex(@"the index \w+\.(\w+) is not built yet")]
+    private static partial Regex SkippableIndex();
 }

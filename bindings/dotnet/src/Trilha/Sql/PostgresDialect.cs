@@ -11,6 +11,10 @@ internal sealed class PostgresDialect : Dialect
     private const string State =
         $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
 
+    // Only a DO block can skip a query that the login may not run. It returns nothing, so it leaves its result in a local setting.
+    private const string AnswerSetting = "'trilha.dotnet_answer'";
+    private const string Answer = $"SELECT pg_catalog.current_setting({AnswerSetting}, true)";
+
     public override string Name => "postgresql";
 
     public override string Prefix(string schema) => $"\"{schema}\".";
@@ -38,9 +42,50 @@ internal sealed class PostgresDialect : Dialect
                 : ""
         );
 
-    public override async Task<TransactionState> WriteAsync(
+    public override async Task<RouteState[]> ReadRoutesAsync(Session session, string schema, List<Route> routes) =>
+        RouteStatesOf(
+            (
+                await session
+                    .QueryAsync($"{CheckRoutesSql(schema, routes, refuse: false)};\n{Answer}")
+                    .ConfigureAwait(false)
+            )[0]
+        );
+
+    public override async Task<bool> IsOutdatedAsync(Session session, string schema)
+    {
+        var table = OutboxSchema.MigrationTable(this, schema);
+        var sql = $"""
+            DO $check$ BEGIN
+                IF NOT pg_catalog.has_schema_privilege('{schema}', 'USAGE') THEN RETURN; END IF;
+                IF NOT pg_catalog.has_table_privilege('{table}', 'SELECT') THEN RETURN; END IF;
+                PERFORM pg_catalog.set_config({AnswerSetting}, 'outdated', true)
+                WHERE NOT EXISTS (SELECT FROM {table} WHERE name = '{OutboxSchema.ContentsOf(
+                this,
+                schema
+            ).LastMigration}');
+            END $check$;
+            {Answer}
+            """;
+        return await session.QueryAsync(sql).ConfigureAwait(false) is [["outdated"]];
+    }
+
+    public override async Task<List<string>> FindUnbuiltIndexesAsync(Session session, string schema)
+    {
+        const string Sql = """
+            SELECT wanted FROM pg_catalog.unnest(@p0) wanted WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_index i
+                JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+                WHERE c.relname = wanted AND n.nspname = @p1 AND i.indisvalid)
+            """;
+        var rows = await session
+            .QueryAsync(Sql, OutboxSchema.ContentsOf(this, schema).SkippableIndexes, schema)
+            .ConfigureAwait(false);
+        return rows.ConvertAll(row => (string)row[0]);
+    }
+
+    public override async Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
         Session session,
         ModuleDefinition module,
+        List<Route> routes,
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
@@ -63,9 +108,12 @@ internal sealed class PostgresDialect : Dialect
             statements.Add(State);
         if (mark is { } next)
             statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
+        if (routes.Count > 0)
+            statements = [CheckRoutesSql(module.Schema, routes, refuse: true), .. statements, Answer];
         if (releaseSavepoint)
             statements.Add($"RELEASE SAVEPOINT {Savepoint}");
-        return StateOf(await CallAsync(session, string.Join(";\n", statements), parameters).ConfigureAwait(false));
+        var rows = await CallAsync(session, string.Join(";\n", statements), parameters).ConfigureAwait(false);
+        return (StateOf(rows[0]), routes.Count > 0 ? RouteStatesOf(rows[^1]) : []);
 
         string Parameter(object? value)
         {
@@ -111,13 +159,13 @@ internal sealed class PostgresDialect : Dialect
         var call = ordered
             ? "inbox_accept_ordered(@p0, @p1, @p2::uuid, @p3, @p4, @p5, @p6, @p7)"
             : "inbox_accept(@p0, @p1, @p2::uuid, @p3)";
-        var row = await CallAsync(
+        var rows = await CallAsync(
                 session,
                 $"{State}, outcome FROM {Prefix(module.Schema)}{call}",
                 InboxArguments(module, message, ordered)
             )
             .ConfigureAwait(false);
-        return ((string)row[^1], StateOf(row));
+        return ((string)rows[0][^1], StateOf(rows[0]));
     }
 
     public override async Task<TransactionState> ReadStateAsync(Session session) =>
@@ -138,12 +186,42 @@ internal sealed class PostgresDialect : Dialect
             .ConfigureAwait(false);
     }
 
-    // Returns the first row, which begins with the state. The server computes a select list after the functions in FROM and in aggregates.
-    private static async Task<object[]> CallAsync(Session session, string sql, IReadOnlyList<object> parameters)
+    // The server refuses, so that the rest of the batch does not run. An outbox of 0.5.0 has only outbox_routes.
+    private string CheckRoutesSql(string schema, List<Route> routes, bool refuse)
     {
-        var row = (await session.QueryAsync(sql, parameters).ConfigureAwait(false))[0];
-        await PlanCache.KeepAsync(session, backendId: (int)row[3]).ConfigureAwait(false);
-        return row;
+        var (withHistory, current) = ($"{Prefix(schema)}outbox_route_states()", $"{Prefix(schema)}outbox_routes()");
+        return $"""
+            DO $check$ DECLARE
+                states text[] := {ArrayOf(_ => $"'{RouteState.Unreadable}'")};
+                missing text;
+            BEGIN
+                IF pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{withHistory}'), 'EXECUTE') THEN
+                    states := (WITH known AS MATERIALIZED (SELECT * FROM {withHistory})
+                        SELECT {ArrayOf(route => RouteStateSql(route, "known", RouteState.Missing))});
+                ELSIF pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{current}'), 'EXECUTE') THEN
+                    states := (WITH known AS MATERIALIZED (SELECT *, true AS installed FROM {current})
+                        SELECT {ArrayOf(route => RouteStateSql(route, "known", RouteState.Removed))});
+                END IF;
+                missing := ({ArrayOf(route =>
+                $"'{route}'"
+            )})[pg_catalog.array_position(states, '{RouteState.Missing}')];
+                IF {refuse} AND missing IS NOT NULL THEN RAISE USING MESSAGE = missing, ERRCODE = 'TL002'; END IF;
+                PERFORM pg_catalog.set_config({AnswerSetting}, pg_catalog.array_to_string(states, ' '), true);
+            END $check$
+            """;
+
+        string ArrayOf(Func<Route, string> item) => $"ARRAY[{string.Join(", ", routes.Select(item))}]";
+    }
+
+    private static RouteState[] RouteStatesOf(object[] answer) =>
+        [.. ((string)answer[0]).Split(' ').Select(Enum.Parse<RouteState>)];
+
+    // The first row begins with the state. The server computes a select list after the functions in FROM and in aggregates.
+    private static async Task<List<object[]>> CallAsync(Session session, string sql, IReadOnlyList<object> parameters)
+    {
+        var rows = await session.QueryAsync(sql, parameters).ConfigureAwait(false);
+        await PlanCache.KeepAsync(session, backendId: (int)rows[0][3]).ConfigureAwait(false);
+        return rows;
     }
 
     private static TransactionState StateOf(object[] row) =>

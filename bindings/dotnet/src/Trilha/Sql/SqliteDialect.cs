@@ -25,9 +25,37 @@ internal sealed class SqliteDialect : Dialect
         $"SELECT 1 FROM sqlite_schema WHERE name = '{Prefix(module.Schema)}outbox_enqueue'"
         + (module.InstallsAudit ? " AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'core_audit_tenant')" : "");
 
-    public override async Task<TransactionState> WriteAsync(
+    public override async Task<RouteState[]> ReadRoutesAsync(Session session, string schema, List<Route> routes)
+    {
+        var prefix = Prefix(schema);
+        var source =
+            $"SELECT type_pattern, name AS destination, 1 AS installed FROM {prefix}outbox_route JOIN {prefix}outbox_destination USING (destination)";
+        var hasHistory =
+            await session
+                .QueryAsync($"SELECT 1 FROM sqlite_schema WHERE name = '{prefix}outbox_route_history'")
+                .ConfigureAwait(false)
+            is [_];
+        if (hasHistory)
+            source += $" UNION ALL SELECT type_pattern, destination_name, 0 FROM {prefix}outbox_route_history";
+        var absent = hasHistory ? RouteState.Missing : RouteState.Removed;
+        var queries = routes.Select(route => $"SELECT {RouteStateSql(route, $"({source})", absent)};");
+        var rows = await session.QueryAsync(string.Concat(queries)).ConfigureAwait(false);
+        return [.. rows.Select(row => Enum.Parse<RouteState>((string)row[0]))];
+    }
+
+    public override async Task<bool> IsOutdatedAsync(Session session, string schema) =>
+        await session
+            .QueryAsync(
+                $"SELECT 1 FROM {OutboxSchema.MigrationTable(this, schema)} WHERE name = @p0",
+                OutboxSchema.ContentsOf(this, schema).LastMigration
+            )
+            .ConfigureAwait(false)
+            is [];
+
+    public override async Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
         Session session,
         ModuleDefinition module,
+        List<Route> routes,
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
@@ -35,6 +63,8 @@ internal sealed class SqliteDialect : Dialect
         bool releaseSavepoint
     )
     {
+        var states =
+            routes.Count == 0 ? [] : await RequireRoutesAsync(session, module.Schema, routes).ConfigureAwait(false);
         await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
         await EnqueueAsync(session, module, "outbox_enqueue_delayed", DelayedColumns, delayed).ConfigureAwait(false);
         if (audit.Count > 0)
@@ -56,7 +86,7 @@ internal sealed class SqliteDialect : Dialect
         );
         if (releaseSavepoint)
             await session.QueryAsync($"RELEASE SAVEPOINT {Savepoint}").ConfigureAwait(false);
-        return state;
+        return (state, states);
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>
@@ -110,6 +140,15 @@ internal sealed class SqliteDialect : Dialect
             await handler.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await (session with { Transaction = null }).QueryAsync("PRAGMA query_only = OFF").ConfigureAwait(false);
         }
+    }
+
+    private async Task<RouteState[]> RequireRoutesAsync(Session session, string schema, List<Route> routes)
+    {
+        // Takes the write lock. A deferred transaction that has read first cannot wait for it.
+        await session.QueryAsync($"DELETE FROM {Prefix(schema)}outbox_route WHERE 0").ConfigureAwait(false);
+        var states = await ReadRoutesAsync(session, schema, routes).ConfigureAwait(false);
+        var missing = Array.IndexOf(states, RouteState.Missing);
+        return missing < 0 ? states : throw DatabaseErrors.NoRoute($"{routes[missing]}");
     }
 
     // One statement for all messages, because compiling the view's trigger costs more than running it.

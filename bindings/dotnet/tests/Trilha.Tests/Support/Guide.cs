@@ -27,7 +27,7 @@ internal sealed partial class Snippets
 
 internal interface IDomainEvent : MediatR.INotification;
 
-internal sealed record OrderApproved(int OrderId) : IDomainEvent;
+internal sealed record OrderApproved(int OrderId, decimal Total) : IDomainEvent;
 
 internal sealed record OrderOverdue(int OrderId);
 
@@ -48,19 +48,14 @@ internal abstract class Order : AggregateRoot
     public abstract void Approve();
 }
 
-internal abstract class Budget
-{
-    public abstract void Reserve(int orderId);
-}
-
 internal abstract class PurchasingDb : DbContext
 {
     public abstract DbSet<Order> Orders { get; }
 }
 
-internal abstract class BudgetDb : DbContext
+internal sealed class BudgetDb(DbContextOptions<BudgetDb> options) : DbContext(options)
 {
-    public abstract DbSet<Budget> Budgets { get; }
+    public DbSet<Budget> Budgets => Set<Budget>();
 }
 
 internal sealed class CurrentTenant

@@ -7,9 +7,13 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Trilha;
 
-/// <summary>The JSON of messages, and the check that a handler reads what the producer wrote.</summary>
+/// <summary>The JSON of messages, and the refusal of types that cannot be read back.</summary>
 internal static class MessageJson
 {
+    public const string Advice =
+        "Make it a public property of a concrete type, mark it with [JsonInclude], or add a converter with UseJson. "
+        + "A subclass needs a discriminator in its [JsonDerivedType]. If handlers do not need the member, mark it with [JsonIgnore].";
+
     private static readonly ConditionalWeakTable<ModuleDefinition, object> Checked = [];
 
     public static JsonSerializerOptions Defaults() =>
@@ -18,33 +22,62 @@ internal static class MessageJson
             IncludeFields = true,
             // Accents stay readable for operators and for searches. A payload is never put into a page unescaped.
             Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-            TypeInfoResolver = new DefaultJsonTypeInfoResolver()
-                .WithAddedModifier(RequireParameters)
-                .WithAddedModifier(RefuseSubclasses),
+            TypeInfoResolver = new AddedSetter.Resolver(
+                new DefaultJsonTypeInfoResolver()
+                    .WithAddedModifier(RequireParameters)
+                    .WithAddedModifier(RefuseSubclasses)
+            ),
         };
+
+    /// <summary>Applies the application's settings. Setters are added last, so that its own modifiers see each type as the serializer does.</summary>
+    public static void Configure(JsonSerializerOptions options, Action<JsonSerializerOptions> configure)
+    {
+        if (options is { IsReadOnly: false, TypeInfoResolver: AddedSetter.Resolver added })
+            options.TypeInfoResolver = added.Inner;
+        configure(options);
+        if (options is { IsReadOnly: false, TypeInfoResolver: not null })
+            options.TypeInfoResolver = new AddedSetter.Resolver(
+                JsonTypeInfoResolver.Combine([.. options.TypeInfoResolverChain])
+            );
+    }
 
     /// <summary>Checks the module's message types, once.</summary>
     public static void Check(ModuleDefinition module, Func<Type, bool> isEntity)
     {
-        if (Checked.TryGetValue(module, out _))
+        if (IsChecked(module))
             return;
         module.Json.MakeReadOnly(populateMissingResolver: true);
-        foreach (
-            var type in module.Messages.Keys.Concat(
-                module.Handlers.Where(each => each.Named is not null).Select(each => each.Message)
-            )
-        )
+        foreach (var type in module.MessageTypes)
         {
             var fault =
                 module.Json.GetTypeInfo(type).Kind == JsonTypeInfoKind.Enumerable
                 || Type.GetTypeCode(type) != TypeCode.Object
                     ? "it is not a JSON object. Wrap it in a record."
-                    : FindFault(type, type.Name, module.Json, isEntity, []);
+                    : FindFault(type, type.Name, module.Json, isEntity, []) ?? AddedSetterFault(new(type, module.Json));
             if (fault is not null)
                 throw new InvalidOperationException($"{type.Name} cannot be a message: {fault}");
         }
         Checked.TryAdd(module, module.Name);
     }
+
+    /// <summary>False at the start for a module whose context needs a tenant.</summary>
+    public static bool IsChecked(ModuleDefinition module) => Checked.TryGetValue(module, out _);
+
+    public static bool IsRead(JsonTypeInfo owner, JsonPropertyInfo property) =>
+        property.Set is not null || property.AssociatedParameter is not null || IsPopulated(owner, property);
+
+    public static bool IsPopulated(JsonTypeInfo owner, JsonPropertyInfo property) =>
+        (
+            property.ObjectCreationHandling
+            ?? owner.PreferredPropertyObjectCreationHandling
+            ?? owner.Options.PreferredObjectCreationHandling
+        ) == JsonObjectCreationHandling.Populate;
+
+    // Other types only get a warning, because released applications may send them. None can send a type that needs an added setter.
+    private static string? AddedSetterFault(MessageShape shape) =>
+        shape.NeedsAddedSetter && shape.Lost.Concat(shape.Unproven).FirstOrDefault() is { } member
+            ? $"{member} may not be read back. {Advice}"
+            : null;
 
     // Without this, a renamed property would be read as 0 or null from the messages that still wait.
     private static void RequireParameters(JsonTypeInfo type)
@@ -83,7 +116,7 @@ internal static class MessageJson
             )
                 return;
             throw new InvalidOperationException(
-                $"A message holds a {actual.Name} as a {type.Type.Name}, which would lose its own properties. Mark {type.Type.Name} with [JsonDerivedType]."
+                $"A message holds a {actual.Name} as a {type.Type.Name}, which would lose its own properties. Mark {type.Type.Name} with [JsonDerivedType], and give it a discriminator."
             );
         };
     }
@@ -131,20 +164,12 @@ internal static class MessageJson
         string? PropertyFault(JsonPropertyInfo property)
         {
             var name = $"{path}.{(property.AttributeProvider as MemberInfo)?.Name ?? property.Name}";
-            var isRead =
-                property.Set is not null
-                || property.AssociatedParameter is not null
-                || (
-                    property.ObjectCreationHandling
-                    ?? info.PreferredPropertyObjectCreationHandling
-                    ?? options.PreferredObjectCreationHandling
-                ) == JsonObjectCreationHandling.Populate;
-            if (isRead || isEntity(property.PropertyType))
+            if (IsRead(info, property) || isEntity(property.PropertyType))
                 return property.CustomConverter is null
                     ? FindFault(property.PropertyType, name, options, isEntity, seen)
                     : null;
             return HoldsState(property.AttributeProvider)
-                ? $"{name} is written but cannot be read back. Give it an init accessor or a constructor parameter, or mark it with [JsonInclude] or [JsonIgnore]."
+                ? $"{name} is written but cannot be read back. Give it an init accessor or a constructor parameter. If handlers do not need it, mark it with [JsonIgnore]."
                 : null;
         }
     }

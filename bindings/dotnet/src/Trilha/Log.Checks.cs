@@ -1,0 +1,91 @@
+using Microsoft.Extensions.Logging;
+
+namespace Trilha;
+
+// The findings about races, payloads, routes and the set-up.
+internal static partial class Log
+{
+    [LoggerMessage(
+        200,
+        LogLevel.Debug,
+        "{Destination} lost a race in handling {MessageName} {MessageId}, and repeats it."
+    )]
+    public static partial void ConflictRepeated(
+        this ILogger logger,
+        string destination,
+        string messageName,
+        Guid messageId
+    );
+
+    [LoggerMessage(
+        201,
+        LogLevel.Warning,
+        "In the messages of module {Module}, {Member} does not arrive as it was sent. " + MessageJson.Advice
+    )]
+    public static partial void MemberLost(this ILogger logger, string module, string member);
+
+    [LoggerMessage(
+        202,
+        LogLevel.Warning,
+        "The payload of {MessageName} has no name that matches {Member}, which keeps its default value. "
+            + "Set the producer's naming policy with UseJson, or use [JsonPropertyName]."
+    )]
+    public static partial void MemberUnmatched(this ILogger logger, string messageName, string member);
+
+    [LoggerMessage(
+        203,
+        LogLevel.Warning,
+        "Module {Module} sends {MessageName} to {Destination}, but its database does not have that route, so new messages do not go there. "
+            + "If it was not removed on purpose, apply the pending migrations or call TrilhaOutbox.InstallAsync()."
+    )]
+    public static partial void RouteRemoved(this ILogger logger, string module, string messageName, string destination);
+
+    [LoggerMessage(
+        204,
+        LogLevel.Warning,
+        "Module {Module} cannot check the route of {MessageName} to {Destination}. Apply the pending migrations, and grant its login the duty producer."
+    )]
+    public static partial void RouteUnreadable(
+        this ILogger logger,
+        string module,
+        string messageName,
+        string destination
+    );
+
+    [LoggerMessage(
+        205,
+        LogLevel.Warning,
+        "{Destination} also gets {MessageName} {Version}, because a route takes every version of a name. "
+            + "Give that version a name of its own, or declare it for this destination too."
+    )]
+    public static partial void VersionAlsoRouted(
+        this ILogger logger,
+        string destination,
+        string messageName,
+        string version
+    );
+
+    [LoggerMessage(
+        206,
+        LogLevel.Warning,
+        "{Implementation} is registered as {Service}, and Trilha never runs it. It resolves only the classes that Handle, Use and Transport name. "
+            + "To wrap handlers, add middleware with Use."
+    )]
+    public static partial void RegistrationIgnored(this ILogger logger, string implementation, Type service);
+
+    [LoggerMessage(
+        207,
+        LogLevel.Warning,
+        "InstallAsync has installed nothing for module {Module}, because its context cannot be created outside a request. "
+            + "Apply its migrations to each tenant's database."
+    )]
+    public static partial void NotInstalled(this ILogger logger, Exception exception, string module);
+
+    [LoggerMessage(
+        208,
+        LogLevel.Warning,
+        "RequireAuthorization has no effect on {Route}, whose only authentication is the signature. "
+            + "Check anything else in an endpoint filter. To confirm that it needs no user, call AllowAnonymous() on it."
+    )]
+    public static partial void AuthorizationIgnored(this ILogger logger, string route);
+}
