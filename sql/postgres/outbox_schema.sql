@@ -891,7 +891,7 @@ BEGIN
         RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
             attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
                 ELSE l.attempts END,
-            expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
+            expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END,
             lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
         WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
             l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, true,
@@ -1027,13 +1027,15 @@ BEGIN
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM "billing".outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
+                AND CASE WHEN l.state = 'L' OR l.attempts > 0 AND l.expired_leases > 0
+                    THEN coalesce(l.expired_leases, 0) + (l.state = 'L')::int <= (SELECT "billing".outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
                 attempts = CASE WHEN l.state = 'L' THEN "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
                     ELSE l.attempts END,
-                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
+                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END,
                 lease_token = nextval('"billing".outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
                 l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,
@@ -1213,6 +1215,14 @@ BEGIN
     WHERE a.tenant_id = NEW.tenant_id AND a.aggregate_type = NEW.aggregate_type AND a.aggregate_key = NEW.aggregate_key;
     DELETE FROM "billing".outbox_deferred_counter c WHERE c.aggregate_id = NEW.aggregate_id;
     RETURN NULL;
+END
+$$;
+CREATE FUNCTION billing.outbox_crashes_allowed(p_worker text) RETURNS integer
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    RETURN (SELECT CASE coalesce(max(l.expired_leases), 0) WHEN 0 THEN 2147483647 WHEN 1 THEN 1 ELSE 0 END FROM "billing".outbox_lane l
+        WHERE l.state = 'L' AND l.lease_owner = p_worker AND l.due_at > clock_timestamp());
 END
 $$;
 CREATE FUNCTION billing.outbox_delayed_advance(p_ms bigint) RETURNS void
@@ -4048,6 +4058,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'inbox_subject_rows(uuid, text, jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_subject_pending(jsonb)', 'operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_worker_died(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_crashes_allowed(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_suspects()', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', '')),
@@ -4549,6 +4562,9 @@ BEGIN
         lease_owner = NULL,
         failing_since = coalesce(CASE WHEN p_nexts[x.place] = o.head_sequence AND o.attempts > coalesce(o.expired_leases, 0) THEN o.failing_since END,
             CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() END),
+        -- Only a result of the head ends the suspicion that it crashes its process.
+        expired_leases = CASE WHEN p_nexts[x.place] = o.head_sequence
+            AND (p_delays[x.place] IS NULL OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT')) THEN o.expired_leases END,
         spared = CASE WHEN p_drained[x.place] = 2 THEN true END,
         -- A head that failed before and is only given back keeps its cause.
         error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,
@@ -4788,6 +4804,20 @@ CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
             (SELECT min(d.written_at) FROM "billing".outbox_delayed d),
             (SELECT min(i.accepted_at) FROM "billing".inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
 $$;
+CREATE FUNCTION billing.outbox_suspects() RETURNS TABLE(destination text, message_id uuid, message_type text, crashes bigint, dead boolean, next_at timestamp with time zone)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off'
+    AS $$
+    SELECT d.name, m.message_id, m.message_type, l.expired_leases::bigint, l.state = 'X', CASE WHEN l.state = 'R' THEN l.due_at END
+    FROM (SELECT o.destination, o.aggregate_id, o.head_sequence, o.expired_leases, o.state, o.due_at FROM "billing".outbox_lane o
+        WHERE o.expired_leases > 0 AND o.attempts > 0 ORDER BY o.state = 'X', o.expired_leases DESC, o.aggregate_id LIMIT 10) l
+    JOIN "billing".outbox_destination d ON d.destination = l.destination
+    CROSS JOIN LATERAL (SELECT h.message_id, h.message_type FROM "billing".outbox_message h WHERE h.aggregate_id = l.aggregate_id
+        AND h.aggregate_sequence >= l.head_sequence AND (h.destinations >> l.destination) & 1 = 1 ORDER BY h.aggregate_sequence LIMIT 1) m
+    ORDER BY l.expired_leases DESC, l.aggregate_id
+$$;
 CREATE FUNCTION billing.outbox_tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -5018,6 +5048,25 @@ DECLARE
 BEGIN
     UPDATE "billing".outbox_worker w SET tenant_quota = p_quota WHERE w.worker = p_worker AND w.tenant_quota IS DISTINCT FROM p_quota;
     RETURN drained;
+END
+$$;
+CREATE FUNCTION billing.outbox_worker_died(p_worker text, p_backoff_ms bigint, p_backoff_max_ms bigint, p_crashes_max bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    rows_at constant tid[] := ARRAY(SELECT l.ctid FROM "billing".outbox_lane l WHERE l.state = 'L' AND l.lease_owner = p_worker FOR UPDATE SKIP LOCKED);
+BEGIN
+    UPDATE "billing".outbox_lane l SET state = 'R', lease_owner = NULL, spared = NULL, expired_leases = coalesce(l.expired_leases, 0) + 1,
+        attempts = "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, least(l.due_at, begun), p_worker, l.attempts),
+        due_at = CASE WHEN l.expired_leases + 1 BETWEEN 3 AND p_crashes_max - 1
+            THEN greatest(l.due_at, begun + least(p_backoff_ms * 2 ^ least(l.expired_leases, 30), p_backoff_max_ms) * interval '1 ms') ELSE begun END
+    WHERE l.ctid = ANY (rows_at);
+    DELETE FROM "billing".outbox_worker w WHERE w.worker = p_worker;
+    RETURN cardinality(rows_at);
 END
 $$;
 CREATE FUNCTION billing.outbox_worker_drain(p_worker text, p_user text, p_reason text) RETURNS void

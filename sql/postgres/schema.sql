@@ -598,6 +598,24 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION core.consumer_suspects() RETURNS TABLE(colonia text, grupo text, event_id uuid, tipo text, calls bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT s.colonia::text, s.grupo::text, s.event_id, s.tipo::text, max(s.calls)
+    FROM (SELECT l.colonia, l.grupo, e.event_id, e.tipo, e.sequence_number, l.suspect_attempt AS calls
+            FROM core.consumer_lease l
+            CROSS JOIN LATERAL (SELECT o.event_id, o.tipo, o.sequence_number FROM core.event_position o WHERE o.sequence_number = l.suspect_sequence LIMIT 1) e
+            LEFT JOIN core.dead_letter_queue d ON d.event_id = e.event_id AND d.colonia = l.colonia
+            WHERE l.working_token IS NOT NULL AND d.id IS NULL
+        UNION ALL
+        SELECT l.colonia, l.grupo, p.event_id, p.tipo, p.sequence_number, p.crashes
+            FROM core.consumer_lease l JOIN core.consumer_progress p ON p.colonia = l.colonia AND p.tipo = ANY (l.types)
+            WHERE l.working_token IS NOT NULL AND NOT p.finished) s
+    JOIN core.cursor_anchor a ON a.colonia = s.colonia AND a.tipo = s.tipo AND a.last_sequence < s.sequence_number
+    WHERE s.calls > 1 GROUP BY 1, 2, 3, 4
+$$;
 CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2518,6 +2536,17 @@ BEGIN
         CASE WHEN p_lease_ms = 0 THEN '-infinity' ELSE clock_timestamp() + p_lease_ms * interval '1 millisecond' END
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) RETURNS TABLE(suspect uuid)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    SELECT s.event_id INTO suspect FROM core.consumer_suspects() s WHERE s.colonia = p_colonia AND s.grupo = p_grupo AND s.calls >= 3 LIMIT 1;
+    UPDATE core.consumer_lease l SET expires_at = CASE WHEN suspect IS NULL THEN least(l.expires_at, clock_timestamp()) ELSE l.expires_at END
+    WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.holder = p_holder AND l.expires_at > '-infinity';
+    IF FOUND THEN RETURN NEXT; END IF;
 END
 $$;
 CREATE FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) RETURNS boolean
@@ -4512,6 +4541,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'resolve_erased_letter()', '', 'EXECUTE', ''),
     ('function', 'dead_letters_remove_texts(jsonb, text)', 'operator', 'EXECUTE', ''),
     ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'lease_holder_died(text, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'consumer_suspects()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'audit_write(text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'require_standby()', 'writer,operator,colony', 'EXECUTE', ''),
     ('function', 'tenant_audit_write(text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
@@ -5477,6 +5508,10 @@ GRANT ALL ON FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo t
 REVOKE ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumer_suspects() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_operator;
+GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_reader;
+GRANT ALL ON FUNCTION core.consumer_suspects() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
@@ -5727,6 +5762,8 @@ REVOKE ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token
 GRANT ALL ON FUNCTION core.lease_end_once(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_holder_died(p_colonia text, p_grupo text, p_holder text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) TO trilha_writer;

@@ -5,6 +5,7 @@
 #ifndef TRILHA_STORE_OPERATOR_H
 #define TRILHA_STORE_OPERATOR_H
 
+#include "base/owner_file.h"
 #include "store/archive.h"
 #include "store/outbox.h"
 #include "store/statements.h"
@@ -24,6 +25,8 @@ typedef struct trilha_operator_operations {
   trilha_status (*events)(trilha_store *store, const trilha_event_key *keys, size_t count, trilha_event_visit visit,
                           void *user, trilha_error *err);
   trilha_status (*empty_wal)(trilha_store *log, trilha_outbox_store *outbox, trilha_error *err); /* may be NULL */
+  /* Of whichever is not NULL, and borrowed from it. */
+  trilha_database_address (*address)(trilha_store *log, trilha_outbox_store *outbox);
 } trilha_operator_operations;
 
 /* On SQLite, checkpoints and truncates the WAL of a log or an outbox, so that no older version of a page stays

@@ -30,7 +30,20 @@ async function handleAtomically(event, { confirm }) {
   }
 }
 
+const never = () => new Promise(() => {});
+const faults = {
+  throws: () => Promise.reject(new Error('a bug')),
+  hangs: never,
+  kills: () => process.kill(process.pid, 'SIGKILL'),
+  'forgets an await': () => (faults.throws(), never()),
+};
+
 const tasks = {
+  async host(bus) {
+    const handlers = { [task.colony]: (message) => (message.message_id === task.bad ? faults[task.fault]() : ask(message)) };
+    await bus.startRelay({ schema: task.outbox, handlers, once: true, ...task.options }).done;
+    return true;
+  },
   async publish(bus) {
     const events = await Promise.all(task.requests.map((request) => bus.publicar(request)));
     return events.map((event) => `${event.sequence_number}`);

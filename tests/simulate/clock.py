@@ -27,7 +27,7 @@ def unlocked_lanes(condition):
 def end_backoffs(world):
     change(world, f"UPDATE {{outbox}}outbox_lane SET due_us = {NOW_US} WHERE state = 'R' AND due_us > {NOW_US}",
            "UPDATE {outbox}outbox_lane SET due_at = now() WHERE "
-           + unlocked_lanes("state = 'R' AND failed_at IS NOT NULL AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
+           + unlocked_lanes("state = 'R' AND (failed_at IS NOT NULL OR attempts > 0) AND due_at BETWEEN now() AND now() + interval '1 hour'"), OUTBOXES)
     if world.has("0.2.0"):
         change(world, f"UPDATE {{outbox}}outbox_breaker SET probe_us = {NOW_US}, version = version + 1 WHERE probe_us > {NOW_US}",
                "UPDATE {outbox}outbox_breaker SET probe_at = now(), version = version + 1 WHERE probe_at > now()", OUTBOXES)

@@ -85,13 +85,25 @@ class Outside:
         signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + body
         return "v1," + base64.b64encode(hmac.digest(self.secret, signed, "sha256")).decode() in headers.get("webhook-signature", "").split()
 
-    def receive(self, headers, body):
-        item = self.identify(WEBHOOK, headers["ce-id"], headers["ce-tenantid"], json.loads(body))
-        require(item.note in (None, json.loads(body).get("note")) or item.erased or item in self.model.being_erased, 1,
+    def identify_message(self, id, tenant, payload):
+        item = self.identify(WEBHOOK, id, tenant, payload)
+        require(item.note in (None, payload.get("note")) or item.erased or item in self.model.being_erased, 1,
                 "a message was sent without its correction", item)
         overtaken = [other for other in self.model.owed(WEBHOOK) if other.lane == item.lane and other.position < item.position]
         if overtaken and item not in self.model.done[WEBHOOK]:
             raise Violation(2, "a message was sent before an earlier one of its aggregate", f"{item} before {overtaken[0]}")
+        return item
+
+    def handle_message(self, _, envelope):
+        """A hosted relay's handler uses the receiver's inbox."""
+        item = self.identify_message(envelope["message_id"], envelope["tenant_id"], envelope["payload"])
+        headers = {"ce-subject": envelope["aggregate_key"], "ce-sequence": envelope["aggregate_sequence"], "ce-previoussequence": envelope["previous_sequence"]}
+        status = self.accept(item, headers, json.dumps(envelope["payload"]).encode(), envelope["payload_sha256"])
+        self.model.record_answer(item, status)
+        return {200: 0, 422: 65}.get(status, 1), ""
+
+    def receive(self, headers, body):
+        item = self.identify_message(headers["ce-id"], headers["ce-tenantid"], json.loads(body))
         if not self.is_signed(headers, body):
             answer = 401, ""
         elif self.receiver:
@@ -101,10 +113,10 @@ class Outside:
         self.model.record_answer(item, answer[0])
         return answer
 
-    def accept(self, item, headers, body):
+    def accept(self, item, headers, body, sha256=None):
         """Books the effect in the transaction of an ordered inbox, and answers as docs/guide/inbox.md says."""
         call = self.inbox.call("{erp}inbox_accept_ordered", tenant_id=item.tenant, consumer=item.outbox, message_id=item.id,
-                               payload_sha256=hashlib.sha256(body).hexdigest(), aggregate_type="order",
+                               payload_sha256=sha256 or hashlib.sha256(body).hexdigest(), aggregate_type="order",
                                aggregate_key=urllib.parse.unquote(headers["ce-subject"]), aggregate_sequence=int(headers["ce-sequence"]),
                                previous_sequence=int(headers.get("ce-previoussequence", 0)))
         [(outcome,)] = self.inbox.sql(call, f"INSERT INTO effect SELECT {item.number} FROM {{erp}}inbox_answer WHERE outcome = 'new'",
@@ -124,7 +136,8 @@ class Outside:
                 line = self.rfile.readline().decode()
                 if line.endswith("}\n"):  # otherwise the consumer was killed while it wrote
                     generation, colony, event = line.split(" ", 2)
-                    status, text = outside.guarded(generation, outside.handle, colony, json.loads(event), otherwise=(1, ""))
+                    handle = outside.handle_message if colony == WEBHOOK else outside.handle
+                    status, text = outside.guarded(generation, handle, colony, json.loads(event), otherwise=(1, ""))
                     self.wfile.write(f"{status} {text}\n".encode())
         return Protocol
 

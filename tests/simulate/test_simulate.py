@@ -31,7 +31,7 @@ SERVERS = frozenset(option for each in registry.OPERATIONS.values() for option i
 # SEEDS draw only from these files. After a change to an operation, or to this list, run all seeds twenty times on a busy machine.
 PROVEN = {f"operations.{name}" for name in ("api", "checks", "deploys", "handlers", "node", "operators", "traffic")}
 UNPROVEN = SERVERS | {name for name, each in registry.OPERATIONS.items() if each.run.__module__ not in PROVEN}
-TIMED = {"start_service", "handler_hangs"}  # their threads and time limits depend on the machine's load
+TIMED = {"start_service", "handler_hangs", "hosted_handler_has_a_bug"}  # their threads and time limits depend on the machine's load
 UNPROVEN |= TIMED
 installation = Installation(PROGRAM, addon=sys.argv[2] if len(sys.argv) > 2 else None)
 

@@ -17,7 +17,7 @@ MUTABLE = {("src/foundation/base/fault.c", "counts"), ("src/program/cli/core/int
            ("src/foundation/yaml/late_fyaml.c", "fyaml"), ("src/net/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
            ("src/net/http/late_gnutls.c", "gnutls"), ("src/net/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq"),
            ("src/outbox/relay/in_flight.c", "in_flight"), ("src/foundation/base/exit.c", "process"), ("src/store/postgres/connection.c", "used_kerberos"),
-           ("src/foundation/base/idle.c", "configured_ms"), ("src/store/sqlite/watcher.c", "files")}
+           ("src/foundation/base/idle.c", "configured_ms"), ("src/foundation/base/suspects.c", "process"), ("src/store/sqlite/watcher.c", "files")}
 # The one door to time, and the one that may talk when our own assertions fail.
 CLOCK = "src/foundation/base/clock.c"
 # Surfaces print; libraries return or emit diagnostics.

@@ -140,6 +140,7 @@ napi_value node_kafka_feeds(napi_env env, napi_callback_info info);
 napi_value node_set_timeout(napi_env env, napi_callback_info info);
 napi_value node_counts(napi_env env, napi_callback_info info);
 napi_value node_end_retries(napi_env env, napi_callback_info info);
+napi_value node_note_crash(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);
 napi_value node_relay_start(napi_env env, napi_callback_info info);
 napi_value node_relay_wake(napi_env env, napi_callback_info info);

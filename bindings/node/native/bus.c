@@ -313,6 +313,14 @@ napi_value node_end_retries(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
+/* noteCrash(session) */
+napi_value node_note_crash(napi_env env, napi_callback_info info) {
+  napi_value argv[1];
+  node_session *session = node_session_of(env, info, argv, 1, true);
+  if (session != NULL) trilha_async_note_crash(session->async);
+  return NULL;
+}
+
 /* shutdown(session, timeoutMs) */
 napi_value node_shutdown(napi_env env, napi_callback_info info) {
   napi_value argv[2];

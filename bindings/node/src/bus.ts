@@ -702,7 +702,7 @@ export class EventBus {
       return true; // not tested again: other threads may have made it false since
     };
     const workers = [...this.#workers];
-    this.#session.endRetries();
+    this.#session.beginDrain();
     for (const worker of workers) void worker.stop();
     this.#draining = true;
     try {

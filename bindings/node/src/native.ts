@@ -84,6 +84,7 @@ export interface Addon {
   receipt(handle: Handle, delivery: number): [sql: string, parameter: string] | Failure;
   counts(handle: Handle): Counts | Failure;
   endRetries(handle: Handle): void;
+  noteCrash(handle: Handle): void;
   shutdown(handle: Handle, timeoutMs: number): void;
 }
 

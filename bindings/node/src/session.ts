@@ -5,6 +5,7 @@ import { type AroundDelivery, deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher } from './dispatcher.js';
 import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
+import { watchForCrash } from './exit-watch.js';
 import { FailureReporter } from './failure-reporter.js';
 import { type HostFault, openBuses } from './host-faults.js';
 import { ignoredValues } from './ignored-values.js';
@@ -175,6 +176,7 @@ export class Session implements Acknowledger {
   #keepAliveTimer: NodeJS.Timeout | undefined;
   #open = false;
   #closing: Promise<void> | undefined;
+  #endCrashWatch: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
 
   private constructor(options: BusOptions) {
@@ -224,6 +226,7 @@ export class Session implements Acknowledger {
     }
     session.#open = true;
     openBuses.add(session);
+    session.#endCrashWatch = watchForCrash(() => session.#addon.noteCrash(session.#handle));
     session.warnOfIgnoredValues('openBus', options);
     const file = sqliteFileOf(session.#store);
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
@@ -509,8 +512,9 @@ export class Session implements Acknowledger {
     if (this.hasLog) check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
   }
 
-  /** Gives each subscriber that waits to retry its last attempt now. */
-  endRetries(): void {
+  /** Gives each subscriber that waits to retry its last attempt now. An exit from now on is orderly. */
+  beginDrain(): void {
+    this.#endCrashWatch?.();
     if (this.#open) this.#addon.endRetries(this.#handle);
   }
 
@@ -616,6 +620,7 @@ export class Session implements Acknowledger {
 
   close(timeoutMs = this.shutdownTimeoutMs): Promise<void> {
     checkMilliseconds('timeoutMs', timeoutMs);
+    this.#endCrashWatch?.();
     if (this.#open) this.#addon.shutdown(this.#opened(), timeoutMs);
     return (this.#closing ??= this.#finishClosing());
   }

@@ -12,17 +12,21 @@ ORDER BY tenant_id LIMIT 1;
 SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE destination = ?1 AND tenant_id = ?2 AND state = 'L' AND due_us > ?3;
 
 -- name: due
--- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0. Index: outbox_lane_due: what is blocked is not in the range.
+-- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0, ?6 owner. Index: outbox_lane_due: what is blocked is not in the range.
+-- It skips the suspects that cannot run beside the owner's: see outbox_crashes_allowed on PostgreSQL.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
+    AND (l.state = 'R' AND (l.attempts = 0 OR l.expired_leases = 0) OR coalesce(l.expired_leases, 0) + (l.state = 'L') <= (
+        SELECT CASE coalesce(max(o.expired_leases), 0) WHEN 0 THEN 2147483647 WHEN 1 THEN 1 ELSE 0 END
+        FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_leased WHERE o.state = 'L' AND o.lease_owner = ?6 AND o.due_us > ?3))
 ORDER BY l.due_us LIMIT ?4 + 0;
 
 -- name: oldest_untried
 -- As due, for the lanes that were never tried among the first 1,024 that are due.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
@@ -31,7 +35,7 @@ WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
 -- name: newest_untried
 -- As due, for the lanes that were never tried among the last 1,024 that are due.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
 FROM (SELECT o.* FROM {{p}}outbox_lane o INDEXED BY {{p}}outbox_lane_due
     WHERE o.destination = ?1 AND o.tenant_id = ?2 AND o.state <> 'X' AND o.due_us <= ?3 ORDER BY o.due_us DESC LIMIT 1024) l
 CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
@@ -40,7 +44,7 @@ WHERE l.failed_us IS NULL AND ?5 IS NOT NULL LIMIT ?4 + 0;
 -- name: next_in_backoff
 -- As due, for the failed lanes that are not due yet.
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L'), l.failed_us, l.failing_since_us,
-    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, 0), l.error_code
+    iif(l.state = 'L', coalesce(l.expired_leases, 0) + 1, l.expired_leases), l.error_code
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.state <> 'L' AND l.due_us > ?3 AND l.due_us < 253402214400000000
     AND l.failed_us IS NOT NULL AND (?5 = 0 OR l.failed_us < ?5)
@@ -145,12 +149,13 @@ DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2 AND le
 
 -- name: settle
 -- ?1 destination, ?2 aggregate, ?3 token, ?4 state, ?5 next, ?6 attempts used, ?7 due, ?8 code, ?9 text, ?10 when it failed, or NULL. No row: the lease is somebody else's.
--- A head that failed before and is only given back keeps its cause.
+-- A head that failed before and is only given back keeps its cause. Only a result of the head ends the suspicion that it crashes its process.
 UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 THEN attempts ELSE 0 END + ?6, head_sequence = ?5, due_us = ?7,
     lease_owner = NULL, error_code = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_code ELSE ?8 END,
     error_text = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_text ELSE ?9 END,
     failed_us = CASE WHEN ?10 IS NOT NULL THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END,
-    failing_since_us = coalesce(iif(head_sequence = ?5 AND attempts > expired_leases, failing_since_us, NULL), ?10), spared = ?10 AND NOT ?6
+    failing_since_us = coalesce(iif(head_sequence = ?5 AND attempts > expired_leases, failing_since_us, NULL), ?10), spared = ?10 AND NOT ?6,
+    expired_leases = iif(head_sequence = ?5 AND (?8 IS NULL OR ?8 = 'NO_HANDLER' OR ?8 = 'GIVEN_BACK' OR ?8 = 'LEASES_RAN_OUT'), expired_leases, 0)
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: attempt_add

@@ -145,6 +145,18 @@ void trilha_async_shutdown(trilha_async *async, unsigned timeout_ms) {
   pthread_mutex_unlock(&async->mutex);
 }
 
+void trilha_async_note_crash(trilha_async *async) {
+  if (trilha_async_check(async, true, "", NULL) != TRILHA_OK) return;
+  pthread_mutex_lock(&async->mutex);
+  if (!async->closing) atomic_store(&async->crashing, true);
+  for (trilha_async_task *task = async->tasks; task != NULL; task = task->next) trilha_async_task_stop(task);
+  pthread_mutex_unlock(&async->mutex);
+}
+
+bool trilha_async_crashed_in(const trilha_async *async, const trilha_async_delivery *d) {
+  return atomic_load(&async->crashing) && d->ending == TRILHA_ASYNC_CANCELLED && d->started_ns != 0;
+}
+
 void trilha_async_stop_threads(trilha_async *async) {
   trilha_async_shutdown(async, 0);
   if (async->has_supervisor) pthread_join(async->supervisor, NULL);

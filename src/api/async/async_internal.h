@@ -211,6 +211,7 @@ struct trilha_async {
   trilha_async_delivery *first_dead_letter, *last_dead_letter;
 
   bool retries_ended;
+  atomic_bool crashing;            /* trilha_async_note_crash(); read without the mutex */
   bool closing, cancelled, closed; /* shutdown has begun; its deadline has passed; all work is over */
   int64_t deadline_ns;
   trilha_async_node *closed_node; /* NULL once it is posted */
@@ -237,6 +238,8 @@ static inline trilha_status trilha_async_check_log(const trilha_async *async, bo
   return status == TRILHA_OK && async->handle == NULL ? trilha_async_refuse_without_log(err) : status;
 }
 
+/* Whether a delivery that has ended was running when its process crashed. */
+bool trilha_async_crashed_in(const trilha_async *async, const trilha_async_delivery *delivery);
 trilha_status trilha_async_refuse_closed(trilha_error *err);
 /* Starts a thread with all signals blocked, so that the application's threads receive them. */
 trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), void *user, trilha_error *err);

@@ -96,6 +96,7 @@ trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, 
   }
   stall_unless_started(task, d);
   pthread_mutex_unlock(&async->mutex);
+  if (trilha_async_crashed_in(async, d) && task->consumer != NULL) trilha_consumer_note_crash(task->consumer);
   return conclude(d, socket, context);
 }
 
@@ -153,6 +154,7 @@ static trilha_status end_call(void *take_call) {
   d->waiter = NULL;
   stall_unless_started(call->task, d);
   pthread_mutex_unlock(&async->mutex);
+  if (trilha_async_crashed_in(async, d)) trilha_consumer_note_crash(call->task->consumer);
   const trilha_status status = conclude(d, call->waiter.socket, call->waiter.context);
   free(call);
   return status;

@@ -89,6 +89,7 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (result.held)
     result.status = trilha_error_set(&result.error, TRILHA_CANCELLED, "ASYNC_CLOSED",
                                      "the process is shutting down, or was too busy to start the handler in time");
+  if (trilha_async_crashed_in(async, d)) trilha_sending_set_crashed(d->sending);
   trilha_sending_done(d->sending, &result);
   pthread_mutex_lock(&async->mutex);
   trilha_async_retire(async, d);

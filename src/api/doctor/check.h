@@ -87,6 +87,12 @@ bool trilha_doctor_explain_by_suspect(trilha_doctor *d);
 /* Seconds since a timestamp; 0 if it is absent. */
 int64_t trilha_doctor_age_s(trilha_text time);
 
+/* crashes.c. They add to the checks of an outbox's lanes and of the log's cursors. */
+void trilha_doctor_crashed_messages(trilha_doctor *d);
+void trilha_doctor_crashed_events(trilha_doctor *d);
+/* Adds a message of the next finding's destination whose process died, as the cause. False: there is none. */
+bool trilha_doctor_explain_by_crash(trilha_doctor *d);
+
 /* partitions.c */
 void trilha_doctor_partitions(trilha_doctor *d);
 

@@ -465,6 +465,7 @@ void trilha_doctor_cursors(trilha_doctor *d) {
   if (troubles != NULL && d->partitions != NULL) count = gather(d, d->partitions, troubles, count);
   trilha_doctor_forwarder(d);
   const bool is_held = d->reported > 0; /* then that finding has the cause of its stall */
+  if (states->count > 0) trilha_doctor_crashed_events(d);
   for (const trouble *t = troubles; t != NULL && t < troubles + count; t++)
     if (!is_held || t->condition != STALLED || !is_forwarder(t->first)) report_trouble(d, states, t);
   trilha_doctor_clear_fix(d);

@@ -360,6 +360,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   if (s.has_unhandled) trilha_doctor_unhandled(d, s.tenant);
+  if (status == TRILHA_OK && s.has_lanes) trilha_doctor_crashed_messages(d);
   for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {
     check_unnamed_tenants(d, &s.items[i]);
     check_late(d, &s.items[i]);

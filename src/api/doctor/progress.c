@@ -135,7 +135,7 @@ static void explain_without_error(trilha_doctor *d, const trilha_instance_part *
         "Sua instância não informa o estado há %lld s: foi encerrada à força, travou ou não alcança o banco. Leia o "
         "log dela",
         unreported_s);
-  else if (!add_suspect(d, w))
+  else if (!add_suspect(d, w) && !trilha_doctor_explain_by_crash(d))
     trilha_doctor_evidence(d, "The cause is unknown. Check that its process runs, and read its log",
                            "A causa é desconhecida. Verifique se o processo está rodando e leia o log dele");
 }

@@ -61,6 +61,34 @@ trilha_status trilha_inspect_stalls(trilha_outbox *outbox, trilha_stall_visit vi
   return trilha_statement_on_outbox(outbox->store, call, error);
 }
 
+typedef struct suspect_list {
+  trilha_suspect_visit visit;
+  void *user;
+} suspect_list;
+
+static trilha_status visit_suspect(void *user, const trilha_sql_suspect_messages_row *row, trilha_error *err) {
+  const suspect_list *list = user;
+  const trilha_suspect suspect = {.size = sizeof suspect,
+                                  .receiver = row->receiver,
+                                  .id = row->id,
+                                  .type = row->type,
+                                  .crashes = row->crashes,
+                                  .dead = row->dead,
+                                  .next_at = row->next_at};
+  return list->visit(list->user, &suspect);
+}
+
+trilha_status trilha_inspect_suspects(trilha *log, trilha_outbox *outbox, trilha_suspect_visit visit, void *user,
+                                      trilha_error *error) {
+  suspect_list list = {visit, user};
+  if (visit == NULL) return trilha_outbox_missing(error, "visit");
+  if (outbox != NULL)
+    return trilha_statement_on_outbox(outbox->store, trilha_sql_suspect_messages(visit_suspect, &list), error);
+  const trilha_status status = trilha_handle_check(log, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_statement_on_log(log->store, trilha_sql_suspect_events(visit_suspect, &list), error);
+}
+
 trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) {
   const trilha_deadline deadline = trilha_deadline_in_ms(TRIAL_MS);
   trilha_statement_call call = trilha_sql_try_report();

@@ -189,7 +189,9 @@ trilha_status trilha_call_settle(trilha_caller *caller, trilha_call *call, trilh
                                  trilha_error *err) {
   const bool can_cancel = !call->op->counts_attempt_first && has_handler(caller->options);
   if (!state->outcome.cancelled || !can_cancel) return settle(caller, call, state, err);
-  (void)!call->op->postpone(call, &(trilha_error){0}); /* or the next run takes a stored attempt for a crash */
+  /* The next run takes a stored attempt for a crash. */
+  if (caller->consumer == NULL || !atomic_load(&caller->consumer->crashed))
+    (void)!call->op->postpone(call, &(trilha_error){0});
   return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "its handler or a shutdown cancelled the delivery");
 }
 

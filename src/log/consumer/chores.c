@@ -62,6 +62,7 @@ trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_error *err) {
   trilha_status status = trilha_consumer_notice_pause(c, err);
   if (status != TRILHA_OK || trilha_consumer_must_end(c)) return status;
   status = trilha_consumer_notice_requests(c, err);
+  trilha_consumer_take_over(c); /* keeps its own file in place */
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status == TRILHA_OK) status = do_if_due(c, &c->chores.retries, recover_dead_letters, err);
   if (status != TRILHA_OK || !trilha_deadline_passed(c->chores.cursors_at)) return status;

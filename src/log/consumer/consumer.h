@@ -40,6 +40,8 @@ bool trilha_consumer_is_resuming(const trilha_consumer *consumer);
 /* For a handler that cannot start its work, before it cancels its delivery: the consumer gives up its lease, and asks
  * for it again only when can_start(options.user) returns true. */
 void trilha_consumer_stall(trilha_consumer *consumer, bool (*can_start)(void *user));
+/* For a handler whose process exits with a failure, before it cancels its delivery: the call counts as a crash. */
+void trilha_consumer_note_crash(trilha_consumer *consumer);
 /* As trilha_consumer_prepare(). */
 trilha_status trilha_consumer_seed_missing(trilha_consumer *consumer, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_consumer_run_until_stopped(trilha_consumer *consumer, trilha_error *err) TRILHA_MUST_USE;

@@ -6,7 +6,9 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "base/owner_file.h"
 #include "base/periodic.h"
+#include "base/suspects.h"
 #include "base/uuid.h"
 #include "consumer/call.h"
 #include "store/watcher.h"
@@ -69,7 +71,10 @@ struct trilha_consumer {
   struct trilha_kafka_feed *feed;           /* NULL: it reads the log */
   struct trilha_kafka_forwarder *forwarder; /* NULL: events go to the handler */
 
+  trilha_owner_file *owner_file; /* may be NULL */
+
   _Atomic bool stopping;
+  _Atomic bool crashed;              /* trilha_consumer_note_crash() */
   _Atomic bool resumed;              /* it has reached the end of the log in this turn, or waits for a turn */
   _Atomic bool lost;                 /* the lease is somebody else's */
   _Atomic bool paused;               /* an operator paused the colony: the turn ends, and what succeeded is stored */
@@ -80,10 +85,11 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_retry retry;    /* with concurrency: a copy of the oldest retry, for operators */
-  int64_t limit_token;   /* of the lease that has the time limit; the heartbeat's own */
-  unsigned limit_ms;     /* as recorded on that lease */
-  unsigned own_limit_ms; /* that the handler enforces itself */
+  trilha_suspicion suspicion; /* with which its running suspects were admitted */
+  trilha_retry retry;         /* with concurrency: a copy of the oldest retry, for operators */
+  int64_t limit_token;        /* of the lease that has the time limit; the heartbeat's own */
+  unsigned limit_ms;          /* as recorded on that lease */
+  unsigned own_limit_ms;      /* that the handler enforces itself */
   trilha_concurrency concurrency;
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */
@@ -142,6 +148,24 @@ trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_ev
 /* That attempt failed without a crash and will be repeated: a process that dies meanwhile did not die of the event. */
 trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_event *event, int64_t attempt,
                                                trilha_error *err);
+
+/* How often the process may have died in the call of this suspect. */
+int64_t trilha_consumer_crashes_of(const trilha_consumer *c, const trilha_event *event, const trilha_due_event *due);
+/* Waits until the event may run beside the process's other suspects. Call it before the attempt is recorded. False: the
+ * consumer must end. */
+bool trilha_consumer_admit_suspect(trilha_consumer *c, const trilha_event *event, int64_t crashes);
+/* Call it when the results of all admitted suspects are stored. */
+void trilha_consumer_release_suspects(trilha_consumer *c);
+
+/* takeover.c. Call these at the start and the end of a run. */
+void trilha_consumer_begin_takeover(trilha_consumer *c);
+void trilha_consumer_end_takeover(trilha_consumer *c);
+/* When it is time. True: it found a dead holder. */
+bool trilha_consumer_take_over(trilha_consumer *c);
+/* Waits up to `ms` for that, or for `stopping`. */
+void trilha_consumer_await_takeover(trilha_consumer *c, int64_t ms);
+/* In place of a release, which would tell the next holder that no call was running. */
+void trilha_consumer_end_crashed_lease(trilha_consumer *c);
 
 /* retry.c: counts a failed call of one event. True: the event stays due; false: it becomes a dead letter. */
 bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, const trilha_attempt *failed,

@@ -45,13 +45,22 @@ bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *even
   return c->suspects.unnamed > 0 || event->sequence_number == c->suspects.sequence_number;
 }
 
+/* An event with a dead letter was passed before the crash, so it is not one of those that were in flight. */
+static bool may_have_been_in_flight(const trilha_consumer *c, const trilha_due_event *due) {
+  return c->suspects.unnamed > 0 && due->attempts == 0 && !trilha_consumer_is_retrying(c);
+}
+
+int64_t trilha_consumer_crashes_of(const trilha_consumer *c, const trilha_event *event, const trilha_due_event *due) {
+  if (event->sequence_number == c->suspects.sequence_number && c->suspects.attempt > due->attempts)
+    return c->suspects.attempt - due->attempts;
+  return may_have_been_in_flight(c, due) ? 1 : 0;
+}
+
 trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
                                              int64_t *ret_attempt, trilha_error *err) {
-  /* An event with a dead letter was passed before the crash, so it is not one of those that were in flight. */
-  const bool maybe_in_flight = c->suspects.unnamed > 0 && due->attempts == 0 && !trilha_consumer_is_retrying(c);
-  *ret_attempt = maybe_in_flight ? 2 : due->attempts + 1;
+  const bool maybe_in_flight = may_have_been_in_flight(c, due);
   const bool named = event->sequence_number == c->suspects.sequence_number;
-  if (named && c->suspects.attempt >= *ret_attempt) *ret_attempt = c->suspects.attempt + 1;
+  *ret_attempt = due->attempts + trilha_consumer_crashes_of(c, event, due) + 1;
   trilha_status status = c->store->delivery->lease_record_attempt(
       c->store, &c->lease, event->sequence_number, *ret_attempt, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), err);
   if (status == TRILHA_OK && maybe_in_flight) c->suspects.unnamed--;
@@ -65,4 +74,35 @@ trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_
   c->suspects.attempt = attempt - 1;
   return c->store->delivery->lease_record_attempt(c->store, &c->lease, event->sequence_number, attempt - 1,
                                                   trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), err);
+}
+
+/* --- beside the process's other suspects --- */
+
+static void log_isolated(const trilha_consumer *c, const trilha_event *event, int64_t crashes) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_string(&fields, "event_id", event->event_id);
+  trilha_fields_i64(&fields, "crashes", crashes);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.suspect",
+              "a process died or lost its lease while it held this event, which is now delivered again", &fields);
+}
+
+/* The suspects of one consumer share an admission: it never runs an isolated event beside another. */
+bool trilha_consumer_admit_suspect(trilha_consumer *c, const trilha_event *event, int64_t crashes) {
+  enum { POLL_MS = 20 };
+  const trilha_suspicion suspicion = trilha_suspicion_after(crashes);
+  if (c->suspicion != TRILHA_UNSUSPECTED) return true;
+  while (!trilha_suspect_admit(suspicion)) {
+    /* A release of the lease would erase the event's count. */
+    if (trilha_consumer_pause(c, POLL_MS)) trilha_consumer_note_crash(c);
+    if (trilha_consumer_must_end(c)) return false;
+  }
+  c->suspicion = suspicion;
+  if (suspicion == TRILHA_ISOLATED && !trilha_consumer_is_retrying(c)) log_isolated(c, event, crashes);
+  return true;
+}
+
+void trilha_consumer_release_suspects(trilha_consumer *c) {
+  trilha_suspect_release(c->suspicion);
+  c->suspicion = TRILHA_UNSUSPECTED;
 }

@@ -189,6 +189,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
     trilha_status status = trilha_consumer_seed_missing(c, err);
     if (status == TRILHA_OK) status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
+    trilha_consumer_take_over(c);
     atomic_store(&c->resumed, false); /* before the store can show this process as the holder */
     status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
                                soon(), &own);
@@ -212,14 +213,16 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
                   &fields);
       said = true;
     }
-    trilha_consumer_pause(c, trilha_idle_poll_ms(c->options.lease_ms / 5));
+    trilha_consumer_await_takeover(c, trilha_idle_poll_ms(c->options.lease_ms / 5));
   }
   return TRILHA_OK;
 }
 
 static void let_go(trilha_consumer *c) {
   trilha_error ignored = {0}; /* an unreleased lease only expires later */
-  if (c->lease.token != 0)    /* also after a refused write: the lease may still be this holder's */
+  if (atomic_load(&c->crashed))
+    trilha_consumer_end_crashed_lease(c);
+  else if (c->lease.token != 0) /* also after a refused write: the lease may still be this holder's */
     (void)!c->store->delivery->lease_release(c->store, &c->lease, soon(), &ignored);
   c->lease.token = 0;
 }
@@ -326,6 +329,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
   trilha_error own = {0};
   trilha_status status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
   bool ended = status != TRILHA_OK;
+  trilha_consumer_begin_takeover(c);
   while (!ended && !atomic_load(&c->stopping)) {
     trilha_error_clear(&own);
     trilha_sealer_follow_database(trilha_bus_sealer(c->bus), c->options.colonia);
@@ -347,6 +351,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
     trilha_consumer_pause(c, RETRY_MS);
     status = TRILHA_OK;
   }
+  trilha_consumer_end_takeover(c);
   trilha_arena_done(&p.arena);
   if (status == TRILHA_OK) return TRILHA_OK;
   trilha_error_while(&own, "consuming for %.*s", (int)c->options.colonia.size, c->options.colonia.data);

@@ -17,7 +17,7 @@
 #include "bus/deferred.h"
 #include "consumer/pager.h"
 
-enum { REPORT_MS = 1000, YIELD_MS = 500, CRASHES_BEFORE_ALONE = 2 };
+enum { REPORT_MS = 1000, YIELD_MS = 500 };
 
 typedef struct turn {
   trilha_window w; /* first */
@@ -25,6 +25,7 @@ typedef struct turn {
   size_t next_recorded;
   trilha_suspects suspects;
   int64_t suspects_end;     /* the log's end when the turn began */
+  size_t open_suspects;     /* calls whose crash would count */
   bool caught_up;           /* the last page was empty */
   int64_t scanned_to;       /* by that page */
   bool left_over_end;       /* without concurrency: everything that needs the window has been read */
@@ -83,6 +84,7 @@ static void finish(turn *t, trilha_entry *e, bool succeeded) {
   t->must_record |= e->crashes > 0;
   if (e->job.failures > 0) report_soon(t);
   e->succeeded = succeeded;
+  t->open_suspects -= e->recorded_crashes > e->crashes;
   e->recorded_crashes = 0;
   free_event(e);
   trilha_schedule_finish(&t->w.schedule, &e->job.task);
@@ -114,6 +116,7 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
 /* Its call ended, or never began, without a crash. */
 static void withdraw_attempt(turn *t, trilha_entry *e) {
   if (e->recorded_crashes <= e->crashes) return;
+  t->open_suspects--;
   e->recorded_crashes = e->crashes;
   t->must_record = true;
   trilha_progress_note(&t->w, e);
@@ -170,7 +173,7 @@ static trilha_status admit(turn *t, trilha_entry *e, trilha_error *err) {
   e->read_ns = trilha_clock_monotonic_ns();
   e->crashes = skipped ? 0 : crashes;
   e->job.attempt = e->crashes == 0 ? 0 : attempts + e->crashes + 1;
-  e->job.alone = e->crashes >= CRASHES_BEFORE_ALONE;
+  e->job.alone = e->crashes >= TRILHA_CRASHES_BEFORE_ISOLATION;
   trilha_schedule_add(&t->w.schedule, &t->w.stream, &e->job.task, skipped);
   if (skipped) trilha_progress_note(&t->w, e);
   c->positions[e->type].last_sequence = sequence_number;
@@ -225,7 +228,7 @@ static trilha_status finish_without_call(turn *t, trilha_entry *e, trilha_error 
     memcpy(filter.event_id, e->finish.event_id, sizeof filter.event_id);
     status = c->store->delivery->dead_letters_list(c->store, &filter, 0, 1, soon(), note_open, &is_open, err);
   }
-  const bool guilty = is_open && e->crashes > CRASHES_BEFORE_ALONE &&
+  const bool guilty = is_open && e->crashes > TRILHA_CRASHES_BEFORE_ISOLATION &&
                       e->job.attempt > trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts);
   for (int64_t i = 0; guilty && i < e->crashes && status == TRILHA_OK; i++)
     status = trilha_consumer_record_failure(c, trilha_call_crashed(&c->caller, e->job.event), err);
@@ -252,18 +255,27 @@ static trilha_status start(turn *t, trilha_entry *e, trilha_error *err) {
   return trilha_pool_start(t->w.pool, &e->job, err);
 }
 
+static trilha_status release_ended_suspects(turn *t, trilha_error *err) {
+  if (t->w.consumer->suspicion == TRILHA_UNSUSPECTED || t->open_suspects > 0) return TRILHA_OK;
+  const trilha_status status = t->must_record ? checkpoint(t, false, err) : TRILHA_OK;
+  trilha_consumer_release_suspects(t->w.consumer);
+  return status;
+}
+
 static trilha_status start_calls(turn *t, trilha_error *err) {
   trilha_entry *taken[TRILHA_CONCURRENCY_MAX];
-  trilha_status status = TRILHA_OK;
   size_t count = 0;
   if (trilha_pool_running(t->w.pool) > 0 && !trilha_deadline_passed(t->yield_until)) return TRILHA_OK;
   t->yield_until = (trilha_deadline){0};
+  trilha_status status = release_ended_suspects(t, err);
   for (trilha_job *job; status == TRILHA_OK && (job = trilha_pool_take(t->w.pool, count)) != NULL;) {
     trilha_entry *e = trilha_entry_of(&job->task);
     status = finish_without_call(t, e, err);
     if (job->task.state == TRILHA_TASK_FINISHED) continue;
     taken[count++] = e;
     if (e->crashes == 0) continue;
+    if (!trilha_consumer_admit_suspect(t->w.consumer, job->event, e->crashes)) break;
+    t->open_suspects++;
     e->recorded_crashes = e->crashes + 1;
     t->must_record = true;
     trilha_progress_note(&t->w, e);
@@ -358,7 +370,7 @@ static trilha_status end_turn(turn *t, trilha_status status, trilha_error *err) 
   trilha_status own = trilha_pool_drain(t->w.pool, status != TRILHA_OK && status != TRILHA_CANCELLED, &later);
   if (status == TRILHA_OK && own != TRILHA_OK) status = trilha_error_copy(err, &later);
   if (atomic_load(&c->lost) || status == TRILHA_CONFLICT) return status;
-  for (trilha_task *task = t->w.stream.first; task != NULL; task = task->next)
+  for (trilha_task *task = t->w.stream.first; task != NULL && !atomic_load(&c->crashed); task = task->next)
     withdraw_attempt(t, trilha_entry_of(task));
   trilha_error_clear(&later);
   own = TRILHA_OK;
@@ -405,6 +417,7 @@ trilha_status trilha_consumer_follow_window(trilha_consumer *c, trilha_error *er
     if (status == TRILHA_OK) status = trilha_pool_new(c, &t.w.schedule, &window_feed, &t, &t.w.pool, err);
     if (status == TRILHA_OK) status = follow(&t, err);
   }
+  trilha_consumer_release_suspects(c);
   trilha_pool_free(t.w.pool);
   for (trilha_task *task; (task = trilha_schedule_drop(&t.w.schedule, &t.w.stream)) != NULL;)
     trilha_entry_free(trilha_entry_of(task));

@@ -81,6 +81,7 @@ void trilha_relay_make_batch(trilha_sending *first, size_t others) {
     trilha_sending *lane = trilha_relay_take(waiting);
     bool joins = lane->granted == TRILHA_OK && has_time(lane);
     if (joins) add_messages(batch, lane);
+    if (joins) trilha_relay_set_state(lane, TRILHA_LANE_BATCHED);
     trilha_relay_put(joins ? &batch->others : waiting, lane);
   }
   if (batch->count > 1)
@@ -113,10 +114,11 @@ void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status) {
   free(first->batch);
   first->batch = NULL;
   for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&others)) {
+    if (lane != first) trilha_relay_set_state(lane, TRILHA_LANE_RETURNED);
     lane->begun_ns = first->begun_ns;
     lane->alone = status != TRILHA_OK;
     if (lane->alone)
-      trilha_relay_put(&lane->round->waiting, lane);
+      trilha_relay_await_turn(lane);
     else
       trilha_relay_accepted(lane, lane->together);
   }

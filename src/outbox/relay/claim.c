@@ -7,25 +7,6 @@
 #include "base/fault.h"
 #include "relay/relay_internal.h"
 
-void trilha_relay_put(trilha_relay_queue *queue, trilha_sending *lane) {
-  lane->next = NULL;
-  if (queue->tail == NULL)
-    queue->head = lane;
-  else
-    queue->tail->next = lane;
-  queue->tail = lane;
-  queue->count++;
-}
-
-trilha_sending *trilha_relay_take(trilha_relay_queue *queue) {
-  trilha_sending *lane = queue->head;
-  if (lane == NULL) return NULL;
-  queue->head = lane->next;
-  if (queue->head == NULL) queue->tail = NULL;
-  queue->count--;
-  return lane;
-}
-
 /* --- a group ----------------------------------------------------------------------------------------------- */
 
 static void free_group(trilha_relay_group *group) {
@@ -54,6 +35,8 @@ void trilha_relay_forget_spare(trilha_relay_round *round) {
 void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_relay_group *group = lane->group;
+  trilha_relay_set_state(lane, TRILHA_LANE_CLOSED);
+  trilha_relay_release_suspect(lane);
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   trilha_budget_return(&round->budget, &lane->ticket, trilha_relay_use_of(lane), round->settled_ms);
   round->open--;
@@ -238,24 +221,14 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
 /* A lane is begun with its first message, or ended: what kills its workers is not tried for ever, and where there is
  * nothing (its producer has not committed) there is nothing to send. */
 static void enter(trilha_sending *lane) {
-  const trilha_relay_options *o = &lane->round->worker->relay->options;
   lane->outcome = (trilha_lane_outcome){
       .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .drained = lane->count < lane->group->run};
   lane->round->open++;
-  const bool counts_attempts = lane->round->worker->relay->policy.attempts_max != 0;
-  const int64_t used = counts_attempts ? lane->lease->attempts : lane->lease->expired_leases;
-  if (used >= o->attempts_max) {
-    trilha_error_set(
-        &lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
-        "no attempt is left after %lld of %lld: the last attempt's lease expired, or the limit was lowered",
-        (long long)used, (long long)o->attempts_max);
-    trilha_relay_fail(lane, TRILHA_CONFLICT, used);
+  trilha_relay_shorten_suspect_run(lane);
+  if (trilha_relay_fail_if_exhausted(lane) || lane->count == 0 || !trilha_relay_admit_suspect(lane))
     trilha_relay_finish(lane);
-  } else if (lane->count == 0) {
-    trilha_relay_finish(lane);
-  } else {
-    trilha_relay_put(&lane->round->waiting, lane);
-  }
+  else
+    trilha_relay_await_turn(lane);
 }
 
 /* After a whole round without a lane: a relay that ends when nothing is due looks from the first lanes at once, others
@@ -335,7 +308,8 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
   trilha_relay_window_note_claim(round, group);
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
   if (!trilha_relay_trusts_lease(round->worker, group->leases)) trilha_relay_give_back(round);
-  return TRILHA_OK;
+  /* Before the admitted suspect begins, or its crash would count against the postponed ones. */
+  return group->has_postponed ? trilha_relay_settle(round, err) : TRILHA_OK;
 }
 
 void trilha_relay_claim_soon(trilha_relay_round *round) {

@@ -327,6 +327,7 @@ trilha_status trilha_relay_work(trilha_relay *relay, trilha_error *err) {
   atomic_store(&relay->first_lease_us, 0);
   atomic_store(&relay->beat_ns, trilha_clock_monotonic_ns());
   if (status == TRILHA_OK) run_threads(relay);
+  if (status == TRILHA_OK) trilha_relay_end_takeover(relay);
   /* A refusal, such as an unknown destination, came from a database that answers. */
   trilha_status ended = relay->first_error.status;
   bool answers = ended == TRILHA_OK || ended == TRILHA_NOT_FOUND || ended == TRILHA_DENIED || ended == TRILHA_INVALID;

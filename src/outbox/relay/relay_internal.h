@@ -7,6 +7,8 @@
 
 #include "base/clock.h"
 #include "base/diagnostics.h"
+#include "base/owner_file.h"
+#include "base/suspects.h"
 #include "os/os.h"
 #include "policy/policy.h"
 #include "relay/relay.h"
@@ -35,6 +37,7 @@ enum {
   TRILHA_RELAY_RUN_MS = 1000,         /* a lane that was claimed this long ago is given back after its current send */
   TRILHA_RELAY_PREFETCH_MS = 500,     /* the longest that a prefetched lane waits for a handler */
   TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
+  TRILHA_RELAY_SUSPECT_RUNS = 256,    /* that a round remembers */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
 
@@ -44,9 +47,21 @@ typedef struct trilha_relay_group trilha_relay_group;
 typedef struct trilha_relay_batch trilha_relay_batch;
 typedef struct trilha_relay_answer trilha_relay_answer;
 
-/* A lane under our lease. It is in one place at a time: waiting for its turn, being sent (then the transport's, until
- * trilha_sending_done), arrived, finished. */
+/* lane.c has the transitions. */
+typedef enum trilha_lane_state {
+  TRILHA_LANE_CLAIMED,  /* in no queue yet */
+  TRILHA_LANE_WAITING,  /* in the round's `waiting`, with a message to send */
+  TRILHA_LANE_SENDING,  /* in the round's `calls`: prefetched, with the transport, or in the worker's `arrived` */
+  TRILHA_LANE_BATCHED,  /* in the batch of a lane that is being sent */
+  TRILHA_LANE_RETURNED, /* the worker is deciding on its result */
+  TRILHA_LANE_FINISHED, /* in the round's `finished`, with an outcome to settle */
+  TRILHA_LANE_CLOSED    /* settled, or left to its lease */
+} trilha_lane_state;
+
+/* A lane under our lease. */
 struct trilha_sending {
+  trilha_lane_state state;
+  trilha_suspicion suspicion;                        /* with which it was admitted */
   trilha_sending *next;                              /* in the queue it is in */
   trilha_sending *older_in_flight, **link_in_flight; /* while it is being sent: in_flight.c */
   trilha_sending *older_call, **link_call;           /* in the round's `calls`, until it has arrived */
@@ -70,15 +85,16 @@ struct trilha_sending {
   trilha_relay_answer *answer; /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
   trilha_ticket ticket;
-  int64_t outage_since_us;                        /* the outage during which it was claimed; 0: none */
-  int64_t begun_ns, accepted_ns;                  /* when its last send began, and its last accepted one */
-  unsigned breaker_failures, breaker_ms;          /* of trilha_sending_set_breaker() */
-  trilha_result_kind failure;                     /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
-  trilha_hold hold;                               /* that the failure asks for */
-  bool slow;                                      /* the failure took long */
-  bool probe;                                     /* claimed as the one lane that a held breaker lets through */
-  bool running;                                   /* counted in its round's `prefetch` */
-  bool lease_lost;                                /* a renewal during its call was refused */
+  int64_t outage_since_us;               /* the outage during which it was claimed; 0: none */
+  int64_t begun_ns, accepted_ns;         /* when its last send began, and its last accepted one */
+  unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
+  trilha_result_kind failure;            /* of its last send; TRILHA_RESULT_ACCEPTED: none has failed */
+  trilha_hold hold;                      /* that the failure asks for */
+  bool slow;                             /* the failure took long */
+  bool probe;                            /* claimed as the one lane that a held breaker lets through */
+  bool running;                          /* counted in its round's `prefetch` */
+  bool crashed;                          /* its call was running when the process began to exit with a failure */
+  bool lease_lost;                       /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
 };
 
@@ -92,6 +108,14 @@ typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed *
 } trilha_relay_queue;
 void trilha_relay_put(trilha_relay_queue *queue, trilha_sending *lane);
 trilha_sending *trilha_relay_take(trilha_relay_queue *queue); /* NULL: empty */
+/* Asserts that the transition is allowed. */
+void trilha_relay_set_state(trilha_sending *lane, trilha_lane_state state);
+/* Puts it into its round's `waiting`. */
+void trilha_relay_await_turn(trilha_sending *lane);
+
+typedef struct trilha_relay_suspect_run { /* messages that may have been sent under a lease that expired */
+  int64_t aggregate_id, last_sequence;
+} trilha_relay_suspect_run;
 
 typedef struct trilha_relay_prefetch { /* prefetch.c */
   trilha_relay_queue queue;
@@ -122,8 +146,9 @@ struct trilha_relay_group {
   size_t bytes;     /* of payload */
   int64_t claim_ns; /* how long its claim and the read of its messages took */
 
-  int64_t youngest_ms, oldest_ms; /* the ages of its youngest fresh head, and of its oldest head that is no retry */
-  uint64_t closed_before;         /* the round's `closed`, when it was claimed */
+  int64_t youngest_ms, oldest_ms;  /* the ages of its youngest fresh head, and of its oldest head that is no retry */
+  uint64_t closed_before;          /* the round's `closed`, when it was claimed */
+  bool has_suspect, has_postponed; /* a suspect was admitted; one was not */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -219,6 +244,8 @@ struct trilha_relay_round {
     trilha_deadline until;
     int lines;
   } tenant_log, destination_log; /* of breakers that open or close */
+  struct trilha_relay_log_limit suspect_log;
+  trilha_relay_suspect_run suspect_runs[TRILHA_RELAY_SUSPECT_RUNS]; /* by aggregate */
   trilha_relay_senders senders;
   trilha_relay_prefetch prefetch;
 };
@@ -287,6 +314,9 @@ struct trilha_relay {
 
   bool hosted, restarts;                                /* trilha_relay_host() */
   atomic_bool unrouted[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport */
+
+  trilha_owner_file *owner_file; /* the first worker's; may be NULL */
+  atomic_bool crashed;           /* a lane was left leased because of trilha_sending_set_crashed() */
 
   bool lanes_grow, quota_grows, run_grows; /* nobody said how many */
   _Atomic unsigned tenant_lanes;           /* the smallest quota of a claim since the last beat; 0: there was none */
@@ -389,6 +419,22 @@ trilha_status trilha_relay_lease(trilha_relay_round *round, const trilha_claim *
                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_close_lane(trilha_sending *lane);
 void trilha_relay_forget_spare(trilha_relay_round *round);
+
+/* suspects.c. The first three take a lane that was just claimed. */
+void trilha_relay_shorten_suspect_run(trilha_sending *lane);
+/* True: its outcome is a dead letter. */
+bool trilha_relay_fail_if_exhausted(trilha_sending *lane);
+/* False: its outcome gives it back. */
+bool trilha_relay_admit_suspect(trilha_sending *lane);
+/* Call it when any lane is closed. */
+void trilha_relay_release_suspect(const trilha_sending *lane);
+
+/* takeover.c */
+/* When it is time. The worker's store must be open. A failure is logged and stops nothing. */
+void trilha_relay_take_over(trilha_relay_worker *worker);
+trilha_deadline trilha_relay_next_takeover(const trilha_relay_worker *worker);
+/* After the workers' threads, before their stores are closed. */
+void trilha_relay_end_takeover(trilha_relay *relay);
 
 /* watches.c */
 /* Call it once the worker's store is open. */

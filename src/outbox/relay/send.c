@@ -4,6 +4,7 @@
  * itself extends its sendings (sending.c). */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/fault.h"
 #include "relay/relay_internal.h"
@@ -93,6 +94,7 @@ void trilha_relay_renew_calls(trilha_relay_round *round) {
 }
 
 static void add_call(trilha_relay_round *round, trilha_sending *lane) {
+  trilha_relay_set_state(lane, TRILHA_LANE_SENDING);
   lane->older_call = round->calls;
   lane->link_call = &round->calls;
   if (round->calls != NULL) round->calls->link_call = &lane->older_call;
@@ -100,7 +102,8 @@ static void add_call(trilha_relay_round *round, trilha_sending *lane) {
   round->sending++;
 }
 
-static void remove_call(trilha_relay_round *round, const trilha_sending *lane) {
+static void remove_call(trilha_relay_round *round, trilha_sending *lane) {
+  trilha_relay_set_state(lane, TRILHA_LANE_RETURNED);
   *lane->link_call = lane->older_call;
   if (lane->older_call != NULL) lane->older_call->link_call = lane->link_call;
   round->sending--;
@@ -299,6 +302,7 @@ static void keep_result(trilha_sending *lane, const trilha_send_result *result) 
 
 void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result *result) {
   trilha_relay_worker *worker = take_sending->round->worker;
+  TRILHA_ASSERT(take_sending->state == TRILHA_LANE_SENDING);
   trilha_relay_remove_in_flight(take_sending);
   keep_result(take_sending, result);
   pthread_mutex_lock(&worker->lock);
@@ -327,7 +331,7 @@ void trilha_relay_accepted(trilha_sending *lane, size_t count) {
            trilha_clock_monotonic_ns() - lane->group->begun_ns >= TRILHA_RELAY_RUN_MS * INT64_C(1000000))
     give_back(lane); /* other lanes may be waiting for its slot */
   else
-    trilha_relay_put(&lane->round->waiting, lane);
+    trilha_relay_await_turn(lane);
 }
 
 /* A worker that was not told to wait would use up an attempt of the message. One that never failed stays due like all
@@ -335,6 +339,13 @@ void trilha_relay_accepted(trilha_sending *lane, size_t count) {
 static void hold(trilha_sending *lane, int64_t attempt) {
   if (attempt > 1) lane->outcome.delay_ms = trilha_relay_asked_pause_ms(lane);
   give_back(lane);
+}
+
+/* The relay's end counts the crash against the stored head. A lane that has moved on is given back instead, which
+ * repeats nothing and makes the running message the head. */
+static void leave_leased(trilha_sending *lane) {
+  atomic_store(&lane->round->worker->relay->crashed, true);
+  trilha_relay_close_lane(lane);
 }
 
 void trilha_relay_arrived(trilha_sending *lane) {
@@ -354,6 +365,8 @@ void trilha_relay_arrived(trilha_sending *lane) {
     trilha_relay_batch_arrived(lane, status);
   else if (status == TRILHA_OK)
     trilha_relay_accepted(lane, lane->together);
+  else if (lane->crashed && lane->at == 0)
+    leave_leased(lane);
   else if (lane->result.held)
     hold(lane, attempt);
   else

@@ -38,3 +38,7 @@ void trilha_sending_defer(trilha_sending *sending, int64_t lasted_ms) {
   sending->deferred = true;
   sending->lasted_ms = lasted_ms;
 }
+
+void trilha_sending_set_crashed(trilha_sending *sending) {
+  sending->crashed = true;
+}

@@ -27,6 +27,7 @@ void trilha_relay_finish(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   if (round->finished.count == 0) round->settle_by = trilha_deadline_in_ms(settle_after_ms(lane));
   if (lane->hold != TRILHA_HOLD_LANE) round->settle_by = trilha_deadline_in_ms(0); /* before the next claim */
+  trilha_relay_set_state(lane, TRILHA_LANE_FINISHED);
   trilha_relay_put(&round->finished, lane);
 }
 

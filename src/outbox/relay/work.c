@@ -98,6 +98,7 @@ static bool is_dry(const trilha_relay_worker *w);
 /* When there is something to do without anything arriving. */
 static trilha_deadline next_turn(const trilha_relay_worker *w) {
   trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
+  next = trilha_deadline_earlier(next, trilha_relay_next_takeover(w));
   if (w->outage.with_lanes && is_dry(w)) next = trilha_deadline_earlier(next, w->outage.lanes_due);
   for (size_t i = 0; i < rounds_of(w); i++) {
     const trilha_relay_round *round = &w->rounds[i];
@@ -281,6 +282,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? open_store(w, &own) : TRILHA_OK;
     if (status == TRILHA_OK) status = trilha_relay_check_version(w, &own);
+    if (status == TRILHA_OK) trilha_relay_take_over(w);
     if (status == TRILHA_OK) trilha_relay_beat(w);
     if (status == TRILHA_OK && may_apply_erasures(w)) status = trilha_relay_apply_erasures(w, &own);
     if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);

@@ -80,6 +80,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270101110000_lease_once.sql',
     '../../../sql/postgres/migrations/20270101230000_routines.sql',
     '../../../sql/postgres/migrations/20270101235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20270102230000_routines.sql',
+    '../../../sql/postgres/migrations/20270102235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -190,6 +192,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/kafka_handover.sql',
     '../../../sql/postgres/queries/progress.sql',
+    '../../../sql/postgres/queries/takeover.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/registry_applied.sql',
     '../../../sql/postgres/queries/repair.sql', '../../../sql/postgres/queries/growth.sql',

@@ -196,5 +196,10 @@ static trilha_status events(trilha_store *store, const trilha_event_key *keys, s
   return status;
 }
 
+static trilha_database_address address(trilha_store *log, trilha_outbox_store *outbox) {
+  const trilha_pg_store *s = log != NULL ? trilha_pg_of(log) : trilha_pg_outbox_of(outbox)->s;
+  return (trilha_database_address){.name = {(const char *)s->target->login, sizeof s->target->login}};
+}
+
 const trilha_operator_operations trilha_postgres_statements = {
-    .on_log = on_log, .on_outbox = on_outbox, .events = events};
+    .on_log = on_log, .on_outbox = on_outbox, .events = events, .address = address};

@@ -165,6 +165,7 @@ sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sq
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/kafka_handover.sql',
     '../../../sql/sqlite/queries/progress.sql',
+    '../../../sql/sqlite/queries/takeover.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/registry_applied.sql',
     '../../../sql/sqlite/queries/repair.sql', '../../../sql/sqlite/queries/growth.sql',

@@ -213,5 +213,10 @@ static trilha_status empty_wal(trilha_store *log, trilha_outbox_store *outbox, t
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_BUSY", "the WAL could not be emptied");
 }
 
+static trilha_database_address address(trilha_store *log, trilha_outbox_store *outbox) {
+  const trilha_sqlite_store *s = log != NULL ? trilha_sqlite_of(log) : trilha_sqlite_outbox_of(outbox)->s;
+  return (trilha_database_address){.name = trilha_text_of(s->path), .is_file = true};
+}
+
 const trilha_operator_operations trilha_sqlite_statements = {
-    .on_log = on_log, .on_outbox = on_outbox, .events = events, .empty_wal = empty_wal};
+    .on_log = on_log, .on_outbox = on_outbox, .events = events, .empty_wal = empty_wal, .address = address};

@@ -306,6 +306,34 @@ static void a_message_whose_workers_never_end_is_dead_after_the_same_number_of_a
   trilha_producer_close(&p);
 }
 
+static void a_single_crash_does_not_take_the_last_attempt_of_a_message_that_failed_before(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p, p.pg != NULL
+                              ? "UPDATE {p}outbox_lane SET state = 'L', attempts = 9, failed_at = now(), due_at = now()"
+                              : "UPDATE {p}outbox_lane SET state = 'L', attempts = 9, failed_us = 1, due_us = 1");
+  assert_int_equal(drain(*state, &d, 1).sent, 1);
+  trilha_producer_close(&p);
+}
+
+static trilha_status require_sole_lease(void *producer, const trilha_envelope *envelope, trilha_error *error) {
+  const int64_t leases = trilha_producer_count(producer, "SELECT count(lease_owner) FROM {p}outbox_lane");
+  return leases == 1 && envelope->attempt == 3 ? TRILHA_OK : TRILHA_INVALID;
+}
+
+static void suspects_of_two_crashes_are_leased_one_at_a_time_and_a_single_run_sends_all(void **state) {
+  enum { LANES = 20 };
+  trilha_producer p = trilha_producer_open(*state, true);
+  for (int i = 0; i < LANES; i++)
+    trilha_producer_say(&p, i % 2 == 0 ? "acme" : "beta", (char[]){(char)('a' + i), '\0'});
+  trilha_producer_run(&p, "UPDATE {p}outbox_lane SET state = 'L', attempts = 1, expired_leases = 1");
+  const trilha_transport transport = {TRILHA_TEXT("everything"), require_sole_lease, &p, .at_once = 1,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  assert_int_equal(drain_with(fast(*state, &transport, 1), 1).sent, LANES);
+  trilha_producer_close(&p);
+}
+
 static void a_tenant_with_many_lanes_does_not_delay_another_beyond_one_claim(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   static destination d = DESTINATION;
@@ -609,6 +637,8 @@ int main(void) {
       TEST(each_destination_has_a_head_of_its_own_and_gets_its_types_only),
       TEST(a_worker_that_outlived_its_lease_confirms_nothing),
       TEST(a_message_whose_workers_never_end_is_dead_after_the_same_number_of_attempts),
+      TEST(a_single_crash_does_not_take_the_last_attempt_of_a_message_that_failed_before),
+      TEST(suspects_of_two_crashes_are_leased_one_at_a_time_and_a_single_run_sends_all),
       TEST(a_tenant_with_many_lanes_does_not_delay_another_beyond_one_claim),
       TEST(every_tenant_gets_its_turn_where_there_are_more_than_a_claim_can_visit),
       ON_POSTGRES(TEST(a_claim_costs_the_same_however_much_is_blocked_behind_a_dead_head)),

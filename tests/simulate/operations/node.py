@@ -13,6 +13,7 @@ from registry import IDLE, hook, operation
 
 APPLICATION = pathlib.Path(__file__).resolve().parent.parent / "application.cjs"
 DRIVER = APPLICATION.parents[2] / "tools/node/node_modules/pg"
+KILLED = -9
 
 
 def works(world):
@@ -26,7 +27,8 @@ def alone(world):
 node_operation = functools.partial(operation, options=("node",), since="0.2.0")
 
 
-def run(world, name, **task):
+def run(world, name, may_exit=None, **task):
+    """Returns the task's result, or None if the process died as planned."""
     world.commands.append(f"node application.cjs {name}")
     addon, package = world.installation.addon, world.installation.package
     if world.is_earlier:  # as tests/release/previous.py builds it
@@ -43,7 +45,9 @@ def run(world, name, **task):
     except subprocess.TimeoutExpired:
         raise Violation(0, f"Node's {name} does not end") from None
     world.raise_outside_errors()
-    if task.get("dies") and done.returncode == -9:
+    if done.returncode == may_exit:
+        return None
+    if task.get("dies") and done.returncode == KILLED:
         world.outside.ignore_running_processes()
         world.model.allow_repeats(task["colony"])
         clock.end_leases(world)

@@ -7,10 +7,11 @@ using Microsoft.Extensions.Options;
 namespace Trilha;
 
 /// <summary>Starts the C library's relays with the application, and drains them at its end.</summary>
-internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> options)
-    : IHostedLifecycleService,
-        IRelay,
-        IDisposable
+internal sealed class RelayService(
+    TrilhaHost host,
+    IOptions<RelayOptions> options,
+    IHostApplicationLifetime? lifetime = null
+) : IHostedLifecycleService, IRelay, IDisposable
 {
     private static readonly TimeSpan RollbackTimeout = TimeSpan.FromSeconds(2);
 
@@ -70,6 +71,7 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         }
         _ = passwords?.RunAsync(stopping.Token);
         host.Relay = this;
+        AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
         // Without the starter's execution context, so that no handler inherits an AsyncLocal.
         new Thread(() => Pump(started)) { IsBackground = true, Name = "Trilha relay" }.UnsafeStart();
     }
@@ -146,8 +148,16 @@ internal sealed class RelayService(TrilhaHost host, IOptions<RelayOptions> optio
         return [new("", "problem", "relay_failing", null, "the relay has not started, or has stopped")];
     }
 
+    // An unhandled exception needs no such notice: it aborts the process, which leaves the leases as a kill does.
+    private void OnProcessExit(object? sender, EventArgs e)
+    {
+        if (Environment.ExitCode != 0 && lifetime?.ApplicationStopping.IsCancellationRequested != true)
+            started!.Handle.NoteCrash();
+    }
+
     private void Shutdown(TimeSpan drain)
     {
+        AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
         started!.Handle.Shutdown(drain);
         stopping.Cancel();
     }

@@ -55,6 +55,28 @@ public class ProcessTests
         Assert.Equal(notes.Order(), next.Reservations.Order());
     }
 
+    [Theory]
+    [InlineData(Store.Postgres, "failure")]
+    [InlineData(Store.Sqlite, "failure")]
+    [InlineData(Store.Postgres, "unhandled")]
+    [InlineData(Store.Sqlite, "kill")]
+    public async Task A_crash_in_a_handler_uses_an_attempt_and_the_next_process_takes_over(Store store, string crash)
+    {
+        await using App producer = new(store);
+        await producer.SendAsync(new Approved(crash));
+        using (Worker worker = new(producer.Database))
+            Assert.NotEqual(0, await worker.ExitCodeAsync());
+
+        await using App next = new(producer.Database);
+        await next.StartRelayAsync();
+        await next.DeliveredAsync();
+        Assert.Equal([crash], next.Reservations);
+        Assert.Equal(2, Assert.Single(next.Calls).Context.Attempt);
+        Assert.Contains("relay.suspect", string.Join('\n', next.Log));
+        if (crash != "failure") // that process has ended its own lease
+            Assert.Contains("relay.took_over", string.Join('\n', next.Log));
+    }
+
     [Fact]
     public async Task The_relay_follows_a_rotated_token_over_verified_TLS()
     {
@@ -200,10 +222,12 @@ public class ProcessTests
             return EndedAsync();
         }
 
-        public async Task EndedAsync()
+        public async Task EndedAsync() => Assert.Equal(0, await ExitCodeAsync());
+
+        public async Task<int> ExitCodeAsync()
         {
             await process.WaitForExitAsync().WaitAsync(TimeSpan.FromMinutes(2));
-            Assert.Equal(0, process.ExitCode);
+            return process.ExitCode;
         }
 
         public void Dispose() => process.Kill();

@@ -39,7 +39,13 @@ public class Program
             Console.WriteLine($"began {call.Note} {call.Context.Attempt}");
             if (call.Note == "exit")
                 Environment.Exit(0);
-            if (call.Note == "endless")
+            if (call.Note == "failure")
+                Environment.Exit(1);
+            if (call.Note == "kill")
+                System.Diagnostics.Process.GetCurrentProcess().Kill();
+            if (call.Note == "unhandled")
+                new Thread(() => throw new InvalidOperationException("as from an async void method")).Start();
+            if (call.Note is "endless" or "unhandled")
                 await Task.Delay(Timeout.Infinite, call.Token);
             if (call.Note == "short")
                 await app.UntilAsync(() =>

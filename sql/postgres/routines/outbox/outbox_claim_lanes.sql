@@ -132,13 +132,15 @@ BEGIN
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
+                AND CASE WHEN l.state = 'L' OR l.attempts > 0 AND l.expired_leases > 0
+                    THEN coalesce(l.expired_leases, 0) + (l.state = 'L')::int <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
                 attempts = CASE WHEN l.state = 'L' THEN {{p}}outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, l.due_at, l.lease_owner, l.attempts)
                     ELSE l.attempts END,
-                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 END,
+                expired_leases = CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END,
                 lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING 'lease'::text, l.tenant_id, l.aggregate_id, l.aggregate_type, l.aggregate_key, l.head_sequence,
                 l.attempts::bigint, l.lease_token, l.due_at, l.ctid, l.failed_at, l.failing_since, l.expired_leases::bigint, l.error_code, watched,

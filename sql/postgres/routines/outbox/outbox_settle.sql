@@ -151,6 +151,9 @@ BEGIN
         lease_owner = NULL,
         failing_since = coalesce(CASE WHEN p_nexts[x.place] = o.head_sequence AND o.attempts > coalesce(o.expired_leases, 0) THEN o.failing_since END,
             CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() END),
+        -- Only a result of the head ends the suspicion that it crashes its process.
+        expired_leases = CASE WHEN p_nexts[x.place] = o.head_sequence
+            AND (p_delays[x.place] IS NULL OR p_codes[x.place] IN ('NO_HANDLER', 'GIVEN_BACK', 'LEASES_RAN_OUT')) THEN o.expired_leases END,
         spared = CASE WHEN p_drained[x.place] = 2 THEN true END,
         -- A head that failed before and is only given back keeps its cause.
         error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,

@@ -80,7 +80,7 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
   for (size_t i = 0; i < f->held_count; i++) trilha_kafka_held_done(&f->held[i]);
   for (size_t i = 0; i < f->assigned_count && (error.status == TRILHA_OK || error.status == TRILHA_CONFLICT); i++) {
     trilha_error_clear(&error);
-    f->assigned[i].at.release = f->assigned[i].crashed_attempt == 0;
+    f->assigned[i].at.release = f->assigned[i].crashed_attempt == 0 && !atomic_load(&f->consumer->crashed);
     if (f->assigned[i].at.next_offset >= 0 && trilha_kafka_store(f, &f->assigned[i], &error) == TRILHA_OK)
       trilha_kafka_entries_trim(f, &f->assigned[i], &error);
   }

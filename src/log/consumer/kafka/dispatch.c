@@ -247,8 +247,11 @@ static trilha_status deliver_suspect(dispatch *d, trilha_call *call, trilha_erro
     return fail(call, trilha_call_crashed(&c->caller, call->events), err);
   }
   call->attempt = crashed == 0 ? 2 : crashed + 1;
-  const trilha_status status = store_attempt(call, call->attempt, err);
-  return status == TRILHA_OK ? trilha_call_deliver(&c->caller, call, err) : status;
+  (void)trilha_consumer_admit_suspect(c, call->events, call->attempt - 1); /* one that must end finishes this call */
+  trilha_status status = store_attempt(call, call->attempt, err);
+  if (status == TRILHA_OK) status = trilha_call_deliver(&c->caller, call, err);
+  trilha_consumer_release_suspects(c);
+  return status;
 }
 
 /* Makes a call of up to `most` events, from the next item on. */

@@ -118,6 +118,7 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(due, 4, share);
   sqlite3_bind_int64(due, 5, k->claim->failed_before_us);
+  if (sqlite3_bind_parameter_count(due) >= 6) trilha_sqlite_bind(due, 6, k->claim->owner);
   status = trilha_sqlite_step(k->c, due, &row, err);
   while (status == TRILHA_OK && row) {
     status = read_due(k, due, &k->leases[k->count++], err);

@@ -182,6 +182,9 @@ internal static unsafe partial class Native
     public static partial int trilha_async_withdraw(RelayHandle handle, ulong delivery, Error* error);
 
     [LibraryImport(Library)]
+    public static partial void trilha_async_note_crash(RelayHandle handle);
+
+    [LibraryImport(Library)]
     public static partial void trilha_async_shutdown(RelayHandle handle, uint timeoutMs);
 
     [LibraryImport(Library)]

@@ -119,6 +119,8 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     public void Shutdown(TimeSpan drain) =>
         IfOpen(() => Native.trilha_async_shutdown(this, (uint)drain.TotalMilliseconds));
 
+    public void NoteCrash() => IfOpen(() => Native.trilha_async_note_crash(this));
+
     public void Withdraw(ulong delivery) => IfOpen(() => _ = Native.trilha_async_withdraw(this, delivery, null));
 
     /// <summary>Starts the handler's time limit. False means that the delivery is over.</summary>

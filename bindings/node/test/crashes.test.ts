@@ -1,0 +1,202 @@
+// Processes that die in their handlers: the next one takes over at once, and only the bad message suffers.
+import assert from 'node:assert/strict';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { BAD, type Part, type Plan } from './crashing.js';
+import { enqueue } from './enqueue.js';
+import { PACKAGE, PATIENCE_MS, freshBus, freshOptions, onPostgres, publish, range, scratch, until } from './fixture.js';
+
+const onWindows = process.platform === 'win32';
+const GOOD = range(5);
+
+interface Entry {
+  name: string;
+  n?: number;
+  attempt?: number;
+}
+
+const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null;
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (!hasEnded(child)) await Promise.all([once(child, 'exit'), child.kill('SIGKILL')]);
+}
+
+async function deploy(t: TestContext) {
+  const { bus, store } = await freshBus(t);
+  await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
+  const { options } = await freshOptions({ store });
+  const folder = mkdtempSync(join(scratch, 'app-'));
+  const journal = join(folder, 'journal');
+  writeFileSync(journal, '');
+  const entries = (name: string): Entry[] =>
+    readFileSync(journal, 'utf8')
+      .split('\n')
+      .slice(0, -1)
+      .map((line) => JSON.parse(line) as Entry)
+      .filter((entry) => entry.name === name);
+  const start = (plan: Plan, TRILHA_RUN_DIR = ''): ChildProcess => {
+    const argv = [join(__dirname, 'crashing.js'), JSON.stringify([options, journal, plan])];
+    const child = spawn(process.execPath, argv, {
+      stdio: 'ignore',
+      env: { ...process.env, TMPDIR: folder, TRILHA_RUN_DIR },
+    });
+    t.after(() => kill(child));
+    return child;
+  };
+  return {
+    bus,
+    folder,
+    entries,
+    start,
+    handled: (n: number): boolean => entries('handled').some((entry) => entry.n === n),
+    attempts: (n: number) => entries('began').flatMap((entry) => (entry.n === n ? [entry.attempt] : [])),
+    send: (part: Part, n: number, key = `k${n}`) =>
+      part === 'relay' ? enqueue(store, key, 'a', n) : publish(bus, 'a', n),
+    /** Restarts the application as a supervisor does, and returns how often it died. */
+    async superviseUntil(plan: Plan, holds: (deaths: number) => unknown): Promise<number> {
+      let child = start(plan);
+      let deaths = 0;
+      await until(() => {
+        if (!hasEnded(child)) return holds(deaths);
+        deaths++;
+        child = start(plan);
+        return false;
+      });
+      return deaths;
+    },
+  };
+}
+
+for (const part of ['relay', 'consumer'] as const) {
+  const tookOver = part === 'relay' ? 'relay.took_over' : 'consumer.holder_died';
+
+  test(`a restarted ${part} takes over from a killed one`, async (t) => {
+    const app = await deploy(t);
+    await app.send(part, BAD);
+    const first = app.start({ parts: [part], fault: 'hang' });
+    await until(() => app.attempts(BAD).length === 1);
+    await kill(first);
+    const killedAt = performance.now();
+    app.start({ parts: [part], fault: 'none' });
+    await until(() => app.attempts(BAD).length === 2);
+    t.diagnostic(`resumed ${Math.round(performance.now() - killedAt)} ms after the kill`);
+    assert.deepEqual([app.attempts(BAD), app.entries(tookOver).length], [[1, 2], 1]);
+  });
+
+  test(`a ${part} overtakes neither a living peer nor a copy of its file, and takes over when it dies`, async (t) => {
+    const app = await deploy(t);
+    const [files, copy] = [join(app.folder, 'run'), join(app.folder, 'copy')];
+    const first = app.start({ parts: [part], fault: 'hang' }, files);
+    if (!onWindows) {
+      const hasFile = (): boolean => spawnSync('grep', ['-rq', `:${first.pid}:`, files]).status === 0;
+      await until(hasFile);
+      renameSync(join(files, readdirSync(files)[0]), join(app.folder, 'removed by a cleaner'));
+      await until(hasFile);
+    }
+    await app.send(part, BAD);
+    await until(() => app.attempts(BAD).length === 1);
+    // A process that is frozen during a heartbeat would keep SQLite's write lock.
+    if (onPostgres && !onWindows) first.kill('SIGSTOP');
+    cpSync(files, copy, { recursive: true });
+    for (const [i, folder] of [copy, files].entries()) {
+      const peer = app.start({ parts: [part], fault: 'none' }, folder);
+      await app.send(part, -1 - i);
+      await until(() => app.handled(-1 - i) || app.entries('consumer.standing_by').length > i);
+      if (folder === copy) await kill(peer);
+    }
+    assert.deepEqual([app.attempts(BAD), app.entries(tookOver)], [[1], []]);
+    await kill(first);
+    await until(() => app.handled(BAD));
+  });
+
+  // Windows ends the library's threads before it can give anything back.
+  for (const fault of onWindows ? [] : (['exit after SIGTERM', 'exit without a failure', 'exit'] as const)) {
+    test(`an ${fault} in a ${part} uses ${fault === 'exit' ? 'an' : 'no'} attempt, also on another machine`, async (t) => {
+      const app = await deploy(t);
+      await app.send(part, BAD);
+      await once(app.start({ parts: [part], fault }), 'exit');
+      app.start({ parts: [part], fault: 'none' }, join(app.folder, 'elsewhere'));
+      await until(() => app.attempts(BAD).length === 2);
+      assert.deepEqual(app.attempts(BAD), [1, fault === 'exit' ? 2 : 1]);
+    });
+  }
+}
+
+for (const fault of ['kill', 'forgotten await'] as const) {
+  test(`after three crashes by a ${fault}, a relay serves the other messages and names the bad one`, async (t) => {
+    const app = await deploy(t);
+    const goodAfter = join(app.folder, 'go');
+    for (const n of [0, 1, BAD, 2, 3, 4]) await app.send('relay', n);
+    const deaths = await app.superviseUntil({ parts: ['relay'], fault, goodAfter }, (soFar) => {
+      if (soFar >= 2) writeFileSync(goodAfter, '');
+      return GOOD.every(app.handled) && app.entries('relay.crashing').length > 0;
+    });
+    assert.deepEqual([deaths, ...[BAD, ...GOOD].map(app.attempts)], [3, ...range(6).map(() => [1, 2, 3])]);
+    const [, id] = /"message_id":"(.*?)"/.exec(JSON.stringify(app.entries('relay.crashing'))) ?? [];
+    assert.match(JSON.stringify(await app.bus.health(PATIENCE_MS)), new RegExp(`message ${id} for mail .3 in a row`));
+  });
+
+  for (const part of ['consumer', 'concurrent consumer', 'batch consumer'] as const) {
+    test(`after three crashes by a ${fault}, a ${part} waits for its lease and names the event`, async (t) => {
+      const app = await deploy(t);
+      await app.send(part, -1);
+      const { event_id } = await publish(app.bus, 'a', BAD);
+      const deaths = await app.superviseUntil(
+        { parts: [part], fault },
+        () => app.entries('consumer.standing_by').length,
+      );
+      assert.deepEqual([deaths, app.attempts(BAD), app.handled(-1)], [3, [1, 2, 3], true]);
+      assert.match(JSON.stringify(app.entries('consumer.crashing')), new RegExp(event_id));
+      assert.match(JSON.stringify(await app.bus.health(PATIENCE_MS)), new RegExp(`event ${event_id} for mail`));
+    });
+  }
+}
+
+test('with a single attempt, only the third message of an aggregate dies of its crashes', async (t) => {
+  const app = await deploy(t);
+  for (const n of [-1, -2, BAD]) await app.send('relay', n, 'one');
+  for (const n of GOOD) await app.send('relay', n);
+  const deaths = await app.superviseUntil(
+    { parts: ['relay'], fault: 'kill', maxAttempts: 1 },
+    () => GOOD.every(app.handled) && app.entries('relay.dead_letter').length > 0,
+  );
+  const dead = await app.bus.listDeadMessages();
+  assert.deepEqual(
+    dead.map((message) => [message.aggregate_key, message.behind]),
+    [['one', 0]],
+  );
+  assert.ok(deaths <= 4 && app.attempts(-1).length <= 2 && app.attempts(-2).length <= 2, `${deaths} deaths`);
+});
+
+test("a relay's bad message makes no dead letter of a consumer's event in the same process", async (t) => {
+  const app = await deploy(t);
+  const goodAfter = join(app.folder, 'go');
+  await Promise.all([app.send('consumer', 1), app.send('relay', BAD)]);
+  for (const attempt of [1, 2]) {
+    const child = app.start({ parts: ['consumer', 'relay'], fault: 'hang', goodAfter });
+    await until(() => app.attempts(1).includes(attempt) && app.attempts(BAD).includes(attempt));
+    await kill(child);
+  }
+  await app.superviseUntil(
+    { parts: ['relay', 'consumer'], fault: 'kill', maxAttempts: 3 },
+    () => app.handled(1) && app.entries('relay.dead_letter').length > 0,
+  );
+  assert.deepEqual([app.attempts(1), await app.bus.listDeadLetters()], [[1, 2, 3], []]);
+});
+
+test('an open bus leaves a signal to its default action, and to a library that counts the listeners', async () => {
+  const { options } = await freshOptions();
+  const script = `require('trilha').openBus(${JSON.stringify(options)}).then((bus) => {
+    const counts = [], count = () => counts.push(process.listenerCount('SIGTERM'));
+    count();
+    process.on('SIGTERM', count).off('SIGTERM', count);
+    count();
+    process.on('SIGTERM', count).emit('SIGTERM');
+    console.log(counts.join());
+    return bus.close();
+  })`;
+  assert.match(spawnSync(process.execPath, ['-e', script], { cwd: PACKAGE, encoding: 'utf8' }).stdout, /^0,0,1$/m);
+});

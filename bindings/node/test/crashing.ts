@@ -1,0 +1,57 @@
+// An application whose handlers go wrong for the payload { n: BAD }. It appends what happens to a journal.
+import { appendFileSync, existsSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type BusOptions, type Delivery, openBus } from 'trilha';
+
+export const BAD = 13;
+const CALL_MS = 300;
+/** No test lasts this long, so none can pass because a lease has expired. */
+const leaseMs = 600_000;
+
+const forever = (): Promise<void> => sleep(leaseMs);
+const faults = {
+  none: () => undefined,
+  hang: forever,
+  kill: () => process.kill(process.pid, 'SIGKILL'),
+  exit: () => process.exit(1),
+  'forgotten await': () => (void Promise.reject(new Error('nobody awaits this')), forever()),
+  'exit after SIGTERM': () => process.on('SIGTERM', () => process.exit(1)).emit('SIGTERM') && forever(),
+  'exit without a failure': () => process.exit(0),
+};
+
+export type Part = 'relay' | 'consumer' | 'concurrent consumer' | 'batch consumer';
+export interface Plan {
+  parts: Part[];
+  fault: keyof typeof faults;
+  maxAttempts?: number;
+  /** Good calls last until this file exists. */
+  goodAfter?: string;
+}
+
+async function main(options: BusOptions, journal: string, plan: Plan): Promise<void> {
+  const note = (entry: object): void => appendFileSync(journal, `${JSON.stringify(entry)}\n`);
+  const bus = await openBus({ ...options, logLevel: 'info', logger: note });
+  const handler = async ({ payload }: { payload: Record<string, unknown> }, { attempt }: Delivery): Promise<void> => {
+    const n = payload.n as number;
+    note({ name: 'began', n, attempt });
+    await sleep(n < 0 ? 0 : CALL_MS);
+    if (n === BAD) await faults[plan.fault]();
+    while (n >= 0 && plan.goodAfter !== undefined && !existsSync(plan.goodAfter)) await sleep(10);
+    note({ name: 'handled', n });
+  };
+  const { maxAttempts } = plan;
+  const consumer = { colonia: 'mail', tipos: ['a'], from: 'start' as const, leaseMs, maxAttempts };
+  for (const part of plan.parts) {
+    if (part === 'relay') bus.startRelay({ schema: 'shop', handlers: { mail: handler }, leaseMs, maxAttempts });
+    else if (part === 'consumer') await bus.consume({ ...consumer, handler });
+    else if (part === 'concurrent consumer')
+      await bus.consume({ ...consumer, handler, concurrency: 8, orderBy: 'none' });
+    else
+      await bus.consume({
+        ...consumer,
+        batchHandler: (all, call) => Promise.all(all.map((one) => handler(one, call))),
+      });
+  }
+}
+
+if (require.main === module) void main(...(JSON.parse(process.argv[2]) as Parameters<typeof main>));

@@ -1,0 +1,28 @@
+-- The leases of dead processes, and the messages and events that may have ended them. Each routine's file names its locks and indexes.
+
+-- name: worker_died
+-- statement: writes
+-- params: worker text, backoff_ms int, backoff_max_ms int, crashes_max int
+-- row: lanes int
+-- Locks the worker's lanes. Index: outbox_lane_leased.
+SELECT {{p}}outbox_worker_died($1::text, $2::int8, $3::int8, $4::int8);
+
+-- name: suspect_messages
+-- statement: reads
+-- row: receiver text, id uuid, type text, crashes int, dead bool, next_at time
+-- No locks. Reads every lane.
+SELECT s.destination, s.message_id, s.message_type, s.crashes, s.dead::int::int8, s.next_at FROM {{p}}outbox_suspects() s;
+
+-- name: holder_died
+-- statement: writes
+-- params: colonia text, grupo text, holder text
+-- row: suspect uuid
+-- Locks the lease's row. Index: consumer_lease_pkey.
+/* acknowledges nothing */
+SELECT d.suspect FROM core.lease_holder_died($1::text, $2::text, $3::text) d;
+
+-- name: suspect_events
+-- statement: reads
+-- row: as suspect_messages
+-- No locks. The last call may still be running, so it does not count.
+SELECT s.colonia, s.event_id, s.tipo, s.calls - 1, 0::int8, NULL::timestamptz FROM core.consumer_suspects() s ORDER BY s.calls DESC, s.event_id LIMIT 10;

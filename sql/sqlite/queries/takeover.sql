@@ -1,0 +1,56 @@
+-- The leases of dead processes, and the messages and events that may have ended them. PostgreSQL's routines describe the rules.
+-- ?20 is the wall clock in microseconds, and ?22 the time since boot.
+
+-- name: worker_died
+-- As outbox_worker_died. Needs the write transaction. Index: outbox_lane_leased.
+INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code)
+SELECT h.aggregate_id, h.head, h.destination, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
+        WHERE a.aggregate_id = h.aggregate_id AND a.aggregate_sequence = h.head AND a.destination = h.destination), min(h.due_us, ?20), ?1, 'LEASE_EXPIRED'
+FROM (SELECT l.aggregate_id, l.destination, l.due_us, (SELECT min(m.aggregate_sequence) FROM {{p}}outbox_message m
+        WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1) AS head
+    FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased WHERE l.state = 'L' AND l.lease_owner = ?1) h
+WHERE h.head IS NOT NULL;
+DELETE FROM {{p}}outbox_worker WHERE worker = ?1;
+UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased
+SET state = 'R', lease_owner = NULL, spared = NULL, expired_leases = coalesce(expired_leases, 0) + 1, attempts = attempts + 1,
+    due_us = iif(expired_leases + 1 BETWEEN 3 AND ?4 - 1, max(due_us, ?20 + min(?2 << min(expired_leases, 30), ?3) * 1000), ?20)
+WHERE state = 'L' AND lease_owner = ?1;
+SELECT changes();
+
+-- name: suspect_messages
+-- As outbox_suspects. No locks. Reads every lane.
+SELECT d.name, m.message_id, m.message_type, l.expired_leases, l.state = 'X', iif(l.state = 'R', l.due_us, NULL)
+FROM (SELECT o.destination, o.aggregate_id, o.head_sequence, o.expired_leases, o.state, o.due_us FROM {{p}}outbox_lane o
+    WHERE o.expired_leases > 0 AND o.attempts > 0 ORDER BY o.state = 'X', o.expired_leases DESC, o.aggregate_id LIMIT 10) l
+CROSS JOIN {{p}}outbox_destination d ON d.destination = l.destination
+CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id AND m.aggregate_sequence = (SELECT min(h.aggregate_sequence) FROM {{p}}outbox_message h
+    WHERE h.aggregate_id = l.aggregate_id AND h.aggregate_sequence >= l.head_sequence AND (h.destinations >> l.destination) & 1 = 1)
+ORDER BY l.expired_leases DESC, l.aggregate_id;
+
+-- name: holder_died
+-- As core.lease_holder_died; `recorded` is that of suspect_events. Needs the write transaction. Index: the primary keys.
+WITH recorded AS (
+    SELECT l.colonia, l.grupo, e.event_id, e.tipo, e.sequence_number, l.suspect_attempt AS calls
+    FROM core_consumer_lease l CROSS JOIN core_event_log e ON e.sequence_number = l.suspect_sequence
+    WHERE l.working_token IS NOT NULL AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = e.event_id AND d.colonia = l.colonia)
+    UNION ALL
+    SELECT l.colonia, l.grupo, p.event_id, p.tipo, p.sequence_number, p.crashes
+    FROM core_consumer_lease l CROSS JOIN json_each(l.types) t CROSS JOIN core_consumer_progress p ON p.colonia = l.colonia AND p.tipo = t.value
+    WHERE l.working_token IS NOT NULL AND NOT p.finished),
+blamed AS (SELECT s.event_id FROM recorded s CROSS JOIN core_cursor_anchor a ON a.colonia = s.colonia AND a.tipo = s.tipo
+    WHERE a.last_sequence < s.sequence_number AND s.colonia = ?1 AND s.grupo = ?2 AND s.calls >= 3)
+UPDATE core_consumer_lease SET boot_us = iif(EXISTS (SELECT 1 FROM blamed), boot_us, min(boot_us, ?22))
+WHERE colonia = ?1 AND grupo = ?2 AND holder = ?3 AND boot_us > 0 RETURNING (SELECT event_id FROM blamed);
+
+-- name: suspect_events
+-- As core.consumer_suspects. No locks. Reads the leases, and the progress of their windows.
+WITH recorded AS (
+    SELECT l.colonia, l.grupo, e.event_id, e.tipo, e.sequence_number, l.suspect_attempt AS calls
+    FROM core_consumer_lease l CROSS JOIN core_event_log e ON e.sequence_number = l.suspect_sequence
+    WHERE l.working_token IS NOT NULL AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = e.event_id AND d.colonia = l.colonia)
+    UNION ALL
+    SELECT l.colonia, l.grupo, p.event_id, p.tipo, p.sequence_number, p.crashes
+    FROM core_consumer_lease l CROSS JOIN json_each(l.types) t CROSS JOIN core_consumer_progress p ON p.colonia = l.colonia AND p.tipo = t.value
+    WHERE l.working_token IS NOT NULL AND NOT p.finished)
+SELECT s.colonia, s.event_id, s.tipo, max(s.calls) - 1, 0, NULL FROM recorded s CROSS JOIN core_cursor_anchor a ON a.colonia = s.colonia AND a.tipo = s.tipo
+WHERE a.last_sequence < s.sequence_number AND s.calls > 1 GROUP BY 1, 2, 3 ORDER BY 4 DESC, 2 LIMIT 10;

@@ -1,0 +1,86 @@
+/* relay/suspects: finds the message that crashes its process, without blaming those beside it (docs/adr/0106).
+ *
+ * Nothing is written before a call, so a crash counts against the head of every leased lane. Such a lane then settles
+ * after each message, and after a second crash it runs apart from all other suspects. The claim skips the suspects that
+ * cannot run beside those of this relay. Any that it returns nevertheless are given back, which keeps their count. */
+#include "base/error.h"
+#include "relay/relay_internal.h"
+
+enum {
+  POSTPONE_MS = 250, /* of a suspect that waits for one of another claim, relay or consumer */
+  LOG_LINES = 10,
+  LOG_PERIOD_MS = 60000
+};
+
+/* Any message of the run may have been the cause. Forgetting a run only costs one more crash. */
+void trilha_relay_shorten_suspect_run(trilha_sending *lane) {
+  const trilha_lane_lease *lease = lane->lease;
+  if (lane->count <= 1) return;
+  trilha_relay_suspect_run *run = &lane->round->suspect_runs[(uint64_t)lease->aggregate_id % TRILHA_RELAY_SUSPECT_RUNS];
+  if (lease->expired_leases > 0) {
+    const size_t usual = lane->round->worker->relay->options.run;
+    const size_t last = (lane->count < usual ? lane->count : usual) - 1;
+    *run = (trilha_relay_suspect_run){lease->aggregate_id, lane->messages[last].aggregate_sequence};
+  }
+  if (run->aggregate_id != lease->aggregate_id || run->last_sequence < lease->head_sequence) return;
+  lane->count = 1;
+  lane->outcome.drained = false;
+}
+
+bool trilha_relay_fail_if_exhausted(trilha_sending *lane) {
+  const trilha_relay *relay = lane->round->worker->relay;
+  const int64_t crashes = lane->lease->expired_leases;
+  const int64_t used = relay->policy.attempts_max != 0 ? lane->lease->attempts : crashes;
+  /* If no send has failed, every attempt was a crash. Workers of 0.3.0 and earlier count only the attempts. */
+  const int64_t in_a_row = lane->lease->failed_us == 0 ? lane->lease->attempts : crashes;
+  const bool may_be_bystander = crashes > 0 && in_a_row < TRILHA_CRASHES_BEFORE_BLAME;
+  if (used < relay->options.attempts_max || may_be_bystander) return false;
+  trilha_error_set(&lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
+                   "no attempt is left after %lld of %lld: the last attempt's lease expired, or the limit was lowered",
+                   (long long)used, (long long)relay->options.attempts_max);
+  trilha_relay_fail(lane, TRILHA_CONFLICT, used);
+  return true;
+}
+
+/* Thousands of lanes can share a first crash. */
+static void log_suspect(const trilha_sending *lane) {
+  trilha_relay_round *round = lane->round;
+  struct trilha_relay_log_limit *limit = &round->suspect_log;
+  if (trilha_deadline_passed(limit->until))
+    *limit = (struct trilha_relay_log_limit){.until = trilha_deadline_in_ms(LOG_PERIOD_MS)};
+  if (lane->suspicion != TRILHA_ISOLATED && ++limit->lines > LOG_LINES) return;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "destination", round->transport->destination);
+  trilha_fields_string(&fields, "message_id", lane->messages->message_id);
+  trilha_fields_i64(&fields, "crashes", lane->lease->expired_leases);
+  trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.suspect",
+              "a process died or lost its lease while it held this message, which is now sent again", &fields);
+}
+
+bool trilha_relay_admit_suspect(trilha_sending *lane) {
+  const trilha_suspicion suspicion = trilha_suspicion_after(lane->lease->expired_leases);
+  if (suspicion == TRILHA_UNSUSPECTED) return true;
+  if (trilha_suspect_admit(suspicion)) {
+    lane->suspicion = suspicion;
+    lane->group->has_suspect = true;
+    log_suspect(lane);
+    return true;
+  }
+  lane->outcome.drained = false;
+  lane->outcome.delay_ms = lane->group->has_suspect ? 0 : POSTPONE_MS;
+  lane->group->has_postponed = true;
+  return false;
+}
+
+/* The suspects that claims have skipped meanwhile lie before the low-water marks. */
+void trilha_relay_release_suspect(const trilha_sending *lane) {
+  if (lane->suspicion == TRILHA_UNSUSPECTED) return;
+  trilha_relay_worker *worker = lane->round->worker;
+  trilha_suspect_release(lane->suspicion);
+  for (size_t i = 0; i < worker->relay->options.transport_count; i++) {
+    trilha_relay_round *round = &worker->rounds[i];
+    round->floors.all_first = true;
+    round->dry = round->barren = false;
+    trilha_relay_claim_soon(round);
+  }
+}
