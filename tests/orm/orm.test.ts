@@ -16,6 +16,7 @@ import { Inbox, Outbox, type OutboxMessage, afterCommit, atomicHandler, sqlState
 import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox } from 'trilha/testing';
+import { describeFailedTransactions } from './failed-transactions.js';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
 import './sqlite.test.js';
@@ -74,6 +75,7 @@ before(async () => {
     routes: { kept: 'nobody', ...Object.fromEntries(types.map(({ tipo }) => [`to.${tipo}`, tipo])) },
   });
   await pool.query('CREATE TABLE effect (note text, n integer)');
+  await pool.query('CREATE UNIQUE INDEX ON effect (note) WHERE n = -1');
 });
 
 after(async () => {
@@ -82,6 +84,8 @@ after(async () => {
   for (const name of databases) await admin.query(`DROP DATABASE ${name} WITH (FORCE)`);
   await admin.end();
 });
+
+describeFailedTransactions(outbox, () => ({ url, pool }));
 
 /** `run` gives its work a transaction of one driver. */
 async function delaysReplacesAndCancels(

@@ -402,6 +402,20 @@ async function pgTransaction(
   }
 }
 
+/** If its ROLLBACK fails too, Drizzle throws that error in place of the cause. */
+function drizzleTransaction(db: Required<Shapes>, work: Work, isolationLevel: string | undefined): Promise<unknown> {
+  let result: Promise<unknown> | undefined;
+  let failed = false;
+  const noted: Work = (tx) => {
+    result = work(tx);
+    result.catch(() => (failed = true));
+    return result;
+  };
+  return db
+    .transaction(noted, isolationLevel && { isolationLevel })
+    .catch((error) => (failed ? result : Promise.reject(error)));
+}
+
 const PRISMA_LEVELS = {
   'read committed': 'ReadCommitted',
   'repeatable read': 'RepeatableRead',
@@ -479,7 +493,7 @@ export function begin(
         throw invalidArgument('transaction() takes a DataSource or an EntityManager, not a QueryRunner');
       return isolationLevel === undefined ? db.transaction(work) : db.transaction(isolationLevel.toUpperCase(), work);
     case 'drizzle':
-      return db.transaction(work, isolationLevel && { isolationLevel });
+      return drizzleTransaction(db, work, isolationLevel);
     default:
       return pgTransaction(db, work, isolationLevel, pipeline);
   }

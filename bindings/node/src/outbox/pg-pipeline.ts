@@ -1,5 +1,6 @@
 // Saves two round trips of an inbox transaction on `pg`: BEGIN travels with the first statement, and COMMIT with the last.
 import type { Connection, Row, Values } from './database.js';
+import { withoutGuard } from './pg-guard.js';
 
 type Results = { rows: Row[] }[];
 
@@ -28,7 +29,7 @@ interface PgClient {
  * query object or pass on only its text and values. The statement would then run without BEGIN, and commit on its own.
  */
 function isUnwrapped(query: PgClient['query']): boolean {
-  return Function.prototype.toString.call(query).includes('this._pulseQueryQueue(');
+  return Function.prototype.toString.call(withoutGuard(query)).includes('this._pulseQueryQueue(');
 }
 
 /** The values stay parameters, because logs and traces record a statement's text. */

@@ -7,8 +7,8 @@ import { fileOf } from './sqlite-transaction.js';
 const HAS_OUTBOX = `SELECT 'yes' AS found FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
   WHERE n.nspname = $1::text AND p.proname = 'outbox_enqueue'`;
 
-/** Stricter than for a transaction, since `value` is any provider: a repository, a mock, or a proxy that throws. */
-function isClient(value: unknown): value is object {
+/** @internal Stricter than for a transaction, since `value` is any provider: a repository, a mock, or a proxy that throws. */
+export function isClient(value: unknown): value is object {
   try {
     const db = value as Shapes & { isInitialized?: unknown; $client?: unknown };
     const kind = db._activeProvider ?? (db.isInitialized === true ? db.options?.type : undefined);

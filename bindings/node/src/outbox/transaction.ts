@@ -24,6 +24,7 @@ import {
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
+import { guardConnection, guardPool } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { unlessDeadlocked } from './pool-deadlock.js';
 import { checkExtensions, noteBegin, warnOfBegins } from './prisma-extensions.js';
@@ -183,6 +184,12 @@ function guardTypeOrmCommits(tx: object): void {
   else if (!subscribers.includes(TYPEORM_SUBSCRIBER)) subscribers.push(TYPEORM_SUBSCRIBER);
 }
 
+/** For a transaction that Trilha did not begin. */
+function guardForeign(tx: object, { client }: Connection): void {
+  guardPool(tx);
+  guardConnection(client);
+}
+
 /** @internal Runs a statement in the caller's open transaction, in call order. A promise of `call` must not reject. */
 export function statement(what: string, tx: object, sql: Statement, call: Call | Promise<Call>): Promise<Row> {
   const connection = connectionOf(tx);
@@ -200,6 +207,7 @@ export function statement(what: string, tx: object, sql: Statement, call: Call |
   const step = (): Promise<Row> =>
     'values' in call ? run(connection, call) : call.then((ready) => run(connection, ready));
   if (watch !== undefined) return enlist(watch, step);
+  guardForeign(tx, connection);
   if (sharesConnection(tx)) reportToAll(SHARED);
   if (connection.prisma !== undefined)
     return enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
@@ -336,6 +344,7 @@ export async function preventCommit(tx: object, message: string, cause: unknown)
 /** The commit belongs to the ambient transaction's owner, whose ORM may report success for an aborted one. */
 async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   const connection = connectionOf(tx);
+  guardForeign(tx, connection);
   try {
     const result = await observeExtensions(connection, work);
     if (watches.has(connection.key)) return result;
@@ -363,12 +372,14 @@ export async function runTransaction<D extends object, R>(
   if (client === db) reportBypassedRunner(db);
   else [db, dataSourceOf(client)].forEach(noteAmbientSource);
   if (isTransaction(client)) return await join(client, () => work(client as TransactionOf<D>));
+  guardPool(client);
   const standby = new StandbyWait();
   const watch: Watch = { ...newWatch(), standby, pipeline };
   let lastCallback = 0;
   const watchedWork: Work = async (tx) => {
     const connection = connectionOf(tx);
     let result: R;
+    guardConnection(connection.client);
     watches.set(connection.key, watch);
     try {
       result = await observeExtensions(connection, () => work(tx as TransactionOf<D>));

@@ -1,0 +1,132 @@
+// Keeps a failed transaction from staying open on a connection of `pg`.
+//
+// With `query_timeout`, a ROLLBACK that waits behind a slow statement times out too, and `pg` never sends it. TypeORM,
+// Drizzle and Prisma then return the connection to the pool, where the next COMMIT stores the failed work. None of them
+// has a hook between the two steps, so query() is wrapped on the connections that have that setting.
+import type { EventEmitter } from 'node:events';
+import { reportToAll } from '../host-faults.js';
+import { poolOf } from './pool-share.js';
+
+type Statement = string | { text?: string; query_timeout?: number };
+
+interface PgClient extends EventEmitter {
+  connectionParameters?: { query_timeout?: unknown };
+  query(statement: Statement, ...rest: unknown[]): Promise<unknown> | undefined;
+  end(): Promise<void>;
+  /** A pool sets it after its 'acquire' event. */
+  release?(error: unknown): void;
+}
+
+/** Of `@prisma/adapter-pg`: its adapter, whose client is the pool, or a transaction. */
+interface PrismaQueryable {
+  client?: object;
+  executeRaw(...values: unknown[]): unknown;
+  dispose(): Promise<void>;
+}
+
+interface PrismaFactory {
+  adapterName?: string;
+  externalPool?: { options: PrismaFactory['config'] } | null;
+  config?: { query_timeout?: unknown; connectionString?: string };
+  connect(): Promise<PrismaQueryable>;
+}
+
+const ENDS_TRANSACTION = /^\s*(rollback|commit)\b/i;
+/** The longest timer. With 0, `pg` would use the connection's limit. */
+const UNLIMITED_MS = 2 ** 31 - 1;
+
+const guarded = new WeakSet<object>();
+const originals = new WeakMap<object, object>();
+const ignore = (): void => undefined;
+
+function isFirstVisit(value: object): boolean {
+  if (guarded.has(value)) return false;
+  guarded.add(value);
+  return true;
+}
+
+/** @internal Returns the method that the guard has replaced with `query`, or else `query`. */
+export function withoutGuard(query: object): object {
+  return originals.get(query) ?? query;
+}
+
+function guardTransactionEnds(client: PgClient): void {
+  const { query } = client;
+  /** A pool replaces a closed connection. Nothing replaces a single Client, so its rollback is queued again. */
+  function abort(failed: string): Promise<unknown> | undefined {
+    if (client.release !== undefined) return client.end();
+    return query.call(client, {
+      text: /^\s*rollback/i.test(failed) ? failed : 'ROLLBACK',
+      query_timeout: UNLIMITED_MS,
+    });
+  }
+  client.query = (statement, ...rest) => {
+    const result = query.call(client, statement, ...rest);
+    const text = typeof statement === 'string' ? statement : (statement.text ?? '');
+    if (!ENDS_TRANSACTION.test(text) || typeof result?.catch !== 'function') return result;
+    return result.catch((error: { severity?: string }) => {
+      const serverAnswered = error?.severity !== undefined;
+      if (!serverAnswered) abort(text)?.catch(ignore);
+      throw error;
+    });
+  };
+  originals.set(client.query, query);
+}
+
+/**
+ * Neither a pool nor Drizzle listens to a connection in use, and an 'error' event without a listener ends the process.
+ * The connection is released here, because Drizzle does not do so if its BEGIN fails.
+ */
+function surviveDisconnect(client: PgClient): void {
+  client.prependListener('error', (error) => {
+    if (client.listenerCount('error') > 1) return;
+    client.release?.(error);
+    client.release = ignore; // a second release would throw
+  });
+}
+
+/** @internal Ignores the connections of other drivers. */
+export function guardConnection(connection: object | undefined, pooled = false): void {
+  const client = connection as PgClient | undefined;
+  if (client?.connectionParameters === undefined || !isFirstVisit(client)) return;
+  if (client.connectionParameters.query_timeout) guardTransactionEnds(client);
+  if (pooled || client.release !== undefined) surviveDisconnect(client);
+}
+
+/** Prisma hides its connections. A second adapter, which never connects, leads to the class that sends its ROLLBACK. */
+async function guardPrisma(factory: PrismaFactory): Promise<void> {
+  const config = factory.externalPool?.options ?? factory.config;
+  if (!config?.query_timeout && !config?.connectionString?.includes('query_timeout')) return;
+  const unconfigured = Object.create(factory, {
+    externalPool: { value: null },
+    config: { value: {} },
+  }) as PrismaFactory;
+  const adapter = await unconfigured.connect();
+  let base = adapter;
+  while (!Object.hasOwn(base, 'executeRaw')) base = Object.getPrototypeOf(base) as PrismaQueryable;
+  if (isFirstVisit(base)) {
+    const { executeRaw } = base;
+    base.executeRaw = function (...values) {
+      guardConnection(this.client);
+      return executeRaw.apply(this, values);
+    };
+  }
+  await adapter.dispose();
+}
+
+function reportUnguarded(): void {
+  const message =
+    "Trilha cannot check this Prisma adapter's rollbacks, so after a query_timeout a failed transaction can commit with the next one: set statement_timeout instead";
+  reportToAll({ level: 'warn', name: 'client.unprotected', message });
+}
+
+/** @internal Guards all connections of a client's or transaction's pool, since work can fail before its first enqueue. */
+export function guardPool(db: object): void {
+  const factory = (db as { _engineConfig?: { adapter?: PrismaFactory } })._engineConfig?.adapter;
+  if (factory?.adapterName === '@prisma/adapter-pg') {
+    if (isFirstVisit(factory)) guardPrisma(factory).catch(reportUnguarded);
+    return;
+  }
+  const pool = poolOf(db)?.key as Partial<EventEmitter> | undefined;
+  if (pool !== undefined && isFirstVisit(pool)) pool.on?.('acquire', (client) => guardConnection(client, true));
+}
