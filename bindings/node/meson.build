@@ -50,6 +50,7 @@ if get_option('tests')
     ['relay', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['hosted', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['crashes', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['late-database', ['postgresql'], ['node', 'processes']],
     ['password', ['postgresql'], ['node']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],

@@ -1,4 +1,5 @@
 import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
+import { restartAfterFailures } from './consumer-restarts.js';
 import {
   type DeadMessage,
   type DeadMessageFilter,
@@ -344,6 +345,10 @@ export class EventBus {
     const started = (consumer: RunningConsumer): Promise<void> => within(CONSUMER_START_WAIT_MS, consumer.started());
     const types = [...this.#session.subscribedTypes];
     await Promise.all([...consumers.map(started), ...types.map((tipo) => this.#warnOfUnknownType(tipo))]);
+    for (const [i, consumer] of consumers.entries()) {
+      // If no successor can be created, health() goes on reporting the failure.
+      restartAfterFailures(this.#session, this.#workers, consumer, all[i]).catch(() => undefined);
+    }
   }
 
   /** Returns one page of the log, in sequence order. */

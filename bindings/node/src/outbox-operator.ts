@@ -93,7 +93,7 @@ export interface OutboxOperator {
   /** Returns a message's history, without its payload. */
   inspect(messageId: string): Promise<InspectedMessage>;
   reveal(messageId: string, options: Audited & { revision?: number }): Promise<{ revision: number; payload: Payload }>;
-  /** Makes a dead message due again. */
+  /** Makes a dead message due again, or ends the backoff of a failed one. */
   retry(message: MessageAtDestination, options: RetryDeadMessageOptions): Promise<void>;
   /** Replaces the whole payload. The message keeps its id and its order, and is due at once. */
   correct(messageId: string, payload: object, options: CorrectOptions): Promise<CorrectedMessage>;

@@ -15,6 +15,7 @@ import { acceptProxies } from '../proxies.js';
 import { Session } from '../session.js';
 import { now } from '../timers.js';
 import type { Worker } from '../worker.js';
+import { whenDatabaseAnswers } from './database-wait.js';
 import { DeclaredHandlers } from './declared-handlers.js';
 
 const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
@@ -45,7 +46,14 @@ export class EventBusService
     const nest = new Logger('EventBus');
     const logger =
       options.logger ?? ((diagnostic: Diagnostic) => nest[METHODS[diagnostic.level]](formatDiagnostic(diagnostic)));
-    const session = await Session.open({ ...options, logger });
+    return await whenDatabaseAnswers(
+      () => EventBusService.#openOnce({ ...options, logger }, modules),
+      (warning) => options.logLevel === 'error' || logger(warning),
+    );
+  }
+
+  static async #openOnce(options: BusOptions, modules: ModulesContainer): Promise<EventBusService> {
+    const session = await Session.open(options);
     const service = new EventBusService(session);
     service.#budgetMs = session.shutdownTimeoutMs;
     service.bootstrapping = true;

@@ -10,6 +10,7 @@ import { ModulesContainer } from '@nestjs/core';
 import { completionOf } from '../completion.js';
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { whenDatabaseAnswers } from '../nestjs/database-wait.js';
 import { declaring } from '../nestjs/decorators.js';
 import { handlersOfClasses, handlersOfValues, ofKind, providersOf } from '../nestjs/discovery.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
@@ -26,7 +27,8 @@ import type { RunningDelivery } from '../running-delivery.js';
 import { sqliteFileOf } from '../sqlite-lock.js';
 import { within } from '../timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
-import { warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
+import { guardPool } from './pg-guard.js';
+import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';
 import { withoutData } from './transaction.js';
 import { warnIgnored } from './warnings.js';
 
@@ -122,7 +124,12 @@ async function createOutbox(options: OutboxModuleOptions, bus: EventBusService):
   const { schema, origin, tenant_id, busDestination, install } = options;
   const outbox = new Outbox({ schema, origin, tenant_id, busDestination });
   if (EventBusService.isOpened(bus)) attach(outbox, options, bus);
-  if (install) await bus.installOutbox({ ...install, ...locationOf(options), schema });
+  if (install) {
+    await whenDatabaseAnswers(
+      () => bus.installOutbox({ ...install, ...locationOf(options), schema }),
+      (line) => bus.session.log(line),
+    );
+  }
   return outbox;
 }
 
@@ -152,6 +159,7 @@ class RelayStarter implements OnApplicationBootstrap {
 
   async onApplicationBootstrap(): Promise<void> {
     const { relay } = this.options;
+    for (const { instance } of providersOf(this.modules)) if (isClient(instance)) guardPool(instance);
     await within(ROUTE_CHECK_WAIT_MS, this.checkClients());
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));

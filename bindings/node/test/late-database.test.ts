@@ -1,0 +1,58 @@
+// A NestJS application whose database starts after it, or is dropped and installed again.
+import 'reflect-metadata';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Injectable, Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { type StoredEvent, openBus } from 'trilha';
+import { Consume, EventBusModule, EventBusService } from 'trilha/nestjs';
+import { OutboxModule } from 'trilha/outbox/nestjs';
+import { startApplication } from './application.js';
+import { PATIENCE_MS, TYPES, freshOptions, freshStore, publish, sql, until } from './fixture.js';
+
+const admin = (statement: string) => sql(process.env.TRILHA_TEST_POSTGRES_URL as string, statement);
+const nameOf = (url: string): string => new URL(url).pathname.slice(1);
+
+for (const late of ['log', 'outbox'])
+  test(`the start waits for the database of the ${late}`, async (t) => {
+    const { options, store, logged } = await freshOptions();
+    const url = late === 'log' ? store : await freshStore();
+    await admin(`ALTER DATABASE ${nameOf(url)} ALLOW_CONNECTIONS false`);
+    @Module({
+      imports: [
+        EventBusModule.forRoot(options),
+        OutboxModule.register({ url, schema: 'shop', origin: 'shop', install: {}, relay: false }),
+      ],
+    })
+    class Shop {}
+    const starting = NestFactory.createApplicationContext(Shop, { logger: false, abortOnError: false });
+    await until(() => logged.some(({ name }) => name === 'bus.store_waiting'));
+    await admin(`ALTER DATABASE ${nameOf(url)} ALLOW_CONNECTIONS true`);
+    const app = await starting;
+    t.after(() => app.close());
+    assert.equal((await app.get(EventBusService).health(PATIENCE_MS)).status, 'up');
+  });
+
+test('a declared consumer starts again in a new database, and misses none of its events', async (t) => {
+  const seen: unknown[] = [];
+  @Injectable()
+  class Counter {
+    @Consume('a', 'D-1')
+    count({ payload }: StoredEvent): void {
+      seen.push(payload.n);
+    }
+  }
+  const { bus, store, named } = await startApplication(t, [Counter]);
+  await publish(bus, 'a', 1);
+  await until(() => seen.length === 1);
+  await admin(`DROP DATABASE ${nameOf(store)} WITH (FORCE)`);
+  await admin(`CREATE DATABASE ${nameOf(store)} TEMPLATE template0`);
+  await until(() => named('worker.failed').length > 1);
+  const installer = await openBus({ store, migrate: true, types: TYPES, logger: () => undefined });
+  await publish(installer, 'a', 2);
+  await installer.close();
+  await until(() => seen.length === 2);
+  await publish(bus, 'a', 3);
+  await until(async () => seen.length === 3 && (await bus.health(PATIENCE_MS)).status === 'up');
+  assert.deepEqual(seen, [1, 2, 3]);
+});
