@@ -134,16 +134,18 @@ static bool passed_since(const trilha_breaker *b, int64_t failed_us) {
   return failed_us != 0 && (b->state == PASSING || failed_us < b->failing_since_us);
 }
 
-/* Where attempts are configured, they end a message whose failure may well be its own. */
-static bool may_be_outage(const context *c, const trilha_breaker *b, trilha_result_kind kind) {
-  if (kind == TRILHA_RESULT_REFUSED) return b->lanes >= TRILHA_BREAKER_FAILURES_MAX;
-  if (c->policy->attempts_max == 0) return true;
-  if (kind == TRILHA_RESULT_ERROR) return b->lanes > 1 || trilha_breaker_is_outage(b->state);
-  return kind != TRILHA_RESULT_MESSAGE_ERROR;
+/* An error in a single lane may well be its message's own. Configured attempts are meant to end such a message, and
+ * probes would repeat whatever a handler does before it fails. */
+static bool may_be_outage(const context *c, const trilha_breaker *b, const trilha_result *r) {
+  if (r->kind == TRILHA_RESULT_REFUSED) return b->lanes >= TRILHA_BREAKER_FAILURES_MAX;
+  if (r->kind != TRILHA_RESULT_ERROR && r->kind != TRILHA_RESULT_MESSAGE_ERROR) return true;
+  const bool widespread = b->lanes > 1 || trilha_breaker_is_outage(b->state);
+  if (c->policy->attempts_max == 0) return widespread || !r->of_handler;
+  return widespread && r->kind == TRILHA_RESULT_ERROR;
 }
 
 static bool explains(const context *c, const trilha_breaker *b, const trilha_result *r) {
-  return trilha_breaker_is_outage(b->state) && may_be_outage(c, b, r->kind);
+  return trilha_breaker_is_outage(b->state) && may_be_outage(c, b, r);
 }
 
 static bool is_last_attempt(const context *c, const trilha_result *r) {
@@ -155,7 +157,7 @@ static event event_of(const context *c, const trilha_breaker *b, const trilha_re
   const bool of_destination = b == c->destination;
   if (r->hold == (of_destination ? TRILHA_HOLD_DESTINATION : TRILHA_HOLD_TENANT)) return HOLD;
   if (r->hold != TRILHA_HOLD_LANE) return OUTAGE;
-  if (!may_be_outage(c, b, r->kind)) return FAILED;
+  if (!may_be_outage(c, b, r)) return FAILED;
   if (r->kind == TRILHA_RESULT_REFUSED) return OUTAGE;
   const int64_t threshold = r->failures_max != 0 ? r->failures_max : TRILHA_BREAKER_FAILURES_MAX;
   const bool unreachable = r->kind == TRILHA_RESULT_UNREACHABLE;
@@ -170,7 +172,8 @@ static event event_of(const context *c, const trilha_breaker *b, const trilha_re
 static void fail_in(const context *c, trilha_breaker *b, const trilha_result *r) {
   const bool explained = explains(c, b, r);
   b->failures++;
-  b->lanes += r->hold == TRILHA_HOLD_LANE && (r->own || r->failed_before_us == 0);
+  /* An operator's retry takes a lane out of the count, although its head has failed before. */
+  b->lanes += r->hold == TRILHA_HOLD_LANE && (r->own || r->failed_before_us == 0 || b->lanes == 0);
   if (b->revive_since_us == 0 && r->code.size > 0) {
     b->code = r->code;
     b->cause = r->cause;

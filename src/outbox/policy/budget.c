@@ -5,7 +5,9 @@
  *
  * Lanes. Tenants whose failures are slow share half of the lanes. Other throttled tenants get the rest of that half,
  * and at least a quarter. After a slow failure, or during the destination's outage, the worker is wary: a tenant that
- * has delivered nothing lately gets one lane, until that lane shows how the tenant fares. */
+ * has delivered nothing lately gets one lane, until that lane shows how the tenant fares.
+ *
+ * Lanes that the unthrottled tenants leave free are spare. A tenant that has recovered may borrow them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,7 +20,8 @@ enum {
   TRIED_IN_ORDER = 600, /* as they do after so many failed first attempts of one tenant */
   CREDIT_EARNED = 10,   /* so a tenant keeps its speed while one request in ten is useful */
   CREDIT_KEPT = 256,
-  LATELY_MS = 5000 /* for how long a useful request counts */
+  SLOW_RECOVERY = 16, /* useful requests in a row, before a tenant whose failures were slow has recovered */
+  LATELY_MS = 5000    /* for how long a useful request counts */
 };
 
 typedef enum pace { UNTHROTTLED, QUICK, SLOW, PACES } pace;
@@ -26,10 +29,11 @@ typedef enum pace { UNTHROTTLED, QUICK, SLOW, PACES } pace;
 /* Exists while its tenant has a lane in flight, and for LATELY_MS after its last. */
 struct trilha_account {
   trilha_account *next;
-  int64_t in_flight;
+  int64_t in_flight, retries_in_flight;
   pace pace;
   int64_t credit, retry_credit; /* requests; of those, the ones that may be retries */
   int64_t failed_first;         /* attempts, since it is throttled */
+  int64_t useful_run;           /* useful requests since the last wasted one */
   int64_t useful_until_ms, kept_until_ms;
   int64_t held_at;
   size_t size;
@@ -86,7 +90,9 @@ int64_t trilha_budget_shares(trilha_budget *budget, const trilha_lanes *lanes, i
     for (trilha_account **link = &budget->accounts[i]; live_account(budget, link, now_ms) != NULL;
          link = &(*link)->next) {
       const trilha_account *a = *link;
-      const int64_t left = most(0, (a->useful_until_ms > now_ms ? lanes->share : usual) - a->in_flight);
+      /* A message that hangs again does not show how its tenant fares, so it leaves that one lane to another. */
+      const int64_t on_trial = least(lanes->share, usual + (a->retries_in_flight > 0));
+      const int64_t left = most(0, (a->useful_until_ms > now_ms ? lanes->share : on_trial) - a->in_flight);
       if (left != usual) shares[(*ret_count)++] = (trilha_tenant_share){{a->tenant, a->size}, left};
     }
   }
@@ -104,16 +110,27 @@ static int64_t tokens(trilha_budget *b, int64_t now_ms) {
 
 typedef struct usage {
   int64_t lanes[PACES], slow_tenants, credit;
+  bool has_recovered[PACES]; /* some tenant has */
 } usage;
 
-static usage usage_of(trilha_budget *b, int64_t now_ms) {
+static bool has_recovered(const trilha_account *a) {
+  return a->useful_run >= (a->pace == SLOW ? SLOW_RECOVERY : 1);
+}
+
+/* Its lanes then count against no limit but its share, and so leave the failing tenants room for their probes. */
+static bool borrows(const trilha_account *a, const trilha_lanes *lanes) {
+  return lanes->spare && has_recovered(a);
+}
+
+static usage usage_of(trilha_budget *b, const trilha_lanes *lanes, int64_t now_ms) {
   usage u = {0};
   for (size_t i = 0; i < TRILHA_BUDGET_BUCKETS; i++) {
     for (trilha_account **link = &b->accounts[i]; live_account(b, link, now_ms) != NULL; link = &(*link)->next) {
       const trilha_account *a = *link;
-      u.lanes[a->pace] += a->in_flight;
-      u.slow_tenants += a->pace == SLOW && a->in_flight > 0;
       u.credit += a->credit;
+      u.has_recovered[a->pace] |= has_recovered(a);
+      if (!borrows(a, lanes)) u.lanes[a->pace] += a->in_flight;
+      u.slow_tenants += a->pace == SLOW && a->in_flight > 0;
     }
   }
   return u;
@@ -129,10 +146,16 @@ static int64_t room_for(pace p, const usage *u, const trilha_lanes *lanes) {
 }
 
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
-  const usage u = usage_of(budget, now_ms);
+  const usage u = usage_of(budget, lanes, now_ms);
   const int64_t affordable = least(lanes->free, tokens(budget, now_ms) + u.credit);
+  if (lanes->spare) return (trilha_throttled_room){affordable, affordable};
   return (trilha_throttled_room){least(affordable, room_for(SLOW, &u, lanes)),
                                  least(affordable, room_for(QUICK, &u, lanes))};
+}
+
+bool trilha_budget_wants_spare(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms) {
+  const usage u = usage_of(budget, lanes, now_ms);
+  return u.has_recovered[SLOW] || (u.has_recovered[QUICK] && room_for(QUICK, &u, lanes) == 0);
 }
 
 /* A tenant that only hangs leaves some lanes to one that hangs now and then. */
@@ -151,7 +174,7 @@ static const trilha_account *account_or_empty(trilha_budget *b, trilha_text tena
 
 size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms,
                            trilha_throttled_tenant *tenants, size_t count) {
-  usage u = usage_of(budget, now_ms);
+  usage u = usage_of(budget, lanes, now_ms);
   int64_t unspent = tokens(budget, now_ms), free = lanes->free;
   const bool low = unspent < LOW_TOKENS;
   for (trilha_throttled_tenant *t = tenants; t < tenants + count; t++) {
@@ -164,11 +187,13 @@ size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int
       const trilha_account *a = account_or_empty(budget, t->tenant_id);
       const pace p = t->slow ? SLOW : QUICK;
       const bool affordable = unspent > 0 || t->lanes < t->retries + a->credit;
-      if (!affordable || room_for(p, &u, lanes) == 0 || a->in_flight + t->lanes >= share_of(t, &u, lanes)) continue;
+      const bool borrowed = borrows(a, lanes) && t->state == TRILHA_BREAKER_PASSING;
+      if (!affordable || a->in_flight + t->lanes >= (borrowed ? lanes->share : share_of(t, &u, lanes))) continue;
+      if (!borrowed && room_for(p, &u, lanes) == 0) continue;
       t->retries += unspent > 0;
       unspent -= unspent > 0;
       t->lanes++;
-      u.lanes[p]++;
+      u.lanes[p] += !borrowed;
       free--;
     }
   }
@@ -197,6 +222,7 @@ bool trilha_budget_take(trilha_budget *budget, trilha_text tenant, const trilha_
     budget->account_count++;
   }
   a->in_flight++;
+  a->retries_in_flight += retry;
   a->pace = throttled == NULL ? UNTHROTTLED : throttled->slow ? SLOW : QUICK;
   *ret_ticket = (trilha_ticket){.account = a, .paid = TRILHA_PAID_NOTHING, .retry = retry};
   if (throttled == NULL) {
@@ -218,8 +244,10 @@ void trilha_budget_return(trilha_budget *budget, const trilha_ticket *ticket, tr
   trilha_account *a = ticket->account;
   TRILHA_ASSERT(a->in_flight > 0);
   a->in_flight--;
+  a->retries_in_flight -= ticket->retry;
   a->kept_until_ms = now_ms + LATELY_MS;
   a->failed_first += use == TRILHA_LANE_WASTED && !ticket->retry;
+  a->useful_run = use == TRILHA_LANE_WASTED ? 0 : a->useful_run + (use == TRILHA_LANE_USEFUL);
   if (use == TRILHA_LANE_USEFUL) a->useful_until_ms = now_ms + LATELY_MS;
   if (use == TRILHA_LANE_USEFUL && ticket->paid != TRILHA_PAID_NOTHING) {
     a->credit = least(a->credit + CREDIT_EARNED, CREDIT_KEPT);

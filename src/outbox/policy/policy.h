@@ -59,7 +59,8 @@ typedef struct trilha_result {
   /* Of a failure. */
   bool own; /* set by trilha_policy_apply(): another message of the tenant was accepted since this one last failed */
   bool slow;
-  bool same_code; /* as its last failure */
+  bool of_handler; /* the application's own code failed, and no receiver */
+  bool same_code;  /* as its last failure */
   trilha_text code, cause;
   int64_t retry_after_ms;
   unsigned failures_max, pause_ms; /* of trilha_sending_set_breaker(); 0: the default */
@@ -110,6 +111,7 @@ typedef struct trilha_lanes {
   int64_t share;        /* most of one tenant */
   int64_t concurrency;  /* most that a slow receiver is sent at once */
   bool destination_out; /* the destination's breaker is open */
+  bool spare;           /* the tenants that are not throttled have taken what they want */
 } trilha_lanes;
 
 /* Returns how many lanes a tenant that is not throttled may take now, and writes the exceptions. `shares` has room for
@@ -122,6 +124,8 @@ typedef struct trilha_throttled_room {
   int64_t slow, quick;
 } trilha_throttled_room;
 trilha_throttled_room trilha_budget_room(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
+/* Whether a tenant that has recovered is held back only by the lanes that are kept for the unthrottled. */
+bool trilha_budget_wants_spare(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms);
 /* Deals lanes to these tenants in turn. Moves those that got any to the front, and returns how many they are. */
 size_t trilha_budget_grant(trilha_budget *budget, const trilha_lanes *lanes, int64_t now_ms,
                            trilha_throttled_tenant *tenants, size_t count);

@@ -333,6 +333,67 @@ static void all_troubles_at_once_stay_with_their_tenants(void **state) {
   }
 }
 
+static void a_handler_that_throws_for_one_message_is_called_by_its_backoff_and_every_call_counts(void **state) {
+  for (int seed = 0; seed < 16; seed++) {
+    world *w = world_new((uint64_t)seed, 2, 1 + seed % WORKERS_MOST, 20);
+    w->has_handlers = true;
+    w->tenants[1].every = seed < 8 ? 0 : MINUTE;
+    world_enqueue(w, 0, 1, ERROR_500);
+    world_run(w, 10 * MINUTE);
+    assert_in_range(w->tenants[0].requests, 10, 18);
+    assert_int_equal(w->messages[0].attempts, w->tenants[0].requests);
+    assert_int_equal(w->tenants[0].breaker.state, TRILHA_BREAKER_FAILING);
+    assert_false(trilha_breaker_is_outage(w->destination.state));
+    if (seed == 0) { /* it dies only once another message has passed */
+      world_run(w, 2 * DAY);
+      assert_int_equal(w->dead, 0);
+      world_enqueue(w, 0, 1, OK);
+      world_run(w, 6 * MINUTE);
+      assert_true(w->messages[0].dead);
+    }
+    world_free(w);
+  }
+}
+
+static void a_handler_that_throws_for_every_message_has_an_outage(void **state) {
+  for (int seed = 0; seed < 8; seed++) {
+    world *w = busy_world(seed);
+    w->has_handlers = true;
+    break_all(w, ERROR_500, 100);
+    world_run(w, 10 * MINUTE);
+    expect_to_resume(w, 10, seed);
+    expect_all_delivered(w, 5 * MINUTE, seed);
+    world_free(w);
+  }
+}
+
+/* Twenty messages a second use 63 % of the lanes. Returns how long after the fault the last late message arrived. */
+static int64_t recovery_ms(int seed, int tenants, answer fault, int64_t fault_ms) {
+  world *w = world_new((uint64_t)seed, tenants, 1, 500);
+  for (int t = 0; t < tenants; t++) w->tenants[t].every = INT64_C(50) * tenants;
+  world_run(w, 10 * SECOND);
+  break_all(w, fault, 100);
+  world_run(w, fault_ms);
+  break_all(w, OK, 0);
+  const int64_t back = w->now;
+  world_run(w, 2 * MINUTE);
+  expect_all_delivered(w, MINUTE, seed);
+  int64_t last = back;
+  for (const message *m = w->messages; m < w->messages + w->count; m++)
+    if (m->ended - m->enqueued > 3500 && m->ended > last) last = m->ended;
+  world_free(w);
+  return last - back;
+}
+
+static void busy_tenants_catch_up_soon_after_a_brief_outage(void **state) {
+  for (int seed = 0; seed < 12; seed++) {
+    const int tenants = (int[]){2, 10, 40}[seed % 3];
+    AT_MOST(recovery_ms(seed, tenants, BUSY_503, 2 * SECOND), 7 * SECOND, seed);
+    AT_MOST(recovery_ms(seed, tenants, PORT_CLOSED, 2 * SECOND), 7 * SECOND, seed);
+    AT_MOST(recovery_ms(seed, tenants, HANGS, 2 * SECOND), 45 * SECOND, seed); /* a timeout's backlog */
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(failing_tenants_delay_no_other),
@@ -351,6 +412,9 @@ int main(void) {
       cmocka_unit_test(an_expired_credential_kills_nothing_however_few_the_attempts_and_messages),
       cmocka_unit_test(four_workers_deliver_four_times_as_much_of_one_tenant),
       cmocka_unit_test(all_troubles_at_once_stay_with_their_tenants),
+      cmocka_unit_test(a_handler_that_throws_for_one_message_is_called_by_its_backoff_and_every_call_counts),
+      cmocka_unit_test(a_handler_that_throws_for_every_message_has_an_outage),
+      cmocka_unit_test(busy_tenants_catch_up_soon_after_a_brief_outage),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

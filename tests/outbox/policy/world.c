@@ -145,6 +145,7 @@ static void send_message(world *w, worker *k, size_t id, const trilha_throttled_
   r->result.failed_before_us = m->failed_us;
   r->result.outage_since_us = trilha_breaker_is_outage(b->state) ? b->failing_since_us : 0;
   r->result.same_code = a == m->last;
+  r->result.of_handler = w->has_handlers;
   m->last = a;
   r->result.random = next_random(w);
   TRILHA_ASSERT(trilha_budget_take(&k->budget, t->breaker.tenant_id, grant, m->failed_us != 0, w->now, &r->ticket));
@@ -215,9 +216,11 @@ static void claim_granted(world *w, worker *k, const trilha_throttled_tenant *g)
     send_message(w, k, take_failed(w, &t->failed), g);
 }
 
-static void claim_throttled(world *w, worker *k) {
+static void claim_throttled(world *w, worker *k, bool spare) {
   trilha_throttled_tenant list[LISTED + 1];
-  const trilha_lanes lanes = lanes_of(w, k);
+  trilha_lanes lanes = lanes_of(w, k);
+  if (spare && !trilha_budget_wants_spare(&k->budget, &lanes, w->now)) return;
+  lanes.spare = spare;
   const trilha_throttled_room room = trilha_budget_room(&k->budget, &lanes, w->now);
   if (room.slow + room.quick == 0) return;
   const size_t count = trilha_budget_grant(&k->budget, &lanes, w->now, list, list_throttled(w, room.slow > 0, list));
@@ -297,8 +300,9 @@ static int64_t take_turn(world *w, worker *k) {
   k->open = kept;
   for (int before = -1; before != k->open && may_send(w, k);) {
     before = k->open;
-    claim_throttled(w, k);
+    claim_throttled(w, k, false);
     claim(w, k);
+    if (may_send(w, k)) claim_throttled(w, k, true);
   }
   int64_t next = w->now + POLL_MS;
   for (int i = 0; i < k->open; i++) next = k->requests[i].ends < next ? k->requests[i].ends : next;

@@ -57,6 +57,7 @@ typedef struct world {
   int64_t latency, now, requests, delivered, dead, turns;
   int64_t retry_after; /* of LIMITED_429 */
   int one_in;          /* one request in so many gets its tenant's fault, whatever `percent` is; 0: none */
+  bool has_handlers;   /* the receiver is the application's own code */
   uint64_t random;
   trilha_breaker destination;
   message *messages;
