@@ -1937,6 +1937,16 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_hung_workers() RETURNS TABLE(worker text, destination text, blocked boolean, calls bigint, seconds bigint, message_id text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET jit TO 'off'
+    AS $$
+    SELECT w.worker, h.key, h.value = 'PROCESS_BLOCKED', c.calls, c.seconds, c.message_id
+    FROM "billing".outbox_worker w, jsonb_each_text(w.holds) h, jsonb_to_record(coalesce(w.hung_calls -> h.key, '{}')) c (calls bigint, seconds bigint, message_id text)
+    WHERE w.expected_by >= statement_timestamp() AND (h.value = 'PROCESS_BLOCKED' OR c.calls > 0) ORDER BY w.worker, h.key
+$$;
 CREATE FUNCTION billing.outbox_identity_difference(p_one text, p_other text) RETURNS text
     LANGUAGE sql IMMUTABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2633,14 +2643,15 @@ BEGIN
     d := "billing".outbox_destination_number(p_destination);
     SELECT o.ctid AS row_at, o.* INTO l FROM "billing".outbox_lane o
     WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
-    IF NOT FOUND AND p_discard THEN
+    IF NOT FOUND THEN
         SELECT o.ctid AS row_at, o.* INTO l FROM "billing".outbox_lane o
-        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X' FOR UPDATE;
+        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X'
+            AND (p_discard OR (o.state = 'R' AND (o.failed_at IS NOT NULL OR o.attempts > 0) AND o.due_at < '9999-12-31 00:00:00+00')) FOR UPDATE;
     END IF;
     IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM "billing".outbox_message o WHERE o.aggregate_id = m.aggregate_id
             AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
         RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
-            ELSE 'the message is not a dead letter at the head of its lane: only such a one can be retried' END USING ERRCODE = 'TL005';
+            ELSE 'only a dead or failed head of a lane can be retried, and not while a worker is sending it' END USING ERRCODE = 'TL005';
     END IF;
     IF l.state = 'L' AND l.due_at > clock_timestamp() THEN
         RAISE EXCEPTION 'a worker is sending the message: discard it when the attempt is over' USING ERRCODE = 'TL009';
@@ -2656,9 +2667,13 @@ BEGIN
                 USING ERRCODE = 'TL008';
         END IF;
     END IF;
-    UPDATE "billing".outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
-        failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
-    WHERE o.ctid = l.row_at;
+    IF l.state = 'R' AND NOT p_discard THEN
+        UPDATE "billing".outbox_lane o SET due_at = least(o.due_at, clock_timestamp()) WHERE o.ctid = l.row_at;
+    ELSE
+        UPDATE "billing".outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
+            failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
+        WHERE o.ctid = l.row_at;
+    END IF;
     INSERT INTO "billing".outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
         m.aggregate_sequence, p_message, p_user, p_reason, said);
@@ -3806,6 +3821,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_claim_lanes(smallint, text, text, bigint, bigint, bigint, text[], timestamptz[], timestamptz[], timestamptz, timestamptz, bigint, bigint, text[], bigint[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_granted(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_claim_throttled(smallint, text, jsonb, bigint, bigint, timestamptz, timestamptz, bigint, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_wake_failed_heads(text, bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_worker_set_hung(text, jsonb)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_throttled_tenants(smallint, bigint, boolean, timestamptz, timestamptz)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_read(smallint, text[])', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_breakers_write(smallint, jsonb)', 'relay', 'EXECUTE', ''),
@@ -3851,6 +3868,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_tenant_backlogs(text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_tenant_states(text, bigint)', 'relay,operator', 'EXECUTE', ''),
     ('function', 'outbox_set_tenant_paused(text, text, boolean, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_hung_workers()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_stalls()', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
     ('function', 'outbox_destination_number(text)', 'relay,operator', 'EXECUTE', ''),
@@ -3951,6 +3969,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_blocked(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_breakers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_outages()', 'reader', 'EXECUTE', ''),
+    ('function', 'outbox_hung_workers()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_stalls()', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_blocked_groups(text, bigint)', 'reader', 'EXECUTE', ''),
     ('function', 'outbox_tenant_backlogs(text, bigint)', 'reader', 'EXECUTE', ''),
@@ -4972,6 +4991,25 @@ CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb
         WHERE NOT (l.state = 'R' AND l.lease_token = 0) AND NOT EXISTS (SELECT FROM "billing".outbox_receipt f
             WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_at >= coalesce(l.failed_at, '-infinity'))) h
 $$;
+CREATE FUNCTION billing.outbox_wake_failed_heads(p_destination text, p_limit bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    d constant smallint := (SELECT o.destination FROM "billing".outbox_destination o WHERE o.name = p_destination);
+BEGIN
+    IF EXISTS (SELECT FROM "billing".outbox_breaker b WHERE b.destination = d AND b.retry_at > begun) THEN RETURN; END IF;
+    UPDATE "billing".outbox_lane o SET due_at = begun WHERE o.ctid = ANY (ARRAY(SELECT l.ctid FROM "billing".outbox_lane l
+        LEFT JOIN "billing".outbox_tenant_breaker t ON t.destination = l.destination AND t.tenant_id = l.tenant_id
+        WHERE l.destination = d AND l.state = 'R' AND l.due_at > begun AND l.due_at < '9999-12-31 00:00:00+00' AND l.failed_at IS NOT NULL
+            AND coalesce(l.expired_leases, 0) = 0 AND (t.retry_at > begun) IS NOT TRUE
+            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code = 'NO_HANDLER')
+        LIMIT p_limit FOR UPDATE OF l SKIP LOCKED));
+END
+$$;
 CREATE FUNCTION billing.outbox_watcher_answers(p_questions integer[], p_kinds text[], p_names text[], p_numbers bigint[]) RETURNS TABLE(question integer, yes boolean, spent_us bigint)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -5096,6 +5134,12 @@ CREATE FUNCTION billing.outbox_worker_quota_scope(p_worker text, p_per_thread bo
 BEGIN
     UPDATE "billing".outbox_worker w SET quota_per_thread = p_per_thread WHERE w.worker = p_worker AND w.quota_per_thread IS DISTINCT FROM p_per_thread;
 END
+$$;
+CREATE FUNCTION billing.outbox_worker_set_hung(p_worker text, p_calls jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE "billing".outbox_worker w SET hung_calls = p_calls WHERE w.worker = p_worker
 $$;
 CREATE FUNCTION billing.outbox_workers() RETURNS TABLE(worker text, status text, destinations text, threads bigint, leases bigint, started_at timestamp with time zone, seen_at timestamp with time zone, expected_by timestamp with time zone, drain_at timestamp with time zone, drain_user text, drain_reason text)
     LANGUAGE sql STABLE SECURITY DEFINER
@@ -5362,7 +5406,8 @@ CREATE TABLE billing.outbox_worker (
     drain_reason text,
     holds jsonb DEFAULT '{}'::jsonb NOT NULL,
     tenant_quota bigint,
-    quota_per_thread boolean
+    quota_per_thread boolean,
+    hung_calls jsonb
 )
 WITH (fillfactor='50');
 CREATE VIEW billing.outbox_destination_unused AS

@@ -1353,7 +1353,7 @@ CREATE TABLE billing_outbox_worker (
     drain_user   TEXT,
     drain_reason TEXT,
     holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
-, tenant_quota INTEGER, quota_per_thread INTEGER) STRICT, WITHOUT ROWID;
+, tenant_quota INTEGER, quota_per_thread INTEGER, hung_calls TEXT) STRICT, WITHOUT ROWID;
 
 CREATE VIEW billing_producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,

@@ -216,8 +216,8 @@ export const TEXTS = [
     'este outbox não tem esse destino: crie antes uma rota para ele',
   ],
   [
-    'only a dead letter at the head of its lane can be retried, and this message is not one',
-    'só uma dead letter no início da sua faixa pode ser repetida, e esta mensagem não é uma',
+    'only a dead or failed head of a lane can be retried, and not while a worker is sending it',
+    'só a primeira mensagem de uma faixa pode ser repetida, se morreu ou falhou, e não durante um envio',
   ],
   [
     'the message is not a dead letter at the head of its lane: only such a one can be retried or discarded',

@@ -136,6 +136,11 @@ export function heldBecause(code) {
         'The webhook answered 410. Restore the endpoint, or correct its URL.',
         'O webhook respondeu 410. Restaure o endpoint ou corrija a URL.',
       );
+    case 'PROCESS_BLOCKED':
+      return t(
+        'The application’s event loop or thread pool is blocked. Look for synchronous work, or restart it.',
+        'O event loop ou o pool de threads da aplicação está bloqueado. Procure trabalho síncrono, ou reinicie-a.',
+      );
     case 'ROUTE_REMOVED':
       return t(
         'The destination has no route and no worker. Start a worker, or discard the messages.',

@@ -1,5 +1,5 @@
 // Blocked lanes by cause, and the lanes of one aggregate.
-/** @import { BlockedGroup, OutboxLane, OutboxMessageSummary, Page } from '../records.js' */
+/** @import { BlockedGroup, OutboxAttempt, OutboxLane, OutboxMessageSummary, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
@@ -187,6 +187,13 @@ function laneCard(source, lane) {
       apos: query().apos ?? lane.head_sequence,
       limite: PAGE_ROWS,
     });
+  // The lane's own count leaves out the failures during an outage.
+  /** @type {Resource<Page<OutboxAttempt>> | null} */
+  const history =
+    id && lane.failed_at ? use(outbox(source, 'messages', id, 'attempts'), {}, ONCE, lane.failed_at) : null;
+  const failures = (history?.data?.linhas ?? [])
+    .filter((row) => row.destination === destination)
+    .map((row) => row.attempt);
   return card(
     [`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))],
     [
@@ -203,9 +210,9 @@ function laneCard(source, lane) {
           id && link(href('message', { source, id }), `${lane.message_type} #${lane.head_sequence} `, shortId(id)),
         ],
         [t('Waiting for', 'Esperando há'), age(lane.head_at)],
-        [t('Attempts', 'Tentativas'), lane.attempts],
+        [t('Attempts', 'Tentativas'), Math.max(lane.attempts, ...failures)],
         [t('Last failure', 'Última falha'), lane.failed_at && when(lane.failed_at)],
-        [t('Next attempt', 'Próxima tentativa'), lane.status === 'Failed' && when(lane.due_at)],
+        [t('Next attempt', 'Próxima tentativa'), laneState(lane) === 'Failed' && when(lane.due_at)],
         ['Worker', code(lane.owner)],
         [t('Behind the head', 'À espera'), messages(lane.behind)],
       ),

@@ -27,7 +27,7 @@ import {
   timeColumn,
   timeFilters,
 } from '../core/view.js';
-import { number, t } from '../core/words.js';
+import { now, number, t } from '../core/words.js';
 import { heldReason } from './health.js';
 
 /** Chooses the source, and the tenant for a user who is limited to several. */
@@ -59,12 +59,16 @@ export const tenantFilter = () => (state.me.all_tenants ? [{ name: 'tenant', lab
 export const laneHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
   href('lane', { source, tenant: tenant_id, aggregate_type, aggregate_key });
 
-/** @param {string} source @param {string} id @param {{ destination: string, status: string }} delivery @param {boolean} withCorrect */
-export function repairButtons(source, id, { destination, status }, withCorrect) {
+/** @param {string} source @param {string} id @param {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null }} head @param {boolean} withCorrect */
+export function repairButtons(source, id, head, withCorrect) {
+  const { destination, status } = head,
+    due = head.due_at ?? head.next_attempt_at,
+    // A failure during an outage uses no attempt, and so leaves its message Pending.
+    inBackoff = status === 'Failed' || (status === 'Pending' && Date.parse(due ?? '') > now());
   const values = { source, id, destination },
     waits = ['Pending', 'Failed', 'DeadLettered'].includes(status);
   return [
-    status === 'DeadLettered' && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
+    (status === 'DeadLettered' || inBackoff) && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
     withCorrect && waits && actionButton(t('Reveal answer', 'Revelar resposta'), 'revealAnswers', values),
     withCorrect && waits && actionButton(t('Correct', 'Corrigir'), 'correct', values),
     status !== 'Pending' && actionButton(t('Reconcile', 'Conciliar'), 'reconcile', values),

@@ -286,6 +286,74 @@ BEGIN
 END
 $$;
 
+-- source: outbox/outbox_hung_workers.sql b0572e78dfbc11dfa1b03b4eb0a21b8d743568050f033c5293653366baeed67e
+
+-- The live workers that have hung calls at a destination, or whose process starts no handlers. No locks. Reads the workers.
+CREATE OR REPLACE FUNCTION {{p}}outbox_hung_workers() RETURNS TABLE (worker text, destination text, blocked boolean, calls bigint, seconds bigint, message_id text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = on SET jit = off AS $$
+    SELECT w.worker, h.key, h.value = 'PROCESS_BLOCKED', c.calls, c.seconds, c.message_id
+    FROM {{p}}outbox_worker w, jsonb_each_text(w.holds) h, jsonb_to_record(coalesce(w.hung_calls -> h.key, '{}')) c (calls bigint, seconds bigint, message_id text)
+    WHERE w.expected_by >= statement_timestamp() AND (h.value = 'PROCESS_BLOCKED' OR c.calls > 0) ORDER BY w.worker, h.key
+$$;
+
+-- source: outbox/outbox_operate.sql b22df06810531f9a296dc134bd29c7eff4c47fedeae980bf513f372f262da246
+
+-- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
+-- words, a receipt recorded since its last failure, or an override. Locks the lane; one that is not dead is searched among its tenant's in outbox_lane_due.
+-- A retry of a failed head only ends its backoff, and keeps its count of attempts.
+CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text,
+    p_override boolean)
+    RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    m {{p}}outbox_message%ROWTYPE;
+    l record;
+    d smallint;
+    said text := nullif(p_reconciliation, '');
+BEGIN
+    SELECT * INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RAISE EXCEPTION 'this outbox has no message with this id' USING ERRCODE = 'TL006'; END IF;
+    d := {{p}}outbox_destination_number(p_destination);
+    SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+    WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
+    IF NOT FOUND THEN
+        SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
+        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X'
+            AND (p_discard OR (o.state = 'R' AND (o.failed_at IS NOT NULL OR o.attempts > 0) AND o.due_at < '9999-12-31 00:00:00+00')) FOR UPDATE;
+    END IF;
+    IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id
+            AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
+        RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
+            ELSE 'only a dead or failed head of a lane can be retried, and not while a worker is sending it' END USING ERRCODE = 'TL005';
+    END IF;
+    IF l.state = 'L' AND l.due_at > clock_timestamp() THEN
+        RAISE EXCEPTION 'a worker is sending the message: discard it when the attempt is over' USING ERRCODE = 'TL009';
+    END IF;
+    IF p_discard AND said IS NULL THEN
+        SELECT f.fact || coalesce(': ' || f.note, '') INTO said FROM {{p}}outbox_receipt f
+        WHERE f.message_id = p_message AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+            AND f.destination = d AND f.recorded_at >= coalesce(l.failed_at, '-infinity') ORDER BY f.id DESC LIMIT 1;
+        IF said IS NULL AND l.state = 'R' AND l.lease_token = 0 THEN said := 'no worker has claimed the message'; END IF;
+        IF said IS NULL AND p_override THEN said := 'the destination was not asked (override)'; END IF;
+        IF said IS NULL THEN
+            RAISE EXCEPTION 'nothing says what the destination knows of this message since it failed: reconcile it, state it, or override'
+                USING ERRCODE = 'TL008';
+        END IF;
+    END IF;
+    IF l.state = 'R' AND NOT p_discard THEN
+        UPDATE {{p}}outbox_lane o SET due_at = least(o.due_at, clock_timestamp()) WHERE o.ctid = l.row_at;
+    ELSE
+        UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
+            failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
+        WHERE o.ctid = l.row_at;
+    END IF;
+    INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
+    VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
+        m.aggregate_sequence, p_message, p_user, p_reason, said);
+    IF p_discard THEN PERFORM {{p}}outbox_lane_park(d, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence + 1); END IF;
+    PERFORM {{p}}outbox_hint();
+END
+$$;
+
 -- source: outbox/outbox_route_add.sql 640bc433ab00fe2bd55311b82b0f7d9fd016dcd53b6b9432eba7f018007534b3
 
 -- Messages that are in the outbox keep the destinations they were enqueued with.
@@ -507,6 +575,27 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_suspects()
     ORDER BY l.expired_leases DESC, l.aggregate_id
 $$;
 
+-- source: outbox/outbox_wake_failed_heads.sql bddd1af05f0d4b31e328796b6936f93fa370b9272747b75ee5673a0dd4a4ba37
+
+-- Ends the backoff of up to p_limit failed heads. It keeps the wait after a crash, and any wait that was asked for: that of a breaker, and that of a message
+-- which its handler gave back. Such a message is spared although its tenant has no outage.
+-- It notifies nobody, so that the calling worker claims the lanes first. Locks: lanes, skipping locked ones. Index: outbox_lane_due.
+CREATE OR REPLACE FUNCTION {{p}}outbox_wake_failed_heads(p_destination text, p_limit bigint) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    d constant smallint := (SELECT o.destination FROM {{p}}outbox_destination o WHERE o.name = p_destination);
+BEGIN
+    IF EXISTS (SELECT FROM {{p}}outbox_breaker b WHERE b.destination = d AND b.retry_at > begun) THEN RETURN; END IF;
+    UPDATE {{p}}outbox_lane o SET due_at = begun WHERE o.ctid = ANY (ARRAY(SELECT l.ctid FROM {{p}}outbox_lane l
+        LEFT JOIN {{p}}outbox_tenant_breaker t ON t.destination = l.destination AND t.tenant_id = l.tenant_id
+        WHERE l.destination = d AND l.state = 'R' AND l.due_at > begun AND l.due_at < '9999-12-31 00:00:00+00' AND l.failed_at IS NOT NULL
+            AND coalesce(l.expired_leases, 0) = 0 AND (t.retry_at > begun) IS NOT TRUE
+            AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code = 'NO_HANDLER')
+        LIMIT p_limit FOR UPDATE OF l SKIP LOCKED));
+END
+$$;
+
 -- source: outbox/outbox_worker_died.sql 53652989115cb5226e8ba3fd20f3f2f37a3b2ea1bd3c80617f89e5b2360f5ece
 
 -- Ends the leases and the heartbeat of a worker that is known to be dead, and returns how many lanes it held. Each counts as an expired lease.
@@ -527,4 +616,12 @@ BEGIN
     DELETE FROM {{p}}outbox_worker w WHERE w.worker = p_worker;
     RETURN cardinality(rows_at);
 END
+$$;
+
+-- source: outbox/outbox_worker_set_hung.sql 2c51c6300eb851ce6dbd28f399784cba1e9965c796f7101ffb58808c7be26cd6
+
+-- Records a worker's calls that have passed their time limit. Writes the worker's row.
+CREATE OR REPLACE FUNCTION {{p}}outbox_worker_set_hung(p_worker text, p_calls jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    UPDATE {{p}}outbox_worker w SET hung_calls = p_calls WHERE w.worker = p_worker
 $$;

@@ -40,6 +40,19 @@ SELECT FROM core.request_progress($1::text, $2::text, $3::int8, $4::int8, $5::in
 /* acknowledges nothing */
 SELECT FROM core.instance_try_report();
 
+-- name: worker_set_hung
+-- statement: writes_unsynced
+-- params: worker text, calls text
+-- Locks the worker's row.
+/* acknowledges nothing */
+SELECT FROM {{p}}outbox_worker_set_hung($1::text, $2::text::jsonb);
+
+-- name: hung_workers
+-- statement: reads
+-- row: worker text, destination text, blocked bool, calls int, seconds int, message_id text
+-- No locks. Reads the workers.
+SELECT f.worker, f.destination, f.blocked::int::int8, f.calls, f.seconds, f.message_id FROM {{p}}outbox_hung_workers() f;
+
 -- name: stalls
 -- statement: reads
 -- row: destination text, lanes int, seconds int, locked_by int

@@ -96,3 +96,10 @@ SELECT count(*) FROM core.dead_letters_purgeable(pg_catalog.clock_timestamp() - 
 -- row: count int
 -- Locks the dead letters that it deletes. Index: dead_letter_queue_resolved_idx.
 SELECT core.dead_letters_purge($1::int8, $2::int8, $3::text);
+
+-- name: wake_failed_heads
+-- statement: writes_unsynced
+-- params: destination text, lanes int
+-- The routine's file names its locks and index.
+/* acknowledges nothing */
+SELECT FROM {{p}}outbox_wake_failed_heads($1::text, $2::int8);

@@ -162,8 +162,9 @@ WHERE f.message_id = ?1 AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequ
 ORDER BY f.id DESC LIMIT 1;
 
 -- name: find
--- ?1 message, ?2 destination: its lane's head and state, when it is at the head; NULLs otherwise.
-SELECT m.aggregate_id, m.aggregate_sequence, l.state, l.failed_us, l.due_us, l.lease_token FROM {{p}}outbox_message m
+-- ?1 message, ?2 destination: its lane's head and state, when it is at the head; NULLs otherwise. The last column: it has failed, and waits for its next attempt.
+SELECT m.aggregate_id, m.aggregate_sequence, l.state, l.failed_us, l.due_us, l.lease_token,
+    l.state = 'R' AND (l.failed_us IS NOT NULL OR l.attempts > 0) AND l.due_us < 253402214400000000 FROM {{p}}outbox_message m
 LEFT JOIN {{p}}outbox_lane l ON l.destination = ?2 AND l.aggregate_id = m.aggregate_id AND m.aggregate_sequence = (SELECT o.aggregate_sequence
     FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> ?2) & 1 = 1 ORDER BY 1 LIMIT 1)
 WHERE m.message_id = ?1;
@@ -172,6 +173,10 @@ WHERE m.message_id = ?1;
 -- ?1 destination, ?2 aggregate, ?3 head, ?4 now_us.
 UPDATE {{p}}outbox_lane SET state = 'R', attempts = 0, due_us = ?4, lease_owner = NULL, error_code = NULL, error_text = NULL, failed_us = NULL, head_sequence = ?3
 WHERE destination = ?1 AND aggregate_id = ?2;
+
+-- name: end_backoff
+-- The parameters of revive. The head keeps its count of attempts.
+UPDATE {{p}}outbox_lane SET due_us = min(due_us, ?4) WHERE destination = ?1 AND aggregate_id = ?2;
 
 -- name: park_discarded
 -- ?1 destination, ?2 aggregate, ?3 head. Deletes the lane if no message is left: it may have no worker.

@@ -26,6 +26,16 @@ WHERE colonia = ?1 AND grupo = ?2 AND status IN ('open', 'taken') AND status = '
 INSERT INTO core_service_instance (instance, seen_us, report) SELECT 'trial report', seen_us, report FROM core_service_instance LIMIT 1;
 DELETE FROM core_service_instance WHERE instance = 'trial report';
 
+-- name: worker_set_hung
+-- Needs the write transaction. Index: the primary key.
+UPDATE {{p}}outbox_worker SET hung_calls = ?2 WHERE worker = ?1;
+
+-- name: hung_workers
+-- No locks. Reads the workers.
+SELECT w.worker, h.key, h.value = 'PROCESS_BLOCKED', json_extract(c.value, '$.calls'), json_extract(c.value, '$.seconds'), json_extract(c.value, '$.message_id')
+FROM {{p}}outbox_worker w, json_each(w.holds) h LEFT JOIN json_each(w.hung_calls) c ON c.key = h.key
+WHERE w.expected_us >= ?20 AND (h.value = 'PROCESS_BLOCKED' OR c.key IS NOT NULL) ORDER BY w.worker, h.key;
+
 -- name: stalls
 -- No locks. The rule is that of PostgreSQL's outbox_stalls. Reads a destination's lanes only if it has delivered nothing lately.
 WITH served AS MATERIALIZED (

@@ -127,3 +127,22 @@ INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, m
 SELECT 'dead-letter-queue', 'resolved', 'Deleted', 'trilha.dead-letter-queue.purged', ?3, json_object('purged', n, 'age_ms', ?1) FROM (SELECT count(*) AS n FROM trilha_purged) WHERE n > 0;
 SELECT count(*) FROM trilha_purged;
 DROP TABLE trilha_purged;
+
+-- name: wake_failed_heads
+-- Needs the write transaction. The rule is that of PostgreSQL's outbox_wake_failed_heads. Index: outbox_lane_due, two searches for each tenant, so that a
+-- backlog does not lengthen the write lock.
+WITH RECURSIVE tenant (destination, id) AS (
+    SELECT d.destination, '' FROM {{p}}outbox_destination d
+    WHERE d.name = ?1 AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.retry_us > ?20)
+    UNION ALL
+    SELECT n.destination, (SELECT l.tenant_id FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due
+        WHERE l.destination = n.destination AND l.state <> 'X' AND l.tenant_id > n.id ORDER BY l.tenant_id LIMIT 1)
+    FROM tenant n WHERE n.id IS NOT NULL)
+UPDATE {{p}}outbox_lane SET due_us = ?20 WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND aggregate_id IN (
+    SELECT l.aggregate_id FROM tenant n
+    CROSS JOIN {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due ON l.destination = n.destination AND l.tenant_id = n.id AND l.state <> 'X'
+    LEFT JOIN {{p}}outbox_tenant_breaker t ON t.destination = n.destination AND t.tenant_id = n.id
+    WHERE l.state = 'R' AND l.due_us > ?20 AND l.due_us < 253402214400000000 AND l.failed_us IS NOT NULL
+        AND coalesce(l.expired_leases, 0) = 0 AND (t.retry_us > ?20) IS NOT TRUE
+        AND (l.spared IS NOT TRUE OR t.state = 'open' OR l.error_code = 'NO_HANDLER')
+    LIMIT ?2 + 0);

@@ -102,6 +102,7 @@ struct trilha_async_delivery {
   unsigned lease_ms;                       /* of a consumer's */
   int64_t end_by_ns;                       /* of an outbox message: its lease covers it until then; 0: no limit */
   int64_t begin_by_ns; /* of a hosted relay's: it is withdrawn unless it has begun by then; 0: no limit */
+  int64_t offered_ns;  /* of a delivery that is withdrawn from a blocked caller; 0: any other */
   bool may_run_late, overdue;
 
   /* Retries of a subscription. */
@@ -165,6 +166,14 @@ typedef struct trilha_async_publish_queue {
   } writers[TRILHA_ASYNC_WRITERS];
 } trilha_async_publish_queue;
 
+/* See blocked.c. */
+typedef struct trilha_async_ping {
+  trilha_async_node node; /* the caller never sees it */
+  int64_t posted_ns;      /* 0: it is not among the items */
+  unsigned withdrawals;   /* since a delivery last began promptly */
+  bool logged;
+} trilha_async_ping;
+
 struct trilha_async {
   trilha_async_options options;
   trilha_diagnostics sink;
@@ -183,6 +192,7 @@ struct trilha_async {
   size_t items, diagnostics;
   uint64_t takes;         /* calls of trilha_async_take() so far */
   int64_t caller_seen_ns; /* when it last took items or began a delivery */
+  trilha_async_ping ping;
   int64_t diagnostics_dropped, refused;
 
   trilha_async_publish_queue publishes;
@@ -311,6 +321,16 @@ void trilha_async_await(trilha_async *async, trilha_async_delivery *delivery, tr
 void trilha_async_finish(trilha_async *async, trilha_async_ended *ended);
 void trilha_async_wake_waiter(trilha_async *async, trilha_async_delivery *delivery);
 trilha_status trilha_async_no_delivery(trilha_error *err);
+
+/* --- blocked.c: locked --- */
+
+/* For a relay's delivery that was just offered, and for one that has ended. */
+void trilha_async_watch_start(trilha_async *async, trilha_async_delivery *delivery);
+void trilha_async_note_start(trilha_async *async, const trilha_async_delivery *delivery);
+/* For how long the caller has been blocked; 0: it is not. */
+int64_t trilha_async_blocked_ms(const trilha_async *async);
+/* Withdraws what a blocked caller has not begun. Returns when to call it again; INT64_MAX: nothing waits. */
+int64_t trilha_async_check_caller(trilha_async *async, int64_t now_ns, trilha_async_ended *ended);
 
 /* --- subscribe.c --- */
 

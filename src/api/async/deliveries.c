@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "os/os.h"
+#include "relay/sending.h"
 
 /* --- memory ------------------------------------------------------------------------------------------------------ */
 
@@ -237,6 +238,7 @@ static void notify(trilha_async *async, trilha_async_delivery *d, trilha_async_k
 
 void trilha_async_set_overdue(trilha_async *async, trilha_async_delivery *delivery) {
   delivery->overdue = true;
+  trilha_sending_set_overdue(delivery->sending, delivery->started_ns);
   notify(async, delivery, TRILHA_ASYNC_OVERDUE, &timed_out);
 }
 

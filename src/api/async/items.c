@@ -51,6 +51,10 @@ bool trilha_async_wait(trilha_async *async, int timeout_ms) {
 static bool note_taken(trilha_async *async, const trilha_async_node *node) {
   TRILHA_ASSERT(async->items > 0);
   async->items--;
+  if (node == &async->ping.node) {
+    async->ping.posted_ns = 0;
+    return false;
+  }
   if (node->item.kind == TRILHA_ASYNC_PUBLISHED) trilha_async_publish_taken(async, node);
   if (node->item.kind == TRILHA_ASYNC_DIAGNOSTIC) async->diagnostics--;
   return node->item.delivery == 0 || trilha_async_delivery_taken(async, node);

@@ -49,6 +49,8 @@ void *trilha_async_supervise(void *user) {
     int64_t wake_ns = expire(async, now_ns, &ended);
     const int64_t retry_ns = trilha_async_post_due_retries(async, now_ns);
     if (retry_ns < wake_ns) wake_ns = retry_ns;
+    const int64_t check_ns = trilha_async_check_caller(async, now_ns, &ended);
+    if (check_ns < wake_ns) wake_ns = check_ns;
     if (now_ns >= async->deadline_ns)
       cancel_all(async, &ended);
     else if (async->deadline_ns < wake_ns)

@@ -2,16 +2,21 @@
 #include <stdlib.h>
 
 #include "async/async_internal.h"
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "relay/sending.h"
 
-enum { ASK_AGAIN_MS = 20 };
+enum {
+  ASK_AGAIN_MS = 20,
+  REPORT_BLOCKED_MS = 5000 /* a shorter block would be over before anyone read of it */
+};
 
 typedef struct trilha_async_destination {
   struct trilha_async_destination *next;
   trilha_async *async;
   uint64_t token;
   unsigned wait_ms; /* of a hosted relay; 0: a delivery must end within the relay's time limit */
+  bool yields;      /* it leaves the messages to other processes while the caller is blocked */
 } destination;
 
 static trilha_async_content *copy_envelope(const trilha_envelope *envelope) {
@@ -90,8 +95,10 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
     result.status = trilha_error_set(&result.error, TRILHA_CANCELLED, "ASYNC_CLOSED",
                                      "the process is shutting down, or was too busy to start the handler in time");
   if (trilha_async_crashed_in(async, d)) trilha_sending_set_crashed(d->sending);
+  if (result.status != TRILHA_OK) trilha_sending_set_handler_failed(d->sending);
   trilha_sending_done(d->sending, &result);
   pthread_mutex_lock(&async->mutex);
+  trilha_async_note_start(async, d);
   trilha_async_retire(async, d);
   pthread_mutex_unlock(&async->mutex);
 }
@@ -103,6 +110,7 @@ static void set_limits(const destination *to, trilha_async_delivery *d, unsigned
   if (d->may_run_late) {
     d->begin_by_ns = trilha_deadline_in_ms(to->wait_ms).monotonic_ns;
     trilha_async_supervise_at(to->async, d->begin_by_ns);
+    if (to->yields) trilha_async_watch_start(to->async, d);
   } else {
     d->end_by_ns = trilha_deadline_in_ms(timeout_ms).monotonic_ns;
     trilha_async_supervise_at(to->async, d->end_by_ns);
@@ -135,28 +143,51 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   trilha_sending_done(sending, &result);
 }
 
-/* Handlers may publish, so messages wait in the outbox while the subscriptions have no room. */
+/* Locked. Handlers may publish, so messages wait in the outbox while the subscriptions have no room. */
+static bool is_full(const trilha_async *async) {
+  return async->closing || trilha_async_backlog_full(async, 1);
+}
+
 static size_t capacity(void *user, int64_t *ret_again_ms) {
-  trilha_async *async = ((const destination *)user)->async;
+  const destination *to = user;
+  trilha_async *async = to->async;
   pthread_mutex_lock(&async->mutex);
-  const bool full = async->closing || trilha_async_backlog_full(async, 1);
+  const bool full = is_full(async) || (to->yields && trilha_async_blocked_ms(async) > 0);
   pthread_mutex_unlock(&async->mutex);
   *ret_again_ms = full ? ASK_AGAIN_MS : 0;
   return full ? 0 : TRILHA_RELAY_HANDLER_CLAIM;
 }
 
+static const char *holding(void *user) {
+  const destination *to = user;
+  trilha_async *async = to->async;
+  pthread_mutex_lock(&async->mutex);
+  const bool full = is_full(async), blocked = to->yields && trilha_async_blocked_ms(async) >= REPORT_BLOCKED_MS;
+  const bool logs = blocked && !async->ping.logged;
+  async->ping.logged |= logs;
+  pthread_mutex_unlock(&async->mutex);
+  if (logs)
+    trilha_emit(&async->sink, TRILHA_WARNING, "relay.process_blocked",
+                "the event loop or thread pool was blocked for over 5 s, and the relay claimed nothing meanwhile: look "
+                "for synchronous work or waits",
+                NULL);
+  if (blocked) return "PROCESS_BLOCKED";
+  return full ? "DESTINATION_HELD" : NULL;
+}
+
 trilha_status trilha_async_transport(trilha_async *async, uint64_t token, trilha_transport *transport,
                                      trilha_error *error) {
   const trilha_status status = trilha_async_check(async, transport != NULL, "the transport", error);
-  return status == TRILHA_OK ? trilha_async_hosted_transport(async, token, 0, transport, error) : status;
+  return status == TRILHA_OK ? trilha_async_hosted_transport(async, token, 0, false, transport, error) : status;
 }
 
-trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms,
+trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token, unsigned wait_ms, bool once,
                                             trilha_transport *transport, trilha_error *err) {
   destination *to = malloc(sizeof *to);
   if (to == NULL) return trilha_error_no_memory(err);
   pthread_mutex_lock(&async->mutex);
-  *to = (destination){.next = async->destinations, .async = async, .token = token, .wait_ms = wait_ms};
+  *to = (destination){
+      .next = async->destinations, .async = async, .token = token, .wait_ms = wait_ms, .yields = wait_ms != 0 && !once};
   async->destinations = to;
   pthread_mutex_unlock(&async->mutex);
   *transport = (trilha_transport){.destination = transport->destination,
@@ -164,7 +195,8 @@ trilha_status trilha_async_hosted_transport(trilha_async *async, uint64_t token,
                                   .because = transport->because,
                                   .user = to,
                                   .begin = begin,
-                                  .capacity = capacity};
+                                  .capacity = capacity,
+                                  .holding = to->yields ? holding : NULL};
   return TRILHA_OK;
 }
 

@@ -142,6 +142,9 @@ void trilha_doctor_hosted_relay(trilha_doctor *d, const trilha_doctor_applicatio
 /* Adds to the check of an outbox's lanes: the types that no process handles. `tenant` may be absent. */
 void trilha_doctor_unhandled(trilha_doctor *d, trilha_text tenant);
 
+/* hung.c. It adds to the check of an outbox's workers. */
+void trilha_doctor_hung_workers(trilha_doctor *d);
+
 /* delayed.c. It adds to the check of an outbox's lanes. */
 void trilha_doctor_delayed(trilha_doctor *d);
 

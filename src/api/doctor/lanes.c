@@ -2,6 +2,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "doctor/check.h"
+#include "doctor/failed_heads.h"
 #include "trilha/breaker.h"
 #include "trilha/browse.h"
 #include "trilha/outbox_browse.h"
@@ -29,7 +30,8 @@ typedef struct survey {
   trilha_arena arena;
   destination items[TRILHA_OUTBOX_DESTINATIONS_MAX + 1]; /* the last stands for one that was added meanwhile */
   size_t count;
-  bool has_lanes, has_unhandled;
+  trilha_failed_heads failed;
+  bool has_lanes, has_failed, has_unhandled;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -47,6 +49,7 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   const int64_t sendable = standing->ready + standing->waiting + standing->leased + standing->held;
   if (sendable + standing->dead == 0 || s->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
   s->has_lanes = true;
+  s->has_failed |= standing->waiting > 0 || mentions(standing->held_because, "BREAKER_OPEN");
   s->items[s->count++] = (destination){.name = trilha_text_of(trilha_arena_copy(&s->arena, standing->destination)),
                                        .head_at = trilha_text_of(trilha_arena_copy(&s->arena, standing->head_at)),
                                        .sendable = sendable,
@@ -95,7 +98,9 @@ static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group
   add_type(d, group->message_type);
 }
 
-static void add_next_try(trilha_doctor *d) {
+static void add_tries(const survey *s) {
+  trilha_doctor *d = s->d;
+  trilha_failed_heads_cite(&s->failed, d);
   if (d->about.next_at.data == NULL) return;
   const long long wait_s = -trilha_doctor_age_s(d->about.next_at);
   if (wait_s > 0)
@@ -128,7 +133,8 @@ static trilha_status note_breaker(void *user, const trilha_outbox_breaker *break
   return TRILHA_OK;
 }
 
-static void report_outage(trilha_doctor *d, const trilha_outbox_blocked_group *group, const destination *to) {
+static void report_outage(const survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
+  trilha_doctor *d = s->d;
   const bool is_gone = trilha_text_is(group->code, "ENDPOINT_GONE");
   d->about.kind = is_gone ? "lanes_held" : "breaker_open";
   d->about.actions = d->about.tenant.data == NULL ? TRILHA_ACTION_PROBE : 0;
@@ -140,13 +146,19 @@ static void report_outage(trilha_doctor *d, const trilha_outbox_blocked_group *g
   }
   add_waiting(d);
   add_whose(d, group);
-  add_next_try(d);
+  add_tries(s);
   fix_for(d, "outbox probe");
   if (is_gone)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%.*s answered 410 (ENDPOINT_GONE). Restore the endpoint, or correct its address",
                          "%.*s respondeu 410 (ENDPOINT_GONE). Restaure o endpoint ou corrija o endereço",
                          TEXT_ARGUMENTS(group->destination));
+  else if (mentions(d->about.code, "HANDLER_"))
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%.*s keeps failing (%.*s). Fix its handler, or what that depends on: delivery then resumes by itself",
+        "%.*s continua falhando (%.*s). Corrija o handler, ou aquilo de que ele depende: a entrega então volta sozinha",
+        TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(d->about.code));
   else
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
@@ -171,7 +183,8 @@ static void report_paused_tenant(const survey *s, const trilha_outbox_tenant_sta
                        TEXT_ARGUMENTS(t->tenant_id), TEXT_ARGUMENTS(t->destination));
 }
 
-static void report_failing_tenant(trilha_doctor *d, const trilha_outbox_tenant_state *t) {
+static void report_failing_tenant(const survey *s, const trilha_outbox_tenant_state *t) {
+  trilha_doctor *d = s->d;
   d->about = (trilha_finding_about){.kind = "tenant_failing",
                                     .code = t->error_code,
                                     .cause = t->error_text,
@@ -183,7 +196,7 @@ static void report_failing_tenant(trilha_doctor *d, const trilha_outbox_tenant_s
                                     .actions = TRILHA_ACTION_PROBE | TRILHA_ACTION_PAUSE_TENANT};
   add_waiting(d);
   add_type(d, t->message_type);
-  add_next_try(d);
+  add_tries(s);
   fix_for_tenant(d, "outbox lanes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "tenant %.*s keeps failing at %.*s (%.*s). Other tenants are not held. Find out why the "
@@ -204,7 +217,7 @@ static trilha_status check_tenant(void *user, const trilha_outbox_tenant_state *
   } else if (!trilha_text_is(t->breaker, "failing") && !to->is_down && !to->is_stopped &&
              !trilha_doctor_is_hung(s->d, t->destination) && to->tenants_named < TENANTS_NAMED) {
     to->tenants_named++;
-    report_failing_tenant(s->d, t);
+    report_failing_tenant(s, t);
   }
   return TRILHA_OK;
 }
@@ -249,7 +262,8 @@ static void report_dead(trilha_doctor *d, const trilha_outbox_blocked_group *gro
 }
 
 /* A failing Kafka topic opens no breaker and uses up no attempts, so it never becomes another finding. */
-static void report_failing(trilha_doctor *d, const trilha_outbox_blocked_group *group, const destination *to) {
+static void report_failing(const survey *s, const trilha_outbox_blocked_group *group, const destination *to) {
+  trilha_doctor *d = s->d;
   const bool of_topic = is_of_kafka(group->code),
              lasts = of_topic || trilha_doctor_age_s(group->failing_since) >= FAILING_S;
   d->about.kind = of_topic ? "topic_failing" : "lanes_failing";
@@ -258,13 +272,14 @@ static void report_failing(trilha_doctor *d, const trilha_outbox_blocked_group *
   if (of_topic && to->head_at.size > 0) d->about.since = to->head_at;
   fix_for_tenant(d, "outbox lanes");
   add_whose(d, group);
-  add_next_try(d);
+  add_tries(s);
   trilha_doctor_report(
       d, lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-      lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause: the retries go on"
+      lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause: the retries go on, and "
+              "`trilha retry` or `trilha outbox probe` ends the wait"
             : "%lld {message|messages} failed at %.*s (%.*s). Wait for the retry",
       lasts ? "%lld {mensagem continua|mensagens continuam} falhando em %.*s (%.*s). Corrija a causa: as tentativas "
-              "continuam"
+              "continuam, e `trilha retry` ou `trilha outbox probe` encerra a espera"
             : "%lld {mensagem falhou|mensagens falharam} em %.*s (%.*s). Aguarde a nova tentativa",
       (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
@@ -326,11 +341,11 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
   if (is_dead)
     report_dead(d, group);
   else if (is_outage)
-    report_outage(d, group, to);
+    report_outage(s, group, to);
   else if (is_held)
     report_held(d, group);
   else
-    report_failing(d, group, to);
+    report_failing(s, group, to);
   return TRILHA_OK;
 }
 
@@ -354,6 +369,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
   if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
   if (status == TRILHA_OK) trilha_doctor_delayed(d);
+  if (status == TRILHA_OK && s.has_failed) trilha_failed_heads_read(&s.failed, d->outbox, &s.arena);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, note_breaker, &s, &error);
   if (status == TRILHA_OK)
     status = trilha_outbox_tenant_states(d->outbox, s.tenant, TRILHA_BROWSE_ROWS_MAX, check_tenant, &s, &error);

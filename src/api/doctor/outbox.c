@@ -283,6 +283,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);
   if (status == TRILHA_OK) status = trilha_outbox_status(d->outbox, check_served, &s, &error);
   if (status == TRILHA_OK && s.served.size > 0) status = trilha_inspect_stalls(d->outbox, keep_stall, &s, &error);
+  if (status == TRILHA_OK && s.served.size > 0) trilha_doctor_hung_workers(d);
   for (size_t i = 0; i < s.stuck_count; i++) report_stuck(&s, &s.stuck[i]);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
   for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)

@@ -91,7 +91,7 @@ static trilha_status make_transports(trilha_hosted *h, uint64_t token, unsigned 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     h->transports[i] = common;
     h->transports[i].destination = names[i];
-    status = trilha_async_hosted_transport(job->caller.async, token, lease_ms, &h->transports[i], err);
+    status = trilha_async_hosted_transport(job->caller.async, token, lease_ms, h->once, &h->transports[i], err);
   }
   for (size_t i = 0; status == TRILHA_OK && i < webhook_count; i++)
     status = trilha_hosted_add_webhook(h, &webhooks[i], count + i, err);

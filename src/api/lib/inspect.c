@@ -89,6 +89,30 @@ trilha_status trilha_inspect_suspects(trilha *log, trilha_outbox *outbox, trilha
   return trilha_statement_on_log(log->store, trilha_sql_suspect_events(visit_suspect, &list), error);
 }
 
+typedef struct hung_list {
+  trilha_hung_worker_visit visit;
+  void *user;
+} hung_list;
+
+static trilha_status visit_hung(void *user, const trilha_sql_hung_workers_row *row, trilha_error *err) {
+  const hung_list *list = user;
+  const trilha_hung_worker hung = {.size = sizeof hung,
+                                   .worker = row->worker,
+                                   .destination = row->destination,
+                                   .blocked = row->blocked,
+                                   .calls = row->calls,
+                                   .seconds = row->seconds,
+                                   .message_id = row->message_id};
+  return list->visit(list->user, &hung);
+}
+
+trilha_status trilha_inspect_hung_workers(trilha_outbox *outbox, trilha_hung_worker_visit visit, void *user,
+                                          trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and visit");
+  hung_list list = {visit, user};
+  return trilha_statement_on_outbox(outbox->store, trilha_sql_hung_workers(visit_hung, &list), error);
+}
+
 trilha_status trilha_inspect_writable(trilha *log, trilha_error *error) {
   const trilha_deadline deadline = trilha_deadline_in_ms(TRIAL_MS);
   trilha_statement_call call = trilha_sql_try_report();

@@ -16,6 +16,10 @@ void trilha_sending_hold_only_tenant(trilha_sending *sending) {
   sending->holds_only_tenant = true;
 }
 
+void trilha_sending_set_handler_failed(trilha_sending *sending) {
+  sending->of_handler = true;
+}
+
 static bool is_among(const char *code, const char *const *codes) {
   for (; *codes != NULL; codes++)
     if (strcmp(code, *codes) == 0) return true;

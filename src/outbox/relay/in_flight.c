@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "relay/relay_internal.h"
+#include "relay/sending.h"
 
 static struct {
   pthread_mutex_t lock;
@@ -38,6 +39,7 @@ static void lock_list(void) {
 
 void trilha_relay_add_in_flight(trilha_sending *lane) {
   lock_list();
+  lane->overdue_since_ns = 0;
   lane->older_in_flight = in_flight.first;
   lane->link_in_flight = &in_flight.first;
   if (in_flight.first != NULL) in_flight.first->link_in_flight = &lane->older_in_flight;
@@ -50,6 +52,26 @@ void trilha_relay_remove_in_flight(trilha_sending *lane) {
   *lane->link_in_flight = lane->older_in_flight;
   if (lane->older_in_flight != NULL) lane->older_in_flight->link_in_flight = lane->link_in_flight;
   unlock_list();
+}
+
+void trilha_sending_set_overdue(trilha_sending *sending, int64_t started_ns) {
+  lock_list();
+  sending->overdue_since_ns = started_ns;
+  unlock_list();
+}
+
+trilha_relay_overdue trilha_relay_overdue_of(const trilha_transport *transport) {
+  trilha_relay_overdue found = {.since_ns = INT64_MAX};
+  lock_list();
+  for (const trilha_sending *lane = in_flight.first; lane != NULL; lane = lane->older_in_flight) {
+    if (lane->overdue_since_ns == 0 || lane->round->transport != transport) continue;
+    found.calls++;
+    if (lane->overdue_since_ns >= found.since_ns) continue;
+    found.since_ns = lane->overdue_since_ns;
+    memcpy(found.message_id, lane->messages[lane->at].message_id, sizeof found.message_id);
+  }
+  unlock_list();
+  return found;
 }
 
 /* The lane's own text of this id; NULL: it is not sending that message. */

@@ -147,6 +147,9 @@ static trilha_result result_of(const lane_send *s, int64_t begun_us) {
   r.hold = lane->hold;
   r.retry_after_ms = trilha_relay_asked_pause_ms(lane);
   r.slow = lane->slow;
+  /* A reaction has no sending to mark. It is the atomic transport that the relay calls itself. */
+  const trilha_transport *transport = lane->round->transport;
+  r.of_handler = lane->of_handler || (transport->guarantee == TRILHA_GUARANTEE_ATOMIC && transport->begin == NULL);
   r.failures_max = lane->breaker_failures;
   r.pause_ms = lane->breaker_ms;
   (void)!trilha_random_bytes(&r.random, sizeof r.random);

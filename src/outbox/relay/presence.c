@@ -105,6 +105,7 @@ static void beat(trilha_relay *relay, trilha_outbox_store *store) {
   now_told(relay, &said.since);
   atomic_store(&relay->unheard, false);
   declare(relay, store);
+  trilha_relay_store_hung_calls(relay, store);
   if (drain) begin_drain(relay);
 }
 

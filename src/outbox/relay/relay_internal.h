@@ -96,6 +96,8 @@ struct trilha_sending {
   bool crashed;                          /* its call was running when the process began to exit with a failure */
   bool lease_lost;                       /* a renewal during its call was refused */
   bool unreachable, holds_only_tenant, unhandled; /* as the transport reported: sending.h */
+  bool of_handler;                                /* likewise */
+  int64_t overdue_since_ns; /* the start of a call that has passed its limit; 0: it has not. In in_flight.c's lock */
 };
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
@@ -238,6 +240,7 @@ struct trilha_relay_round {
   trilha_deadline throttled_by; /* the next claim for throttled tenants */
   trilha_deadline yield_until;  /* with a single lane, the other tenants go first until then */
   bool throttled_dry;           /* the last one gave nothing */
+  bool wants_spare;             /* a recovered tenant could use the lanes that the usual claim leaves */
   int64_t breakers_changed_ns;  /* when it last stored a breaker */
   int64_t settled_ms;           /* when it last settled lanes */
   struct trilha_relay_log_limit {
@@ -332,7 +335,9 @@ struct trilha_relay {
   trilha_relay_counts
       told; /* of those, what the outbox knows; of the thread that tells, and `telling` says that one does */
   atomic_bool telling;
-  atomic_bool declared; /* what its transports guarantee is stored */
+  bool has_stored_hung;  /* its row names hung calls; guarded like `told` */
+  bool has_woken_failed; /* failed_heads.c; of the first worker */
+  atomic_bool declared;  /* what its transports guarantee is stored */
 };
 
 static inline bool trilha_relay_stops(const trilha_relay *relay) {
@@ -447,8 +452,16 @@ void trilha_relay_await_lanes(trilha_relay_round *round, int64_t now_ns);
 
 /* throttled.c */
 trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+/* After the usual claim. */
+trilha_status trilha_relay_claim_spare(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_claim_throttled_soon(trilha_relay_round *round);
 void trilha_relay_yield_to_healthy(trilha_relay_round *round);
+
+/* failed_heads.c. Call it before each round of claims. */
+void trilha_relay_wake_failed_heads(trilha_relay_worker *worker);
+
+/* hung.c. Call it after a heartbeat. */
+void trilha_relay_store_hung_calls(trilha_relay *relay, trilha_outbox_store *store);
 
 /* failure.c */
 /* Classifies the failed send whose result the lane holds. */
@@ -480,6 +493,13 @@ void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status);
 /* in_flight.c */
 void trilha_relay_add_in_flight(trilha_sending *lane);
 void trilha_relay_remove_in_flight(trilha_sending *lane);
+typedef struct trilha_relay_overdue {
+  int64_t calls;
+  int64_t since_ns;                                           /* the start of the oldest */
+  char message_id[sizeof((trilha_outbox_row){0}).message_id]; /* of the oldest */
+} trilha_relay_overdue;
+/* The transport's calls that have passed their time limit, in all of the relay's workers. */
+trilha_relay_overdue trilha_relay_overdue_of(const trilha_transport *transport);
 
 /* prefetch.c */
 /* Calls the transport's begin, or queues the lane until another call ends. */

@@ -34,6 +34,10 @@ void trilha_sending_set_unhandled(trilha_sending *sending);
 void trilha_sending_set_crashed(trilha_sending *sending);
 /* The failure that follows is one to connect, so it concerns every tenant. */
 void trilha_sending_set_unreachable(trilha_sending *sending);
+/* The failure that follows is that of a handler in the application. */
+void trilha_sending_set_handler_failed(trilha_sending *sending);
+/* The call that began at this monotonic time has passed its time limit, and still runs. */
+void trilha_sending_set_overdue(trilha_sending *sending, int64_t started_ns);
 /* The result's `held` and `retry_after_ms` hold the message's tenant, and not the whole destination. */
 void trilha_sending_hold_only_tenant(trilha_sending *sending);
 

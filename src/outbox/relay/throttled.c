@@ -56,7 +56,20 @@ trilha_status trilha_relay_claim_throttled(trilha_relay_round *round, trilha_err
   const int64_t scan_ms = round->worker->relay->options.scan_ms;
   size_t taken = 0;
   status = claim_granted(round, &lanes, &taken, err);
+  round->wants_spare = trilha_budget_wants_spare(&round->budget, &lanes, trilha_clock_monotonic_ns() / 1000000);
   round->throttled_dry = taken == 0;
   round->throttled_by = trilha_deadline_in_ms(taken > 0 ? 0 : scan_ms < POLL_MS ? scan_ms : POLL_MS);
+  return status;
+}
+
+trilha_status trilha_relay_claim_spare(trilha_relay_round *round, trilha_error *err) {
+  /* The usual claim stays due until a whole round of tenants has given nothing. */
+  if (!round->wants_spare || trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
+  round->wants_spare = false;
+  trilha_lanes lanes = trilha_relay_lanes(round);
+  lanes.spare = true;
+  size_t taken = 0;
+  const trilha_status status = claim_granted(round, &lanes, &taken, err);
+  if (taken > 0) trilha_relay_claim_throttled_soon(round);
   return status;
 }

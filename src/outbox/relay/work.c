@@ -48,6 +48,7 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
   trilha_status status = trilha_relay_claim_throttled(round, err);
   if (status == TRILHA_OK) status = trilha_relay_claim(round, err);
+  if (status == TRILHA_OK) status = trilha_relay_claim_spare(round, err);
   if (status != TRILHA_OK && trilha_relay_awaits_route(round->worker->relay, err)) {
     trilha_relay_route_missing(round);
     trilha_error_clear(err);
@@ -73,6 +74,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
 static trilha_status go_round(trilha_relay_worker *w, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   collect(w);
+  trilha_relay_wake_failed_heads(w);
   for (size_t i = 0; status == TRILHA_OK && i < rounds_of(w); i++) status = turn(&w->rounds[i], err);
   if (status != TRILHA_OK) return status;
   status = trilha_relay_promote(w, err);

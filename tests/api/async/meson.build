@@ -12,7 +12,7 @@ foreach name : ['publish', 'subscribe', 'consume', 'concurrency', 'outbox_only',
       args : name == 'exit' ? draining_hosts : [], env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
   endforeach
 endforeach
-foreach name : ['hosted', 'operate']
+foreach name : ['hosted', 'operate', 'failing']
   built = executable('test_async_' + name, 'test_' + name + '.c', 'application.c', link_with : async_loop, dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('async-' + name + '-' + store, built, protocol : 'tap', suite : ['async', 'threads'], timeout : 300,

@@ -67,6 +67,23 @@ def test_a_dead_message_needs_only_its_id_unless_several_things_match():
         ok(store, "retry", SHORT[2], "-r", "found in the store", "--store", store.source)
 
 
+def test_a_failed_message_becomes_due_and_keeps_its_count():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        for message in IDS[:2]:
+            enqueue(store, message, "0")
+        assert "nothing to retry" in fails(store, 1, SHORT[0], "-r", "never tried")
+        for attempts in (1, 2, 3):
+            store.run("worker", "run", "-d", "erp", "--once", "--store", store.source, "--schema", "billing", "--exec", "false")
+            assert f"Failed calls of the message {IDS[0]}: {attempts}." in store.run("doctor", "--json").out
+            assert json.loads(ok(store, "retry", SHORT[0], "--dry-run", "--json"))["would"]
+            ok(store, "retry", SHORT[0], "-r", "fixed")
+            assert [row["attempts"] for row in parsed(ok(store, "outbox", "lanes", "--json"))] == [attempts]
+        assert "nothing to retry" in fails(store, 1, SHORT[1], "-r", "behind the head")
+        assert IDS[0] in ok(store, "worker", "run", "-d", "erp", "--once", "--stdout")
+
+
 def test_a_dead_letter_is_run_by_its_consumer_also_after_its_last_attempt():
     with scene() as store:
         (store.path / "trilha.yaml").unlink()

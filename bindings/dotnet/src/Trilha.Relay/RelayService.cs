@@ -181,7 +181,7 @@ internal sealed class RelayService(
 
     private void Pump(Started relay)
     {
-        relay.Handle.Pump(item =>
+        relay.Handle.Pump(new(stopping.Token), item =>
         {
             try
             {

@@ -64,6 +64,25 @@ public class HandlerTests
         );
     }
 
+    [Fact]
+    public async Task A_handler_that_is_blocked_until_its_command_times_out_commits_nothing()
+    {
+        await using App app = new(Store.Postgres);
+        app.Handle = async call =>
+        {
+            await call.Db.Save(call.Reserve());
+            if (call.Context.Attempt > 1)
+                return;
+            call.Db.Database.SetCommandTimeout(1);
+            await call.Db.Database.ExecuteSqlRawAsync("SELECT pg_sleep(60)");
+        };
+        await app.StartRelayAsync();
+        await app.SendAsync(new Approved("a"));
+        await app.DeliveredAsync();
+        Assert.Equal(2, app.Calls.Count);
+        Assert.Equal(["a"], app.Reservations);
+    }
+
     [Theory, EveryCase]
     public async Task A_message_that_is_sent_again_has_no_second_effect(Store store, bool ordered)
     {

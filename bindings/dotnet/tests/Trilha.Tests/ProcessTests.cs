@@ -78,6 +78,25 @@ public class ProcessTests
     }
 
     [Fact]
+    public async Task A_process_whose_thread_pool_is_blocked_leaves_its_messages_to_another()
+    {
+        await using App producer = new(Store.Postgres);
+        await producer.SendAsync(new Approved("starve"), "starve");
+        using Worker worker = new(producer.Database);
+        await producer.UntilAsync(() => worker.Output.Contains("starved"));
+        await producer.SendAsync(new Approved("a"), "a");
+        await producer.UntilAsync(() =>
+            producer.Database.Query("SELECT worker FROM outbox_purchasing.outbox_hung_workers() WHERE blocked")
+                is not []
+        );
+
+        await using App idle = new(producer.Database);
+        await idle.StartRelayAsync();
+        await idle.UntilAsync(() => idle.Reservations.Contains("a"));
+        Assert.Equal(1, idle.Calls.Single(call => call.Note == "a").Context.Attempt);
+    }
+
+    [Fact]
     public async Task The_relay_follows_a_rotated_token_over_verified_TLS()
     {
         using OwnServer server = new();

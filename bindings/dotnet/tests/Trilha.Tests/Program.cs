@@ -39,6 +39,8 @@ public class Program
             Console.WriteLine($"began {call.Note} {call.Context.Attempt}");
             if (call.Note == "exit")
                 Environment.Exit(0);
+            if (call.Note == "starve")
+                StarveThreadPool();
             if (call.Note == "failure")
                 Environment.Exit(1);
             if (call.Note == "kill")
@@ -66,6 +68,13 @@ public class Program
         );
         await app.Host.WaitForShutdownAsync();
         Console.WriteLine(string.Join('\n', app.Log));
+    }
+
+    private static void StarveThreadPool()
+    {
+        for (var i = 0; i < 10_000; i++)
+            ThreadPool.QueueUserWorkItem(_ => Thread.Sleep(Timeout.Infinite));
+        Console.WriteLine("starved");
     }
 
     private sealed class CopyOrder(PurchasingDb db) : IMessageHandler<Approved>

@@ -1,5 +1,6 @@
--- Retries a dead head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
+-- Retries a dead or failed head, or discards any head that is not under a live lease. Discarding a head that may have been sent needs a reconciliation: the operator's
 -- words, a receipt recorded since its last failure, or an override. Locks the lane; one that is not dead is searched among its tenant's in outbox_lane_due.
+-- A retry of a failed head only ends its backoff, and keeps its count of attempts.
 CREATE OR REPLACE FUNCTION {{p}}outbox_operate(p_message uuid, p_destination text, p_discard boolean, p_user text, p_reason text, p_reconciliation text,
     p_override boolean)
     RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
@@ -14,14 +15,15 @@ BEGIN
     d := {{p}}outbox_destination_number(p_destination);
     SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
     WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state = 'X' FOR UPDATE;
-    IF NOT FOUND AND p_discard THEN
+    IF NOT FOUND THEN
         SELECT o.ctid AS row_at, o.* INTO l FROM {{p}}outbox_lane o
-        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X' FOR UPDATE;
+        WHERE o.destination = d AND o.tenant_id = m.tenant_id AND o.aggregate_id = m.aggregate_id AND o.state <> 'X'
+            AND (p_discard OR (o.state = 'R' AND (o.failed_at IS NOT NULL OR o.attempts > 0) AND o.due_at < '9999-12-31 00:00:00+00')) FOR UPDATE;
     END IF;
     IF m.aggregate_sequence IS DISTINCT FROM (SELECT o.aggregate_sequence FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id
             AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> d) & 1 = 1 ORDER BY o.aggregate_sequence LIMIT 1) THEN
         RAISE EXCEPTION '%', CASE WHEN p_discard THEN 'the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded'
-            ELSE 'the message is not a dead letter at the head of its lane: only such a one can be retried' END USING ERRCODE = 'TL005';
+            ELSE 'only a dead or failed head of a lane can be retried, and not while a worker is sending it' END USING ERRCODE = 'TL005';
     END IF;
     IF l.state = 'L' AND l.due_at > clock_timestamp() THEN
         RAISE EXCEPTION 'a worker is sending the message: discard it when the attempt is over' USING ERRCODE = 'TL009';
@@ -37,9 +39,13 @@ BEGIN
                 USING ERRCODE = 'TL008';
         END IF;
     END IF;
-    UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
-        failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
-    WHERE o.ctid = l.row_at;
+    IF l.state = 'R' AND NOT p_discard THEN
+        UPDATE {{p}}outbox_lane o SET due_at = least(o.due_at, clock_timestamp()) WHERE o.ctid = l.row_at;
+    ELSE
+        UPDATE {{p}}outbox_lane o SET state = 'R', attempts = 0, due_at = clock_timestamp(), lease_owner = NULL, error_code = NULL, error_text = NULL,
+            failed_at = NULL, head_sequence = m.aggregate_sequence + p_discard::int
+        WHERE o.ctid = l.row_at;
+    END IF;
     INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, d, m.aggregate_id,
         m.aggregate_sequence, p_message, p_user, p_reason, said);

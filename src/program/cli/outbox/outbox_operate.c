@@ -30,6 +30,7 @@ typedef struct sought {
   trilha_text message_id;
   int64_t place, rows; /* of the last page of lanes */
   bool would;
+  bool must_have_failed;
 } sought;
 
 static trilha_status find_status(void *user, const trilha_outbox_entry *e) {
@@ -43,13 +44,15 @@ static trilha_status find_head(void *user, const trilha_outbox_lane *lane) {
   sought *s = user;
   s->place = lane->place;
   s->rows++;
+  const bool has_failed =
+      (lane->failed_at.data != NULL || lane->attempts > 0) && lane->due_at.data != NULL && lane->owner.data == NULL;
   if (lane->message_id.size == s->message_id.size &&
       strncasecmp(lane->message_id.data, s->message_id.data, s->message_id.size) == 0)
-    s->would = !trilha_text_is(lane->status, "Dispatching");
+    s->would = !trilha_text_is(lane->status, "Dispatching") && (has_failed || !s->must_have_failed);
   return TRILHA_OK;
 }
 
-/* A message that waits can be discarded if it is the head of its lane. */
+/* A message that waits can be discarded if it is the head of its lane, and retried if it has also failed. */
 static trilha_status find_waiting_head(trilha_outbox *outbox, sought *s, trilha_error *error) {
   trilha_outbox_lanes_filter page = {.destination = s->destination, .limit = TRILHA_OUTBOX_LANES_MAX, .by_place = true};
   trilha_status status = TRILHA_OK;
@@ -105,10 +108,10 @@ static trilha_status retry_recent(trilha_cli *cli, const trilha_cli_args *args, 
 
 static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
                               bool too_old, trilha_error *error) {
-  sought s = {.destination = o->destination, .message_id = o->message_id};
+  sought s = {.destination = o->destination, .message_id = o->message_id, .must_have_failed = !discard};
   trilha_status status = trilha_outbox_message(outbox, o->message_id, find_status, &s, error);
   s.would = strcmp(s.status, "DeadLettered") == 0 && !too_old;
-  if (status == TRILHA_OK && discard && (strcmp(s.status, "Pending") == 0 || strcmp(s.status, "Failed") == 0))
+  if (status == TRILHA_OK && (strcmp(s.status, "Pending") == 0 || strcmp(s.status, "Failed") == 0))
     status = find_waiting_head(outbox, &s, error);
   if (status != TRILHA_OK) return status;
   const char *id = o->message_id.data, *destination = o->destination.data;
@@ -370,8 +373,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
   {.noun = "outbox",
    .name = "retry",
    .summary = {"send a dead letter again", "reenviar uma dead letter"},
-   .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. User and reason are audited.",
-                "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. "
+   .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. A failed head that waits for its next attempt becomes due now. User and reason are audited.",
+                "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. Uma mensagem que falhou e espera a próxima tentativa fica pronta agora. "
                 "Usuário e motivo são auditados."},
    .manual = "--code and --before select up to 1,000 dead heads of the destination.",
    .operands = "[MESSAGE-ID]",

@@ -1,4 +1,4 @@
-/* cli/retry/retry: `trilha retry`: runs a dead message, a dead letter or a set-aside Kafka record again. */
+/* cli/retry/retry: `trilha retry`: runs a failed message, a dead letter or a set-aside Kafka record again. */
 #include <stdlib.h>
 
 #include "base/position_name.h"
@@ -181,8 +181,8 @@ static int report_not_failed(trilha_cli *cli, const trilha_cli_target *first) {
     delivered |= strcmp(t->status, "Dispatched") == 0;
     waits |= strcmp(t->status, "Pending") == 0 || strcmp(t->status, "Failed") == 0;
   }
-  trilha_cli_say(cli, "%s is not dead, so there is nothing to retry", "%s não está morta, e não há o que repetir",
-                 first->id);
+  trilha_cli_say(cli, "%s is not dead and has no backoff, so there is nothing to retry",
+                 "%s não está morta nem em backoff, e não há o que repetir", first->id);
   list_targets(cli, first);
   if (delivered)
     trilha_cli_hint(cli, "`trilha outbox resend` sends a delivered message again",
@@ -205,10 +205,12 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
     return TRILHA_EXIT_FAILED;
   }
   const trilha_cli_target *chosen = NULL;
-  bool ambiguous = false;
+  bool ambiguous = false, any_dead = false;
+  for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) any_dead |= one->failed;
   for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) {
-    ambiguous |= strcmp(one->id, t->first->id) != 0 || (one->failed && chosen != NULL);
-    if (one->failed) chosen = one;
+    const bool eligible = any_dead ? one->failed : one->in_backoff;
+    ambiguous |= strcmp(one->id, t->first->id) != 0 || (eligible && chosen != NULL);
+    if (eligible) chosen = one;
   }
   if (ambiguous) {
     trilha_cli_say(cli, "%s has several matches; choose by the whole id, --destination, --source or --colony:",
@@ -218,6 +220,10 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
   }
   if (chosen == NULL && t->first->outbox == NULL && t->first->next == NULL) chosen = t->first; /* it may be dismissed */
   if (chosen == NULL) return report_not_failed(cli, t->first);
+  if (chosen->held)
+    trilha_cli_hint(cli, "its lane is held: `trilha status` shows why, and `trilha outbox probe` ends a breaker's wait",
+                    "sua faixa está retida: `trilha status` mostra por quê, e `trilha outbox probe` encerra a espera "
+                    "de um breaker");
   return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
                                 : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
 }
@@ -273,11 +279,11 @@ static const trilha_cli_option retry_options[] = {
 
 const trilha_cli_verb trilha_cli_verb_retry =
   {.name = "retry",
-   .summary = {"retry a dead message, a dead letter or a Kafka record", "repetir uma mensagem, uma dead letter ou um registro do Kafka"},
+   .summary = {"retry a failed message, a dead letter or a Kafka record", "repetir uma mensagem, uma dead letter ou um registro do Kafka"},
    .explains = {"Runs something that has failed again. ID is a message's or an event's id or short id, a dead letter's number, or a set-aside record as kafka:TOPIC/PARTITION/OFFSET. The log and every source are searched, or without sources the outboxes in the store. If several things match, they are listed and nothing changes.\n"
-                "A message is queued for its workers, with its attempts reset. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
+                "A dead message is queued for its workers, with its attempts reset. One that waits for its next attempt becomes due now. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
                 "Executa de novo algo que falhou. ID é o id ou id curto de uma mensagem ou de um evento, o número de uma dead letter, ou um registro posto de lado, como kafka:TÓPICO/PARTIÇÃO/OFFSET. A busca cobre o log e todas as fontes ou, sem fontes, os outboxes do banco. Se há várias correspondências, elas são listadas e nada muda.\n"
-                "Uma mensagem volta aos seus workers, com as tentativas zeradas. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
+                "Uma mensagem morta volta aos seus workers, com as tentativas zeradas. Uma que espera a próxima tentativa fica pronta agora. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
    .operands = "[ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_max = 1,

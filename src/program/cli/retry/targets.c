@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/uuid.h"
 #include "cli/core/config_file.h"
@@ -122,6 +123,13 @@ typedef struct found_message {
   const char *id;
 } found_message;
 
+/* A failure during an outage uses no attempt, and so leaves its message Pending. */
+static bool is_in_backoff(const trilha_outbox_entry *entry) {
+  int64_t due_us = 0;
+  if (entry->next_attempt_at.data == NULL || !trilha_timestamp_parse(entry->next_attempt_at, &due_us)) return false;
+  return entry->attempts > 0 || due_us > trilha_clock_wall_us();
+}
+
 static trilha_status add_delivery(void *user, const trilha_outbox_entry *entry) {
   const found_message *found = user;
   trilha_cli_targets *t = found->targets;
@@ -131,7 +139,9 @@ static trilha_status add_delivery(void *user, const trilha_outbox_entry *entry) 
                                       .id = found->id,
                                       .receiver = keep(t, entry->destination),
                                       .status = keep(t, entry->status),
-                                      .failed = trilha_text_is(entry->status, "DeadLettered")});
+                                      .failed = trilha_text_is(entry->status, "DeadLettered"),
+                                      .in_backoff = is_in_backoff(entry),
+                                      .held = entry->held.data != NULL});
   return TRILHA_OK;
 }
 

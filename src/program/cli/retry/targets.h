@@ -18,8 +18,10 @@ typedef struct trilha_cli_target {
   const char *id;                          /* of the message or the event */
   const char *receiver;                    /* the destination or the colony */
   const char *status;
-  int64_t number; /* of the dead letter */
-  bool failed;    /* dead, or unresolved */
+  int64_t number;  /* of the dead letter */
+  bool failed;     /* dead, or unresolved */
+  bool in_backoff; /* a message that has failed, and waits for its next attempt */
+  bool held;       /* a breaker, a pause or the like holds its lane */
 } trilha_cli_target;
 
 typedef struct trilha_cli_targets {

@@ -230,9 +230,10 @@ trilha_status trilha_sqlite_outbox_message(trilha_outbox_store *store, const uns
 typedef struct dead_head {
   int64_t destination, aggregate_id, sequence, failed_us;
   bool unclaimed; /* no worker has had the lane */
+  bool in_backoff;
 } dead_head;
 
-/* A dead head; to discard, also one that waits. */
+/* A dead or failed head; to discard, any that waits. */
 static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, const char *id, bool discard,
                                dead_head *ret, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
@@ -249,10 +250,12 @@ static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, 
   ret->failed_us = sqlite3_column_int64(find, 3);
   trilha_text state = trilha_sqlite_borrow(find, 2);
   ret->unclaimed = trilha_text_is(state, "R") && sqlite3_column_int64(find, 5) == 0;
-  if (trilha_text_is(state, "X")) return TRILHA_OK;
+  ret->in_backoff = sqlite3_column_int64(find, 6) != 0;
+  if (trilha_text_is(state, "X") || ret->in_backoff) return TRILHA_OK;
   if (!discard)
-    return trilha_error_set(err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
-                            "only a dead letter at the head of its lane can be retried, and this message is not one");
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
+        "only a dead or failed head of a lane can be retried, and not while a worker is sending it");
   if (state.data == NULL)
     return trilha_error_set(
         err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
@@ -277,7 +280,9 @@ static trilha_status park_discarded(trilha_sqlite_connection *c, const char *pre
 static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, const dead_head *head, bool discard,
                             int64_t now_us, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *revived = NULL;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_revive, &revived, err);
+  const char *sql =
+      head->in_backoff && !discard ? trilha_sql_sqlite_outbox_end_backoff : trilha_sql_sqlite_outbox_revive;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, sql, &revived, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(revived, 1, head->destination);
   sqlite3_bind_int64(revived, 2, head->aggregate_id);

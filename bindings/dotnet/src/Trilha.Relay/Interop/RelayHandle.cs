@@ -156,11 +156,12 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         });
 
     /// <summary>Passes on every item, and blocks until the shutdown is complete.</summary>
-    public void Pump(Action<RelayItem> take)
+    public void Pump(ThreadPoolProbe probe, Action<RelayItem> take)
     {
         for (var closed = false; !closed; )
         {
             _ = Native.trilha_async_wait(this, Timeout.Infinite);
+            probe.AwaitPool();
             var first = Native.trilha_async_take(this, 0);
             for (var item = first; item != null; item = item->next)
             {

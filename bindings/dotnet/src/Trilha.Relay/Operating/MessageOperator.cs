@@ -79,7 +79,7 @@ public class MessageOperator
                 .ConfigureAwait(false)
         ).GetProperty("payload").GetString()!;
 
-    /// <summary>Sends a dead letter again, under the same id. One that is older than the retry window needs <paramref name="allowOld"/>, because its receiver may have forgotten the id.</summary>
+    /// <summary>Sends a dead letter again, under the same id, or ends the backoff of a failed message. A dead letter that is older than the retry window needs <paramref name="allowOld"/>, because its receiver may have forgotten the id.</summary>
     public Task RetryAsync(
         Guid messageId,
         string destination,
