@@ -8,8 +8,8 @@ public abstract class SimulationTests(Store store, ITestOutputHelper output)
 {
     private const int DefaultSteps = 2 * Scenario.StepsPerRound;
 
-    private static readonly int Seed = Setting("TRILHA_TEST_SEED") ?? 1,
-        Steps = Setting("TRILHA_TEST_STEPS") ?? DefaultSteps;
+    private static readonly int Seed = Settings.Seed,
+        Steps = Settings.Steps ?? DefaultSteps;
 
     [Fact]
     public async Task Rows_messages_effects_and_events_agree()
@@ -40,15 +40,6 @@ public abstract class SimulationTests(Store store, ITestOutputHelper output)
             $"{summary}\n{violations.Count} violations:\n{string.Join('\n', violations.Take(8))}"
         );
     }
-
-    private static int? Setting(string name) =>
-        Environment.GetEnvironmentVariable(name) switch
-        {
-            null or "" => null,
-            var text => int.TryParse(text, out var value) && value > 0
-                ? value
-                : throw new InvalidOperationException($"Set {name} to a whole number from 1 to {int.MaxValue}."),
-        };
 
     private IEnumerable<Fact> ExpectedFacts() =>
         Enum.GetValues<Fact>()

@@ -194,7 +194,7 @@ public class HandlerTests
             if (how == "stricter")
                 database.BeginTransaction(IsolationLevel.Serializable);
             if (how == "rollback")
-                database.BeginTransaction().Dispose();
+                database.BeginTransaction().Rollback();
             if (how == "left open")
                 database.BeginTransaction();
             if (how == "direct rollback")

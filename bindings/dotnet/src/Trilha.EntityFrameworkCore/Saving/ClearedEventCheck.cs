@@ -1,5 +1,4 @@
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.ChangeTracking;
 
 namespace Trilha;
 
@@ -9,12 +8,12 @@ internal sealed class ClearedEventCheck
     // Set for the interceptors of an asynchronous save, to distinguish a save in a dispatcher's handler from one after a failure.
     private static readonly AsyncLocal<ClearedEventCheck?> Intercepting = new();
 
-    private readonly List<(object Event, EntityEntry Entry)> expected = [];
+    private readonly List<PendingMessage> expected = [];
     private bool refused;
 
     public bool ExpectsAny => expected.Count > 0;
 
-    public void Expect(IEnumerable<(object Event, EntityEntry Entry)> events)
+    public void Expect(IEnumerable<PendingMessage> events)
     {
         if (Intercepting.Value != this && !refused)
             expected.Clear();
@@ -23,19 +22,19 @@ internal sealed class ClearedEventCheck
             Intercepting.Value = this;
     }
 
-    public void Require(List<Raised> durable)
+    public void Require(IEnumerable<PendingMessage> pending)
     {
         if (!ExpectsAny)
             return;
-        var present = durable.Select(each => each.Value).ToHashSet();
-        if (
-            expected.Find(each => each.Entry.State != EntityState.Detached && !present.Contains(each.Event)).Event is
-            { } lost
-        )
+        var present = pending.Select(each => each.Value).ToHashSet();
+        var lost = expected.Find(each =>
+            each.Source!.Entry.EntityState != EntityState.Detached && !present.Contains(each.Value)
+        );
+        if (lost is not null)
         {
             refused = true;
             throw new InvalidOperationException(
-                $"An interceptor cleared the event {lost.GetType().Name} before Trilha could store it. "
+                $"An interceptor cleared the event {lost.Value.GetType().Name} before Trilha could store it. "
                     + "Replace that dispatcher with AfterCommit; or remove CollectFrom, and call Enqueue from the dispatcher's handlers. To give up a failed save, call ChangeTracker.Clear()."
             );
         }

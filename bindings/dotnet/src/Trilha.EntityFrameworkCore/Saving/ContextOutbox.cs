@@ -8,14 +8,16 @@ using Microsoft.EntityFrameworkCore.Update;
 namespace Trilha;
 
 /// <summary>Writes one context's messages. A save stores its rows and messages together or not at all: in a transaction of its own, or in a savepoint of the caller's.</summary>
-internal sealed class ContextOutbox(DbContext context, Producer producer, Dialect? dialect)
+internal sealed class ContextOutbox(DbContext context, PendingMessages pending, Dialect? dialect)
 {
+    private readonly Producer producer = pending.Producer;
+
     // Set between the write of a save and its end: the events that are due then.
-    private IReadOnlyList<PostCommitEvent>? written;
+    private IReadOnlyList<PostCommitEvent>? dueEvents;
 
     public DbContext Context => context;
     public ModuleDefinition Module => producer.Module;
-    public PendingMessages Pending { get; } = new(context, producer);
+    public PendingMessages Pending => pending;
     public bool AllowsSeparateTransaction { get; set; }
 
     /// <summary>Set during the save that Trilha makes just before its commit.</summary>
@@ -33,13 +35,14 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             : null;
 
     public void Enqueue(object message, object aggregate, EnqueueOptions? options) =>
-        Pending.Add(message, aggregate, options, WatchRollback());
+        Pending.Add(message, aggregate, options, CurrentSpan());
 
-    public void Audit(AuditEntry entry) => Pending.Add(entry, WatchRollback());
+    public void Audit(AuditEntry entry) => Pending.Add(entry, CurrentSpan());
 
     public void BeginSave(bool hasInterceptors)
     {
-        written = null;
+        dueEvents = null;
+        Pending.Tracker.IsSaving = false;
         if (hasInterceptors)
             Pending.Expect();
     }
@@ -52,14 +55,37 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     )
     {
         CheckWrite();
-        var batch = Pending.Collect(entries);
+        try
+        {
+            var batch = Pending.Collect(entries);
+            Pending.Tracker.IsSaving = true;
+            return await SaveBatchAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            Pending.Tracker.IsSaving = false;
+            Pending.Tracker.SaveFailed();
+            if (SqliteLockAdvice.AddTo(error) is { } advised)
+                throw advised;
+            throw;
+        }
+    }
+
+    private async Task<int> SaveBatchAsync(
+        SaveBatch batch,
+        IList<IUpdateEntry> entries,
+        Func<Task<int>> saveRows,
+        bool async,
+        CancellationToken cancellationToken
+    )
+    {
         if (Connection is null || (batch.IsEmpty && !IsFinalSave))
         {
             var rows = await SaveRowsAloneAsync(saveRows).ConfigureAwait(false);
             if (Connection is null)
                 RecordInMemory(Map(batch.Durable, entries));
             Pending.Saved(batch, null);
-            written = batch.Events;
+            dueEvents = batch.Events;
             return rows;
         }
 
@@ -78,11 +104,6 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
                     : SaveInSavepointAsync(batch, entries, saveRows, async, cancellationToken)
             ).ConfigureAwait(false);
         }
-        catch
-        {
-            Pending.Failed();
-            throw;
-        }
         finally
         {
             context.Database.AutoSavepointsEnabled = savepoints;
@@ -97,11 +118,7 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     public async Task EndSaveAsync(bool async, CancellationToken cancellationToken)
     {
         // EF Core skips the database when no row has changed. If rows are still unsaved, an interceptor has suppressed the save.
-        if (
-            written is null
-            && Pending.HasWork()
-            && Pending.Entries().TrueForAll(entry => entry.State == EntityState.Unchanged)
-        )
+        if (dueEvents is null && !Pending.Entities.HasUnsavedRows && (Pending.HasWork() || !Pending.Tracker.IsEmpty))
         {
             var strategy = context.Database.CreateExecutionStrategy();
             if (async)
@@ -109,8 +126,9 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             else
                 strategy.Execute(() => Session.Completed(SaveMessages(cancellationToken)));
         }
-        var due = written ?? [];
-        written = null;
+        Pending.Tracker.IsSaving = false;
+        var due = dueEvents ?? [];
+        dueEvents = null;
         await PostCommitEvent.RunAsync(due, async).ConfigureAwait(false);
 
         Task<int> SaveMessages(CancellationToken token) => SaveAsync([], () => Task.FromResult(0), async, token);
@@ -125,8 +143,9 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
     {
         try
         {
-            var messages = Map([Pending.Describe(message, aggregate, options)], []);
-            if (Pending.RaisedBy(aggregate).FirstOrDefault(Module.IsDurable) is { } earlier)
+            var described = Pending.Describe(message, aggregate, options);
+            var messages = MapAndLock([described], []);
+            if (Pending.FindEarlier(described) is { } earlier)
             {
                 throw new InvalidOperationException(
                     $"{message.GetType().Name} would overtake the unsaved {earlier.GetType().Name} of its aggregate. Save first, or call Enqueue."
@@ -250,7 +269,7 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
                     WriteEnd.Commit
                 )
                 .ConfigureAwait(false);
-            written = await transaction.CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false);
+            dueEvents = await transaction.CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false);
             Pending.Saved(batch, transaction.Record);
             return rows;
         }
@@ -285,7 +304,13 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             rows = await saveRows().ConfigureAwait(false);
             if (!batch.IsEmpty)
                 await producer
-                    .WriteAsync(session, record, Map(batch.Durable, entries), batch.Events, WriteEnd.ReleaseSavepoint)
+                    .WriteAsync(
+                        session,
+                        record,
+                        MapAndLock(batch.Durable, entries),
+                        batch.Events,
+                        WriteEnd.ReleaseSavepoint
+                    )
                     .ConfigureAwait(false);
         }
         catch (Exception error)
@@ -296,8 +321,8 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
                 await UndoAsync(session).ConfigureAwait(false);
             throw;
         }
-        Pending.Saved(batch, record, WatchRollback());
-        written = [];
+        Pending.Saved(batch, record, CurrentSpan());
+        dueEvents = [];
         return rows;
     }
 
@@ -348,16 +373,19 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
         }
     }
 
-    private Func<bool>? WatchRollback()
+    private TransactionSpan? CurrentSpan()
     {
-        if (Record is { IsActive: true } record)
-            return () => record.Status == TransactionStatus.RolledBack;
+        if (Record?.Span is { } current)
+            return current;
         if (dialect == Dialect.Sqlite || AmbientTransaction is not { } ambient)
             return null;
-        var aborted = false;
+        TransactionSpan span = new();
         ambient.TransactionCompleted += (_, ended) =>
-            aborted = ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted;
-        return () => aborted;
+        {
+            if (ended.Transaction!.TransactionInformation.Status == System.Transactions.TransactionStatus.Aborted)
+                span.Outcome = SpanOutcome.RolledBack;
+        };
+        return span;
     }
 
     private Session NewSession(bool async, CancellationToken cancellationToken) =>
@@ -366,20 +394,28 @@ internal sealed class ContextOutbox(DbContext context, Producer producer, Dialec
             TimeoutSeconds = Connection.CommandTimeout,
         };
 
-    private Outgoing Map(List<Raised> durable, IList<IUpdateEntry> saved)
+    // For a transaction that goes on, and may yet update the roots.
+    private Outgoing MapAndLock(List<PendingMessage> durable, IList<IUpdateEntry> saved)
+    {
+        var outgoing = Map(durable, saved);
+        var needsLocks = dialect == Dialect.Postgres && !IsFinalSave && outgoing.Messages.Count > 0;
+        return needsLocks ? outgoing with { RootRows = RootRows.ToJson(durable, saved) } : outgoing;
+    }
+
+    private Outgoing Map(List<PendingMessage> durable, IList<IUpdateEntry> saved)
     {
         var messages = durable.FindAll(each => each.Value is not AuditEntry);
-        var aggregates = messages.ConvertAll(each => EntityKeys.Of(each.Aggregate));
+        var aggregates = messages.ConvertAll(EntityKeys.Of);
         using GeneratedValues generated = new();
         if (durable.Count > 0)
             generated.Show(saved);
         return new(
             [
                 .. messages.SelectMany(
-                    (each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers)
+                    (each, index) => OutgoingMessage.From(Module, each.Value, aggregates[index], each.Headers!)
                 ),
             ],
-            [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers.TenantId)).OfType<AuditRow>()]
+            [.. durable.Select(each => (each.Value as AuditEntry)?.ToRow(each.Headers!.TenantId)).OfType<AuditRow>()]
         );
     }
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.ChangeTracking;
 
 namespace Trilha;
 
@@ -11,10 +10,10 @@ internal static class EntityKeys
 {
     private const int KeyLengthMax = 255;
 
-    public static AggregateKey Of(object aggregate)
+    public static AggregateKey Of(PendingMessage message)
     {
-        if (aggregate is not EntityEntry entry)
-            return (AggregateKey)aggregate;
+        if (message.Source?.Entry.ToEntityEntry() is not { } entry)
+            return message.Key!;
         // Add() gives an entity another entry than the one that it had while it was detached.
         if (entry.State == EntityState.Detached)
             entry = entry.Context.Entry(entry.Entity);

@@ -1,10 +1,11 @@
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
-// The only use of EF Core's internal API. No public event reports Clear(), and a message must not outlive the changes that it describes.
+// No public event reports Clear(), and a message must not outlive the changes that it describes.
 #pragma warning disable EF1001
 
 namespace Trilha;
@@ -21,20 +22,48 @@ internal sealed class OutboxChangeTracker(
     public static void Register(IServiceCollection services) =>
         services
             .AddTransient<OutboxChangeTracker>()
+            .Replace(ServiceDescriptor.Scoped<ILocalViewListener, TrackedEntities.Listener>())
             .Replace(ServiceDescriptor.Scoped<IChangeTrackerFactory, Factory>());
 
     public override bool HasChanges() => base.HasChanges() || link.Outbox?.Pending.HasWork() == true;
 
+    public override IEnumerable<EntityEntry> Entries() => Observed(base.Entries());
+
+    public override IEnumerable<EntityEntry<TEntity>> Entries<TEntity>() => Observed(base.Entries<TEntity>());
+
     public override void Clear()
     {
-        link.UsedOutbox?.Pending.Forget(warn: true);
+        link.UsedPending?.Clear();
         base.Clear();
     }
 
     public override void AcceptAllChanges()
     {
-        link.UsedOutbox?.Pending.Accept();
-        base.AcceptAllChanges();
+        var tracker = link.UsedPending?.Tracker;
+        var wasSaving = tracker?.IsSaving == true;
+        link.UsedPending?.Accept();
+        // With no message waiting, this only completes SaveChanges(acceptAllChangesOnSuccess: false).
+        tracker?.IsSaving = wasSaving || tracker.IsEmpty;
+        try
+        {
+            base.AcceptAllChanges();
+        }
+        finally
+        {
+            tracker?.IsSaving = wasSaving;
+        }
+    }
+
+    // A dispatcher finds its events through these entries, and may clear them before the save.
+    private IEnumerable<TEntry> Observed<TEntry>(IEnumerable<TEntry> entries)
+        where TEntry : EntityEntry
+    {
+        foreach (var entry in entries)
+        {
+            if (link.UsedPending?.Tracker is { IsSaving: false } tracker)
+                tracker.Observe(entry.GetInfrastructure());
+            yield return entry;
+        }
     }
 
     private sealed class Factory(IServiceProvider services) : IChangeTrackerFactory

@@ -46,13 +46,20 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
                 Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate)
                     or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete)
             };
+        // This is the shape of the query behind Reload() and GetDatabaseValues().
+        var readsValues = query.Type == typeof(object[]);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
             if (Delivery.Current is not null)
                 running.Context.GetService<ContextLink>().NoteUse();
-            if (writes)
-                running.Context.GetService<ContextLink>().Outbox?.CheckWrite();
+            if (writes && running.Context.GetService<ContextLink>().Outbox is { } outbox)
+            {
+                outbox.CheckWrite();
+                outbox.Pending.Undo.BulkWriting();
+            }
+            if (readsValues)
+                running.Context.GetService<ContextLink>().UsedPending?.Undo.ReadingDatabaseValues();
             return compiled(running);
         };
     }

@@ -4,121 +4,112 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
-/// <summary>An enqueued message, a collected event or an audit entry, before it is mapped.</summary>
-/// <param name="Value">The application's object.</param>
-/// <param name="Aggregate">An <see cref="EntityEntry"/>, an <see cref="AggregateKey"/>, or an audit entry's subject.</param>
-/// <param name="Headers">Its tenant, correlation and due time.</param>
-/// <param name="Position">How many events its entity had raised before it.</param>
-internal sealed record Raised(object Value, object Aggregate, MessageHeaders Headers, int Position)
+/// <summary>Takes a context's messages through its saves. They follow the rows: a failed save keeps them, and so does one that is not accepted.</summary>
+internal sealed class PendingMessages
 {
-    /// <summary>Of an enqueue in a transaction: whether that has rolled back.</summary>
-    public Func<bool>? RolledBack { get; init; }
-
-    /// <summary>The entity or the key.</summary>
-    public object Owner => (Aggregate as EntityEntry)?.Entity ?? Aggregate;
-
-    /// <summary>Whether its entity was seen with an unsaved change.</summary>
-    public bool HadRow { get; set; }
-
-    public bool HasRow => Aggregate is EntityEntry { State: not (EntityState.Detached or EntityState.Unchanged) };
-
-    public bool IsOf(object owner) => Aggregate is EntityEntry ? ReferenceEquals(Owner, owner) : Owner.Equals(owner);
-
-    public bool Repeats(Type message, object owner) => Value.GetType() == message && IsOf(owner);
-}
-
-/// <summary>What one save takes along.</summary>
-internal sealed record SaveBatch(
-    List<Raised> Durable,
-    List<PostCommitEvent> Events,
-    List<(Collector Collector, object Entity)> Sources
-)
-{
-    public bool IsEmpty => Durable.Count + Events.Count == 0;
-
-    /// <summary>All of its entities if it has audit entries, which name theirs only by text.</summary>
-    public List<object> Audited { get; } = [];
-}
-
-/// <summary>A context's messages and events that wait for a save. They follow the rows: a failed save keeps them, and so does one that is not accepted.</summary>
-internal sealed class PendingMessages(DbContext context, Producer producer)
-{
-    private readonly List<Raised> enqueued = [];
+    private readonly DbContext context;
     private readonly ClearedEventCheck cleared = new();
-    private (SaveBatch Batch, TransactionRecord? Record)? lastSave,
-        unaccepted;
-    private int attempted; // how many of the enqueued messages a save has tried to store
+    private readonly StaleRows staleRows = new();
+    private readonly MessageEndings endings;
+    private (SaveBatch Batch, TransactionRecord? Record)? lastSave;
+    private (SaveBatch Batch, TransactionRecord? Record)? unacceptedSave;
 
-    private UndoneWork Undone =>
-        field ??= new(context, RaisedBy, () => enqueued.Take(attempted).Where(each => each.Value is AuditEntry));
-    private ModuleDefinition Module => producer.Module;
-
-    /// <summary>Lists the tracked entities without detecting changes again.</summary>
-    public List<EntityEntry> Entries()
+    public PendingMessages(DbContext context, Producer producer)
     {
-        var tracker = context.ChangeTracker;
-        var detects = tracker.AutoDetectChangesEnabled;
-        tracker.AutoDetectChangesEnabled = false;
-        List<EntityEntry> entries = [.. tracker.Entries()];
-        tracker.AutoDetectChangesEnabled = detects;
-        return entries;
+        this.context = context;
+        Producer = producer;
+        endings = new(producer);
+        Entities = new(context);
+        Events = new(producer.Module.Collectors);
+        Tracker = new(Entities, Events);
+        Undo = new(context, Entities, Tracker, staleRows);
     }
 
-    public Raised Describe(object message, object aggregate, EnqueueOptions? options)
+    public Producer Producer { get; }
+    public TrackedEntities Entities { get; }
+    public EntityEvents Events { get; }
+    public MessageTracker Tracker { get; }
+    public UndoDetector Undo { get; }
+
+    /// <summary>Set from a managed transaction's save that did not accept its changes, until they are accepted.</summary>
+    public bool AwaitsAcceptance { get; set; }
+
+    private ModuleDefinition Module => Producer.Module;
+
+    /// <summary>Lists the tracked entities without detecting changes again.</summary>
+    public List<EntityEntry> Entries() => [.. Entities.All.Select(entry => entry.ToEntityEntry())];
+
+    public PendingMessage Describe(object message, object aggregate, EnqueueOptions? options)
     {
         ArgumentNullException.ThrowIfNull(message);
         ArgumentNullException.ThrowIfNull(aggregate);
         if (!Module.IsDurable(message))
             throw Module.Undeclared(message.GetType());
         var headers = MessageHeaders.Capture(Module, context, options);
-        if (aggregate is AggregateKey)
-            return new(message, aggregate, headers, int.MaxValue);
-        return context.Model.FindRuntimeEntityType(aggregate.GetType())?.FindPrimaryKey() is null
-            ? throw new ArgumentException(
+        if (aggregate is AggregateKey key)
+            return new(message, MessageOrigin.Enqueued) { Key = key, Headers = headers };
+        if (context.Model.FindRuntimeEntityType(aggregate.GetType())?.FindPrimaryKey() is null)
+        {
+            throw new ArgumentException(
                 $"{aggregate.GetType().Name} is not an entity of {context.GetType().Name}. Pass an entity, or new AggregateKey(type, key).",
                 nameof(aggregate)
-            )
-            : new(message, context.Entry(aggregate), headers, EventsOf(aggregate).Count);
+            );
+        }
+        var source = Tracker.SourceOf(Entities.EntryOf(aggregate));
+        return new(message, MessageOrigin.Enqueued)
+        {
+            Source = source,
+            Headers = headers,
+            Position = source.Events.Count,
+            Change = EntityChange.Of(source.Entry),
+        };
     }
 
-    public void Add(object message, object aggregate, EnqueueOptions? options, Func<bool>? rolledBack)
+    public void Add(object message, object aggregate, EnqueueOptions? options, TransactionSpan? span)
     {
-        var raised = Describe(message, aggregate, options);
-        enqueued.Add(raised with { RolledBack = rolledBack, HadRow = raised.HasRow });
+        var pending = Describe(message, aggregate, options);
+        pending.Span = span;
+        Tracker.Add(pending);
     }
 
-    public void Add(AuditEntry entry, Func<bool>? rolledBack)
+    public void Add(AuditEntry entry, TransactionSpan? span)
     {
         ArgumentNullException.ThrowIfNull(entry);
-        enqueued.Add(
-            new(
-                entry,
-                entry.Subject,
-                MessageHeaders.Capture(Module, context, new() { TenantId = entry.TenantId }),
-                int.MaxValue
-            )
-            {
-                RolledBack = rolledBack,
-            }
-        );
+        var headers = MessageHeaders.Capture(Module, context, new() { TenantId = entry.TenantId });
+        Tracker.Add(new(entry, MessageOrigin.Audit) { Headers = headers, Span = span });
     }
 
-    /// <summary>The unsaved events and messages of an entity or a key.</summary>
-    public IEnumerable<object> RaisedBy(object owner) =>
-        [.. EventsOf(owner), .. enqueued.Where(each => each.IsOf(owner)).Select(each => each.Value)];
+    /// <summary>Finds an unsaved message of the same aggregate.</summary>
+    public object? FindEarlier(PendingMessage message)
+    {
+        var earlier = message.Source?.Messages ?? Tracker.Enqueued.Where(other => other.Key == message.Key);
+        return earlier.FirstOrDefault(other => Module.IsDurable(other.Value))?.Value;
+    }
 
-    public bool RemoveDelayed(string tenant, string key) =>
-        enqueued.RemoveAll(each => each.Headers.TenantId == tenant && each.Headers.DelayKey == key) > 0;
+    public bool RemoveDelayed(string tenant, string key)
+    {
+        var found = Tracker
+            .Enqueued.Where(each => each.Headers!.TenantId == tenant && each.Headers.DelayKey == key)
+            .ToList();
+        foreach (var message in found)
+            message.MoveTo(MessageState.Dropped);
+        return found.Count > 0;
+    }
 
-    public bool HasWork() => enqueued.Count > 0 || cleared.ExpectsAny || Repeated() is not null || WithEvents().Any();
+    public bool HasWork() =>
+        Tracker.Enqueued.Any()
+        || cleared.ExpectsAny
+        || Repeated() is not null
+        || Tracker.Observe().Count > 0
+        || Events.HasLostEvents;
 
     /// <summary>Refuses a commit that would leave behind what was enqueued in its transaction. A message whose row is also unsaved stays with that row.</summary>
     public void RequireSaved()
     {
-        if (
-            enqueued.Skip(attempted).FirstOrDefault(each => each.RolledBack?.Invoke() == false && !each.HadRow)
-            is not { } unsaved
-        )
+        var unsaved = Tracker.Enqueued.FirstOrDefault(message =>
+            message is { Span.Outcome: not SpanOutcome.RolledBack, HasFailed: false, Change: null }
+        );
+        if (unsaved is null || Tracker.IsSaving)
             return;
         throw new InvalidOperationException(
             $"{unsaved.Value.GetType().Name} was added after the transaction's last save, so its rows would commit without it. "
@@ -129,150 +120,198 @@ internal sealed class PendingMessages(DbContext context, Producer producer)
     /// <summary>Notes the durable events before the application's interceptors run, one of which may be a dispatcher that clears them.</summary>
     public void Expect()
     {
-        if (Module.Collectors.Count == 0)
+        if (!Events.HasCollectors)
             return;
         if (context.ChangeTracker.AutoDetectChangesEnabled)
             context.ChangeTracker.DetectChanges();
-        cleared.Expect(
-            WithEvents().SelectMany(each => each.Events.Where(Module.IsDurable), (each, raised) => (raised, each.Entry))
-        );
+        var events = Tracker.Observe().SelectMany(source => source.Events);
+        cleared.Expect(events.Where(message => Module.IsDurable(message.Value)));
     }
 
     /// <summary>Gathers the next save's work, which stays pending until that save succeeds.</summary>
     public SaveBatch Collect(IList<IUpdateEntry> rows)
     {
-        // An entity that is detached gives up its enqueued messages, as it does its events.
-        enqueued.RemoveAll(each =>
-            (each.HadRow |= each.HasRow)
-            && each.Aggregate is EntityEntry { State: EntityState.Detached }
-            && context.Entry(each.Owner).State == EntityState.Detached
-        );
-        attempted = enqueued.Count;
-        SaveBatch batch = new([], [], []);
-        List<Raised> durable = [.. enqueued];
-        MessageHeaders? headers = null;
-        foreach (var (entry, events) in WithEvents())
+        SaveBatch batch = new() { Sources = Tracker.Observe(), Rows = rows };
+        Events.RequireRepeatableReads();
+        cleared.Require(batch.Sources.SelectMany(source => source.Events).Concat(Tracker.Enqueued));
+        AddRepeated(batch);
+        if (!Tracker.IsEmpty)
         {
-            batch.Sources.AddRange(CollectorsOf(entry.Entity).Select(collector => (collector, entry.Entity)));
-            foreach (var (position, raised) in events.Index())
-            {
-                var isDurable = Module.IsDurable(raised);
-                if (isDurable)
-                    durable.Add(
-                        new(raised, entry, headers ??= MessageHeaders.Capture(Module, context, null), position)
-                    );
-                if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised)))
-                    batch.Events.Add(new(producer, raised, MessageHeaders.FindTenant(Module, context)));
-                else if (!isDurable && producer.Host.IsFirstReport((Module.Name, raised.GetType())))
-                    producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
-            }
+            Decide(batch);
+            AddPending(batch);
         }
-        cleared.Require(durable);
-        batch.Durable.AddRange([
-            .. Repeated()?.Durable.Select(each => each with { RolledBack = null }) ?? [],
-            .. InRaisedOrder(durable),
-        ]);
-        batch.Events.InsertRange(0, Repeated()?.Events ?? []);
-        batch.Events.RemoveAll(each => Undone.WasReloaded(each.Event));
-        Undone.RemoveFrom(batch.Durable, rows);
-        UndoneWork.RequireMessages(rows, batch.Durable);
-        attempted -= enqueued.RemoveAll(Undone.IsDoubted);
-        if (batch.Durable.Exists(each => each.Value is AuditEntry))
-            batch.Audited.AddRange(rows.Select(row => row.ToEntityEntry().Entity));
+
+        foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
+        {
+            var entity = row.EntityType.ClrType.Name;
+            if (outcome == SpanOutcome.RolledBack)
+                throw Refusal(
+                    $"This {entity} is saved again without its {message.Name}, which rolled back with an earlier save."
+                );
+            Producer.Host.Logger.SavedWithoutMessage(entity, message.Name);
+        }
         return batch;
     }
 
-    public void Saved(SaveBatch batch, TransactionRecord? record, Func<bool>? rolledBack = null)
+    public void Saved(SaveBatch batch, TransactionRecord? record, TransactionSpan? span = null)
     {
-        Forget(warn: false);
-        foreach (var (collector, entity) in batch.Sources)
-            collector.Clear(entity);
-        UndoneWork.Saved(batch, rolledBack);
+        endings.Saved(batch);
+        // Only a mapper or a command's interceptor can have added these, too late for this save.
+        endings.Unsaved(Tracker.Messages, isExpected: _ => false);
+        Reset();
+        foreach (var source in batch.Sources)
+            Events.Clear(source.Entity);
         if (batch.IsEmpty)
             return;
+        RolledBackMessages.Saved(batch, span);
+        staleRows.Saved(batch, record, span);
         lastSave = (batch, record);
         context.SavedChanges -= KeepUnlessAccepted;
         context.SavedChanges += KeepUnlessAccepted;
     }
 
-    public void Accept() => lastSave = unaccepted = null;
-
-    public void ClearEvents(object entity)
+    public void Accept()
     {
-        foreach (var collector in CollectorsOf(entity))
-            collector.Clear(entity);
+        lastSave = unacceptedSave = null;
+        AwaitsAcceptance = false;
     }
 
-    /// <summary>Drops everything. A message whose save has failed needs no warning, because its caller got the exception.</summary>
-    public void Forget(bool warn)
+    /// <summary>The application discards all changes, and with them the events that describe one.</summary>
+    public void Clear()
     {
-        if (warn && enqueued.Count > attempted)
-            producer.Host.Logger.MessagesNotSaved([.. enqueued.Select(each => each.Value.GetType().Name).Distinct()]);
-        enqueued.Clear();
+        Tracker.Observe();
+        Forget(message => message is { Origin: MessageOrigin.Collected, Change: not null });
+    }
+
+    /// <summary>The context is disposed, or returns to its pool.</summary>
+    /// <param name="delivery">The delivery whose handler disposes it, if any.</param>
+    public void Close(Delivery? delivery)
+    {
+        Tracker.Leave();
+        try
+        {
+            Tracker.Observe();
+            if (delivery is not null)
+                Entities.DetectChanges();
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // Both run the application's code, which may need the disposed context. Dispose must not throw.
+            Producer.Host.Logger.DisposedContextNotChecked(context.GetType().Name, error.GetType());
+        }
+        if (delivery is not null && Entities.HasUnsavedRows)
+            Producer.Host.Logger.ContextDisposedUnsaved(
+                delivery.Context.Name,
+                delivery.Context.MessageId,
+                context.GetType().Name
+            );
+        Forget(isExpected: _ => false);
+    }
+
+    /// <summary>Ends every message without storing it.</summary>
+    public void Forget(Func<PendingMessage, bool> isExpected)
+    {
+        // Otherwise the next context that tracks the entity would take these events for new.
+        foreach (var source in Tracker.Sources)
+        {
+            if (source.Events.Count > 0 && source.Events.TrueForAll(IsVoid))
+                Events.Clear(source.Entity);
+        }
+        endings.Unsaved(Tracker.Messages, isExpected);
+        staleRows.Reset();
+        Reset();
+
+        static bool IsVoid(PendingMessage message) =>
+            message.HasEnded
+            || (
+                message is { State: MessageState.Undone, LeftoverRows: [] }
+                && !EntityChange.Exists(message.Source!.Entry)
+            );
+    }
+
+    private static TrilhaException Refusal(string cause) =>
+        new(
+            "TRANSACTION_NOT_REPEATABLE",
+            $"{cause} Call ChangeTracker.Clear() before you go on, and load or create the entities again in each attempt."
+        );
+
+    private void Reset()
+    {
+        Tracker.Reset();
+        Undo.Reset();
         cleared.Reset();
-        Undone.Reset();
-        attempted = 0;
         Accept();
     }
 
-    /// <summary>Call it when a save or its transaction has failed.</summary>
-    public void Failed()
+    private void Decide(SaveBatch batch)
     {
-        attempted = enqueued.Count;
-        Undone.WatchReloads();
-    }
-
-    public List<object> EventsOf(object entity)
-    {
-        List<object> events = [];
-        // Two collectors may read the same list, through a base class and an interface.
-        foreach (var collector in CollectorsOf(entity))
-            events.AddRange([
-                .. Read(collector).Where(raised => !events.Contains(raised, ReferenceEqualityComparer.Instance)),
-            ]);
-        return events;
-
-        // CollectorsOf has just seen events, so an empty list means that reading removed them.
-        List<object> Read(Collector collector) =>
-            collector.Events(entity)?.ToList() is [_, ..] read
-                ? read
-                : throw new InvalidOperationException(
-                    $"CollectFrom<{collector.Entity.Name}> removes events while it reads them, so a failed save would lose them. Pass a function that only reads, and one that clears."
-                );
-    }
-
-    // Enqueued messages keep their order, and each follows the events that its entity had raised by then. One with a plain key follows all events.
-    private IEnumerable<Raised> InRaisedOrder(List<Raised> durable)
-    {
-        var afterPlainKey = enqueued.FindIndex(each => each.Aggregate is AggregateKey) is >= 0 and var first
-            ? first
-            : enqueued.Count;
-        return durable
-            .Index()
-            .OrderBy(each =>
-                each.Index >= afterPlainKey && each.Index < enqueued.Count ? int.MaxValue : each.Item.Position
+        Tracker.ApplyRollbacks();
+        Undo.BeforeSave();
+        List<PendingMessage> messages = [.. Tracker.Messages];
+        SaveRules rules = new(messages, Entities, staleRows, hasRows: batch.Rows.Count > 0);
+        foreach (var message in messages)
+        {
+            var action = rules.ActionFor(message);
+            if (
+                action == SaveAction.Refuse
+                && (message.Origin == MessageOrigin.Audit || Module.IsDurable(message.Value))
             )
-            .Select(each => each.Item);
+            {
+                throw Refusal(
+                    $"{message.Value.GetType().Name} belongs to work that was rolled back, reloaded or detached, and this save may hold a part of that work."
+                );
+            }
+            // An event for AfterCommit may be lost anyway, so it stops no save.
+            batch.Actions[message] = action == SaveAction.Refuse ? SaveAction.DropAndWarn : action;
+        }
+        // These end even if the save fails, because their successors then wait in their place.
+        foreach (var message in messages.Where(message => batch.Actions[message] == SaveAction.Replace))
+            message.MoveTo(MessageState.Dropped);
+    }
+
+    private void AddPending(SaveBatch batch)
+    {
+        List<PendingMessage> durable = [];
+        MessageHeaders? headers = null;
+        var events = batch.Sources.OrderBy(SaveBatch.IsSuccessor).SelectMany(source => source.Events);
+        foreach (var message in events.Where(batch.Stores))
+        {
+            var raised = message.Value;
+            var isDurable = Module.IsDurable(raised);
+            if (isDurable)
+            {
+                message.Headers = headers ??= MessageHeaders.Capture(Module, context, null);
+                durable.Add(message);
+            }
+            if (Module.Listeners.Exists(listener => listener.Event.IsInstanceOfType(raised)))
+                batch.Events.Add(new(Producer, raised, MessageHeaders.FindTenant(Module, context)));
+            else if (!isDurable && Producer.Host.IsFirstReport((Module.Name, raised.GetType())))
+                Producer.Host.Logger.EventNotTaken(Module.Name, raised.GetType());
+        }
+        batch.AddInRaisedOrder(Tracker.Enqueued.Where(batch.Stores), durable);
+    }
+
+    private void AddRepeated(SaveBatch batch)
+    {
+        if (Repeated() is not { } earlier)
+            return;
+        batch.Durable.AddRange(earlier.Durable);
+        batch.Events.AddRange(earlier.Events);
+        var isStillStored = unacceptedSave?.Record?.IsActive == true;
+        endings.WarnOfDoubt(
+            earlier.Durable.Where(message =>
+                isStillStored || (message.Change is not null && !EntityChange.IsWritten(message.Source!.Entry))
+            )
+        );
     }
 
     // SaveChanges(acceptAllChangesOnSuccess: false) writes its rows again in a retry, so their messages must come again too.
     private SaveBatch? Repeated() =>
-        unaccepted is { } save && save.Record?.Status != TransactionStatus.Committed ? save.Batch : null;
+        unacceptedSave is { } save && save.Record?.Status != TransactionStatus.Committed ? save.Batch : null;
 
     private void KeepUnlessAccepted(object? sender, SavedChangesEventArgs save)
     {
-        unaccepted = save.AcceptAllChangesOnSuccess ? null : lastSave;
+        unacceptedSave = save.AcceptAllChangesOnSuccess ? null : lastSave;
         lastSave = null;
     }
-
-    // Only those with events, because a list that is null cannot be cleared.
-    private IEnumerable<Collector> CollectorsOf(object entity) =>
-        Module.Collectors.Where(collector =>
-            collector.Entity.IsInstanceOfType(entity) && collector.Events(entity)?.Any() == true
-        );
-
-    private IEnumerable<(EntityEntry Entry, List<object> Events)> WithEvents() =>
-        Module.Collectors.Count == 0
-            ? []
-            : Entries().Select(entry => (entry, Events: EventsOf(entry.Entity))).Where(each => each.Events.Count > 0);
 }

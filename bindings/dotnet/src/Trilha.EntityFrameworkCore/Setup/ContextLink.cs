@@ -28,7 +28,12 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     /// <summary>The outbox if it has been used since the context was created or taken from its pool.</summary>
     public ContextOutbox? UsedOutbox { get; private set; }
 
-    public ContextOutbox? Outbox => UsedOutbox ??= Module is null ? null : Open(Module);
+    public ContextOutbox? Outbox => UsedOutbox ??= Module is null ? null : Open(Pending!);
+
+    /// <summary>The pending messages, if the context has tracked an entity or used its outbox since then.</summary>
+    public PendingMessages? UsedPending { get; private set; }
+
+    public PendingMessages? Pending => UsedPending ??= Module is null ? null : new(Context, FindProducer(Module));
 
     public static ContextLink Of(DbContext context)
     {
@@ -85,8 +90,10 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     public void ResetState()
     {
+        // The context of a delivery's own scope ends after the transaction, so only a handler's other contexts count.
+        UsedPending?.Close(Delivery.Current is { Context.OpenTransaction: not null } running ? running : null);
         usedIn = null;
-        UsedOutbox?.Pending.Forget(warn: true);
+        UsedPending = null;
         UsedOutbox = null;
     }
 
@@ -98,7 +105,7 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     public void Dispose() => ResetState();
 
-    private ContextOutbox Open(ModuleDefinition module)
+    private Producer FindProducer(ModuleDefinition module)
     {
         var application = options.FindExtension<CoreOptionsExtension>()?.ApplicationServiceProvider ?? NoServices;
         var host = application.GetService<TrilhaHost>()
@@ -107,8 +114,12 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
             );
         if (application == NoServices && options.FindExtension<CoreOptionsExtension>()?.LoggerFactory is { } loggers)
             host = new([], host.Scopes, loggers);
-        module = host.Modules.FirstOrDefault(registered => registered.Name == module.Name) ?? module;
+        return new(host, host.Modules.FirstOrDefault(registered => registered.Name == module.Name) ?? module);
+    }
 
+    private ContextOutbox Open(PendingMessages pending)
+    {
+        var (host, module) = pending.Producer;
         var provider = Context.Database.ProviderName;
         var dialect = provider == InMemory && host.Recorder is { KeepsRelay: false } ? null : DialectOf(provider);
         RequireDecorated<IDatabase>();
@@ -120,6 +131,6 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         MessageJson.Check(module, type =>
             Context.Model.FindEntityType(type) is { } entity && !entity.IsOwned() && entity.FindPrimaryKey() is not null
         );
-        return new(Context, new(host, module), dialect);
+        return new(Context, pending, dialect);
     }
 }

@@ -5,26 +5,44 @@ using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Trilha;
 
-/// <summary>What BeginTransaction returns inside a managed transaction. Its commit stores nothing yet, and any other end dooms the whole.</summary>
+/// <summary>What BeginTransaction returns inside a managed transaction. Its commit stores nothing yet, and its rollback dooms the whole. So does disposing it after a write.</summary>
 internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure<DbTransaction>
 {
     private readonly OutboxTransaction outer;
+    private readonly WriteCheckpoint? checkpoint;
 
-    public JoinedTransaction(OutboxTransaction outer, IsolationLevel level)
+    private JoinedTransaction(OutboxTransaction outer, WriteCheckpoint? checkpoint)
     {
         this.outer = outer;
-        if (Strictness(level) > Strictness(Instance.IsolationLevel))
-        {
-            throw new InvalidOperationException(
-                $"BeginTransaction({level}) cannot join the {Instance.IsolationLevel} transaction that Trilha began. Call UseIsolationLevel(IsolationLevel.{level}) in AddTrilha."
-            );
-        }
+        this.checkpoint = checkpoint;
         outer.Record.Joined.Add(this);
     }
 
     public DbTransaction Instance => outer.Record.Transaction;
     public Guid TransactionId => outer.TransactionId;
     public bool SupportsSavepoints => outer.SupportsSavepoints;
+
+    public static async Task<JoinedTransaction> BeginAsync(
+        OutboxTransaction outer,
+        ContextOutbox? outbox,
+        IsolationLevel level,
+        bool async,
+        CancellationToken cancellationToken
+    )
+    {
+        var outerLevel = outer.Record.Transaction.IsolationLevel;
+        if (Strictness(level) > Strictness(outerLevel))
+        {
+            throw new InvalidOperationException(
+                $"BeginTransaction({level}) cannot join the {outerLevel} transaction that Trilha began. Call UseIsolationLevel(IsolationLevel.{level}) in AddTrilha."
+            );
+        }
+        if (outbox is null)
+            return new(outer, null);
+        WriteCheckpoint checkpoint = new(outbox, outer.Record);
+        await checkpoint.TakeAsync(async, cancellationToken).ConfigureAwait(false);
+        return new(outer, checkpoint);
+    }
 
     public void Commit() => outer.Record.Joined.Remove(this);
 
@@ -34,13 +52,13 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
             outer.Record.Doom();
     }
 
-    public void Dispose() => Rollback();
+    public void Dispose() => Session.Completed(EndAsync(async: false));
 
     public Task CommitAsync(CancellationToken cancellationToken = default) => Run(Commit);
 
     public Task RollbackAsync(CancellationToken cancellationToken = default) => Run(Rollback);
 
-    public ValueTask DisposeAsync() => new(Run(Rollback));
+    public ValueTask DisposeAsync() => new(EndAsync(async: true));
 
     public void CreateSavepoint(string name) => outer.CreateSavepoint(name);
 
@@ -69,5 +87,19 @@ internal sealed class JoinedTransaction : IDbContextTransaction, IInfrastructure
     {
         end();
         return Task.CompletedTask;
+    }
+
+    private async Task EndAsync(bool async)
+    {
+        if (!outer.Record.Joined.Contains(this))
+            return;
+        var hasOnlyRead =
+            outer.Record.Status == TransactionStatus.Open
+            && checkpoint is not null
+            && !await checkpoint.HasWritesAsync(async).ConfigureAwait(false);
+        if (hasOnlyRead)
+            Commit();
+        else
+            Rollback();
     }
 }

@@ -21,7 +21,8 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
     public IDbContextTransaction BeginTransaction() => BeginTransaction(IsolationLevel.Unspecified);
 
     public IDbContextTransaction BeginTransaction(IsolationLevel isolationLevel) =>
-        Join(isolationLevel) ?? inner.BeginTransaction(isolationLevel);
+        Session.Completed(JoinAsync(isolationLevel, async: false, CancellationToken.None))
+        ?? inner.BeginTransaction(isolationLevel);
 
     public Task<IDbContextTransaction> BeginTransactionAsync(CancellationToken cancellationToken = default) =>
         BeginTransactionAsync(IsolationLevel.Unspecified, cancellationToken);
@@ -30,7 +31,7 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
         IsolationLevel isolationLevel,
         CancellationToken cancellationToken = default
     ) =>
-        Join(isolationLevel)
+        await JoinAsync(isolationLevel, async: true, cancellationToken).ConfigureAwait(false)
         ?? await inner.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
 
     public IDbContextTransaction? UseTransaction(DbTransaction? transaction) =>
@@ -67,10 +68,18 @@ internal sealed class JoiningTransactionManager(IRelationalTransactionManager in
     public Task ResetStateAsync(CancellationToken cancellationToken = default) =>
         inner.ResetStateAsync(cancellationToken);
 
-    private JoinedTransaction? Join(IsolationLevel level)
+    private async Task<JoinedTransaction?> JoinAsync(
+        IsolationLevel level,
+        bool async,
+        CancellationToken cancellationToken
+    )
     {
         link.Outbox?.CheckWrite();
-        return CurrentTransaction is OutboxTransaction { Record.IsManaged: true } outer ? new(outer, level) : null;
+        return CurrentTransaction is OutboxTransaction { Record.IsManaged: true } outer
+            ? await JoinedTransaction
+                .BeginAsync(outer, link.Outbox, level, async, cancellationToken)
+                .ConfigureAwait(false)
+            : null;
     }
 
     // EF Core drops its current transaction without disposing it. It keeps one of the same object, although Npgsql reuses those.

@@ -6,6 +6,8 @@ namespace Trilha;
 /// <summary>The transaction of a delivery or of ExecuteInTransactionAsync: Trilha begins it, saves at its end, and commits it.</summary>
 internal static class ManagedTransaction
 {
+    private const int FinalSavesMax = 8;
+
     /// <param name="outbox">The context's outbox.</param>
     /// <param name="retry">Whether the context's execution strategy applies. A delivery is retried by the relay, in a new scope.</param>
     /// <param name="work">Gets the transaction's record, if it has one.</param>
@@ -67,7 +69,7 @@ internal static class ManagedTransaction
         catch (Exception error)
         {
             checkpoint?.Failure = error;
-            outbox.Pending.Failed();
+            outbox.Pending.Tracker.ManagedWorkFailed();
             throw;
         }
         finally
@@ -94,7 +96,7 @@ internal static class ManagedTransaction
         catch (Exception error)
         {
             outbox.Doom(error);
-            outbox.Pending.Failed();
+            outbox.Pending.Tracker.ManagedWorkFailed();
             throw;
         }
         finally
@@ -105,10 +107,33 @@ internal static class ManagedTransaction
 
     private static async Task SaveAsync(ContextOutbox outbox, CancellationToken cancellationToken)
     {
-        await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
-        // A dispatcher that runs after the save may have enqueued.
-        if (outbox.Pending.HasWork())
-            await outbox.Context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+        var (context, pending) = (outbox.Context, outbox.Pending);
+        context.SavedChanges += NoteAcceptance;
+        try
+        {
+            // A dispatcher that runs after a save may add rows and messages.
+            for (var saves = 0; saves < FinalSavesMax; saves++)
+            {
+                await context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+                // An override that accepts changes only after the commit has written its rows, and must not repeat them.
+                if (pending.AwaitsAcceptance || !(pending.Entities.HasUnsavedRows || pending.HasWork()))
+                    return;
+            }
+        }
+        finally
+        {
+            context.SavedChanges -= NoteAcceptance;
+        }
+        if (pending.Entities.All.FirstOrDefault(EntityChange.IsWritten) is { } unsaved)
+        {
+            throw new InvalidOperationException(
+                $"SaveChangesAsync left a {unsaved.EntityType.ClrType.Name} unsaved, so the transaction cannot commit. "
+                    + "Check for an override or interceptor that suppresses the save, or that changes entities after every save."
+            );
+        }
+
+        void NoteAcceptance(object? sender, SavedChangesEventArgs save) =>
+            pending.AwaitsAcceptance = !save.AcceptAllChangesOnSuccess;
     }
 
     /// <summary>While it runs, EF Core suspends the context's own strategy, which would refuse a transaction that it did not begin.</summary>

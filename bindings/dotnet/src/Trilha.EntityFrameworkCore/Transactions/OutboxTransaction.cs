@@ -32,6 +32,7 @@ internal sealed class OutboxTransactionFactory(RelationalTransactionFactoryDepen
 internal sealed class OutboxTransaction : RelationalTransaction
 {
     private readonly bool owned;
+    private readonly MessageTracker? messages;
     private bool left;
 
     public OutboxTransaction(
@@ -50,9 +51,14 @@ internal sealed class OutboxTransaction : RelationalTransaction
             ? TransactionRecord.Begin(dialect, connection.DbConnection, transaction)
             : TransactionRecord.Share(dialect, connection.DbConnection, transaction);
         Record.TimeoutSeconds ??= connection.CommandTimeout;
+        messages = connection.Context.GetService<ContextLink>().Pending?.Tracker;
+        messages?.Enter(Record);
     }
 
     public TransactionRecord Record { get; }
+
+    // EF Core's own savepoint around a save undoes none of the application's work.
+    private TransactionRecord? RecordOutsideSave => messages?.IsSaving == true ? null : Record;
 
     public override void Commit() => Session.Completed(CommitAsync(async: false, CancellationToken.None));
 
@@ -135,6 +141,42 @@ internal sealed class OutboxTransaction : RelationalTransaction
     public override Task RollbackAsync(CancellationToken cancellationToken = default) =>
         BeginRollback() ? base.RollbackAsync(cancellationToken) : Task.CompletedTask;
 
+    public override void CreateSavepoint(string name)
+    {
+        base.CreateSavepoint(name);
+        RecordOutsideSave?.SavepointCreated(name);
+    }
+
+    public override async Task CreateSavepointAsync(string name, CancellationToken cancellationToken = default)
+    {
+        await base.CreateSavepointAsync(name, cancellationToken).ConfigureAwait(false);
+        RecordOutsideSave?.SavepointCreated(name);
+    }
+
+    public override void RollbackToSavepoint(string name)
+    {
+        base.RollbackToSavepoint(name);
+        RecordOutsideSave?.RolledBackTo(name);
+    }
+
+    public override async Task RollbackToSavepointAsync(string name, CancellationToken cancellationToken = default)
+    {
+        await base.RollbackToSavepointAsync(name, cancellationToken).ConfigureAwait(false);
+        RecordOutsideSave?.RolledBackTo(name);
+    }
+
+    public override void ReleaseSavepoint(string name)
+    {
+        base.ReleaseSavepoint(name);
+        RecordOutsideSave?.SavepointReleased(name);
+    }
+
+    public override async Task ReleaseSavepointAsync(string name, CancellationToken cancellationToken = default)
+    {
+        await base.ReleaseSavepointAsync(name, cancellationToken).ConfigureAwait(false);
+        RecordOutsideSave?.SavepointReleased(name);
+    }
+
     public override void Dispose()
     {
         if (BeginDispose())
@@ -147,7 +189,10 @@ internal sealed class OutboxTransaction : RelationalTransaction
     public void Leave()
     {
         if (!owned && !left)
+        {
+            messages?.Leave();
             Record.Leave();
+        }
         left = true;
     }
 

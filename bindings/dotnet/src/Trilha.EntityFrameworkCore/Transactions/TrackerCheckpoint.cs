@@ -10,7 +10,7 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
 {
     // Entities of failed attempts whose events were not saved, and may be raised twice.
     private readonly HashSet<object> spent = new(ReferenceEqualityComparer.Instance);
-    private List<(EntityEntry Entry, PropertyValues Values, List<object?> Related)> earlier = [];
+    private List<EarlierEntity> earlier = [];
     private bool hadChanges,
         rewound;
 
@@ -29,7 +29,14 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
         if (Failure is not null && !rewound)
             Rewind();
         hadChanges = outbox.Context.ChangeTracker.HasChanges();
-        earlier = outbox.Pending.Entries().ConvertAll(entry => (entry, entry.OriginalValues.Clone(), Related(entry)));
+        earlier = outbox
+            .Pending.Entries()
+            .ConvertAll(entry => new EarlierEntity(
+                entry,
+                entry.OriginalValues.Clone(),
+                ComplexValues.Of(entry),
+                Related(entry)
+            ));
     }
 
     public void CheckAttempt()
@@ -52,11 +59,30 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
             ),
         ];
 
+    private static void Restore(EntityEntry entry, PropertyValues values)
+    {
+        if (!entry.Metadata.GetFlattenedComplexProperties().Any(complex => complex.IsCollection))
+        {
+            entry.CurrentValues.SetValues(values);
+            entry.OriginalValues.SetValues(values);
+            return;
+        }
+        // SetValues also replaces complex collections, after which EF Core no longer saves the entity's changes.
+        foreach (var property in values.Properties)
+        {
+            var (comparer, value) = (property.GetValueComparer(), values[property]);
+            if (!comparer.Equals(entry.CurrentValues[property], value))
+                entry.CurrentValues[property] = comparer.Snapshot(value);
+            if (!comparer.Equals(entry.OriginalValues[property], value))
+                entry.OriginalValues[property] = value;
+        }
+    }
+
     private void Rewind()
     {
         if (hadChanges)
             throw NotRepeatable("the context had unsaved changes when it began");
-        foreach (var (entry, _, related) in earlier)
+        foreach (var (entry, _, _, related) in earlier)
         {
             if (
                 entry.State is EntityState.Detached or EntityState.Deleted
@@ -71,19 +97,22 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
         var kept = earlier.Select(each => each.Entry.Entity).ToHashSet(ReferenceEqualityComparer.Instance);
         foreach (var entry in outbox.Pending.Entries().Where(entry => !kept.Contains(entry.Entity)))
         {
-            if (outbox.Pending.EventsOf(entry.Entity).Count > 0)
+            if (outbox.Pending.Events.Read(entry.Entity).Count > 0)
                 spent.Add(entry.Entity);
             entry.State = EntityState.Detached;
         }
-        foreach (var (entry, values, _) in earlier)
+        foreach (var (entry, values, complexValues, _) in earlier)
         {
-            entry.CurrentValues.SetValues(values);
-            entry.OriginalValues.SetValues(values);
+            Restore(entry, values);
+            if (complexValues?.Matches(entry) == false)
+                throw NotRepeatable(
+                    $"it changed a complex property of a {entry.Metadata.ClrType.Name} that was loaded before it"
+                );
             entry.State = EntityState.Unchanged;
-            outbox.Pending.ClearEvents(entry.Entity);
-            UndoneWork.Restored(entry.Entity);
+            outbox.Pending.Events.Clear(entry.Entity);
+            RolledBackMessages.Restored(entry.Entity);
         }
-        outbox.Pending.Forget(warn: false);
+        outbox.Pending.Forget(isExpected: _ => true);
         rewound = true;
     }
 
@@ -94,4 +123,11 @@ internal sealed class TrackerCheckpoint(ContextOutbox outbox)
             Failure,
             isTransient: true
         );
+
+    private sealed record EarlierEntity(
+        EntityEntry Entry,
+        PropertyValues Values,
+        ComplexValues? ComplexValues,
+        List<object?> Related
+    );
 }

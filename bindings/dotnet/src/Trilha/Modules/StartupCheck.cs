@@ -23,6 +23,8 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
             var events = module.Listeners.Select(listener => listener.Event.Name);
             var handlers = module.Handlers.Select(each => $"{each.Message.Name} by {each.Handler.Name}");
             host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
+            foreach (var mapped in module.Mappers.Select(mapper => mapper.Event).Intersect(module.Messages.Keys))
+                host.Logger.MessageAlsoMapped(module.Name, mapped.Name);
             if (!delivers && !host.WebhookInboxes.Contains(module.Name))
                 continue;
             foreach (

@@ -14,7 +14,11 @@ internal enum WriteEnd
 }
 
 /// <summary>What one write stores.</summary>
-internal sealed record Outgoing(List<OutgoingMessage> Messages, List<AuditRow> Audit);
+internal sealed record Outgoing(List<OutgoingMessage> Messages, List<AuditRow> Audit)
+{
+    /// <summary>The rows to lock first, as <see cref="RootLock"/> takes them.</summary>
+    public string? RootRows { get; init; }
+}
 
 /// <summary>One module in one host.</summary>
 internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
@@ -54,6 +58,7 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                 immediate,
                 delayed,
                 outgoing.Audit,
+                outgoing.RootRows,
                 mark,
                 end == WriteEnd.ReleaseSavepoint
             )

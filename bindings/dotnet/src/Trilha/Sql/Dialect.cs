@@ -84,6 +84,7 @@ internal abstract class Dialect
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
+        string? rootRows,
         long? mark,
         bool releaseSavepoint
     );

@@ -89,6 +89,7 @@ internal sealed class PostgresDialect : Dialect
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
+        string? rootRows,
         long? mark,
         bool releaseSavepoint
     )
@@ -106,6 +107,8 @@ internal sealed class PostgresDialect : Dialect
         }
         if (statements.Count == 0)
             statements.Add(State);
+        if (rootRows is not null)
+            statements.Insert(0, RootLock.Sql(Parameter(rootRows)));
         if (mark is { } next)
             statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
         if (routes.Count > 0)

@@ -59,6 +59,7 @@ internal sealed class SqliteDialect : Dialect
         List<OutgoingMessage> immediate,
         List<OutgoingMessage> delayed,
         List<AuditRow> audit,
+        string? rootRows,
         long? mark,
         bool releaseSavepoint
     )

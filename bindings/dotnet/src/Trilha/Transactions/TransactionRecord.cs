@@ -35,6 +35,7 @@ internal sealed class TransactionRecord
     private readonly Dictionary<long, (long Previous, IReadOnlyList<PostCommitEvent> Events)> marked = [];
     private readonly List<PostCommitEvent> unmarked = [];
     private readonly HashSet<Producer> enqueuers = [];
+    private readonly List<TransactionSpan> spans = [new()];
     private string? schema; // null while Trilha has done nothing in the transaction
     private TransactionState? state;
     private int sharers;
@@ -47,6 +48,12 @@ internal sealed class TransactionRecord
         Transaction = transaction;
         Records.AddOrUpdate(connection, this);
     }
+
+    /// <summary>Raised at a savepoint and at a rollback, while <see cref="Span"/> is still the span that ends.</summary>
+    public event Action? SpanEnding;
+
+    /// <summary>The current span, or null after the transaction's end.</summary>
+    public TransactionSpan? Span => IsActive ? spans[^1] : null;
 
     public Dialect Dialect => dialect;
     public DbTransaction Transaction { get; }
@@ -188,8 +195,35 @@ internal sealed class TransactionRecord
 
     public void RolledBack()
     {
-        if (IsActive)
-            Status = TransactionStatus.RolledBack;
+        if (!IsActive)
+            return;
+        foreach (var span in spans)
+            span.Outcome = SpanOutcome.RolledBack;
+        SpanEnding?.Invoke();
+        Status = TransactionStatus.RolledBack;
+    }
+
+    public void SavepointCreated(string name)
+    {
+        SpanEnding?.Invoke();
+        spans.Add(new() { Savepoint = name });
+    }
+
+    public void RolledBackTo(string savepoint)
+    {
+        foreach (var span in SpansSince(savepoint))
+        {
+            span.Outcome = SpanOutcome.RolledBackToSavepoint;
+            span.Savepoint = null;
+        }
+        // The savepoint outlives a rollback to it.
+        SavepointCreated(savepoint);
+    }
+
+    public void SavepointReleased(string name)
+    {
+        foreach (var span in SpansSince(name))
+            span.Savepoint = null;
     }
 
     /// <summary>Call it before disposing the transaction, which rolls back unless someone has ended it directly.</summary>
@@ -220,5 +254,12 @@ internal sealed class TransactionRecord
         for (; marked.TryGetValue(mark, out var save); mark = save.Previous)
             saves.Push(save.Events);
         return [.. saves.SelectMany(events => events), .. unmarked];
+    }
+
+    // Empty for a savepoint that raw SQL created.
+    private List<TransactionSpan> SpansSince(string savepoint)
+    {
+        var first = spans.FindLastIndex(span => span.Savepoint == savepoint);
+        return first < 0 ? [] : spans[first..];
     }
 }

@@ -75,11 +75,12 @@ public class PurchasingDb(DbContextOptions<PurchasingDb> options) : DbContext(op
     public DbSet<Order> Orders => Set<Order>();
     public string? Tenant { get; set; }
     public Action<PurchasingDb>? BeforeSave { get; set; }
+    public bool AcceptsChanges { get; set; } = true;
 
     public override Task<int> SaveChangesAsync(CancellationToken cancellationToken = default)
     {
         BeforeSave?.Invoke(this);
-        return base.SaveChangesAsync(cancellationToken);
+        return base.SaveChangesAsync(AcceptsChanges, cancellationToken);
     }
 
     protected override void OnModelCreating(ModelBuilder modelBuilder)

@@ -1,0 +1,115 @@
+using System.Diagnostics;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Trilha;
+
+/// <summary>What has happened to the work that a message describes.</summary>
+/// <remarks>
+/// A message only moves down this list, and ends in one of the last three states. <see cref="MessageTracker"/> and
+/// <see cref="UndoDetector"/> move it while it waits, and <see cref="SaveRules"/> says how a save ends it.
+/// </remarks>
+internal enum MessageState
+{
+    /// <summary>Nothing has been undone since Trilha first saw it.</summary>
+    Waiting,
+
+    /// <summary>The application gave up a change that the message may describe.</summary>
+    Doubted,
+
+    /// <summary>Its transaction or savepoint rolled back. The change is still in memory, and may be saved.</summary>
+    RolledBack,
+
+    /// <summary>Its managed transaction failed, or the transaction in which it was enqueued rolled back.</summary>
+    Abandoned,
+
+    /// <summary>Its entity was reloaded or reset, and the change was never stored.</summary>
+    Undone,
+
+    /// <summary>A save has written it, so it shares the fate of that save's rows.</summary>
+    Stored,
+
+    /// <summary>It was discarded together with its work.</summary>
+    Dropped,
+
+    /// <summary>It was not stored, and a warning has named it.</summary>
+    Reported,
+}
+
+internal enum MessageOrigin
+{
+    /// <summary>An event that CollectFrom found in an entity.</summary>
+    Collected,
+    Enqueued,
+    Audit,
+}
+
+/// <summary>An event, an enqueued message or an audit entry, from Trilha's first sight of it to its end.</summary>
+internal sealed class PendingMessage(object value, MessageOrigin origin)
+{
+    // Taken at once, because it may include a key that the save generates.
+    private readonly object? auditSubject = (value as AuditEntry)?.Subject;
+
+    public object Value { get; set; } = value;
+    public MessageOrigin Origin => origin;
+    public MessageState State { get; private set; }
+    public bool HasEnded => State >= MessageState.Stored;
+
+    /// <summary>Its aggregate, if that is an entity.</summary>
+    public MessageSource? Source { get; init; }
+
+    /// <summary>Its aggregate, if that is a plain key.</summary>
+    public AggregateKey? Key { get; init; }
+
+    /// <summary>Equal for two messages if the later one may be a repetition of the earlier one.</summary>
+    public object Subject => auditSubject ?? (Value.GetType(), Source, Key);
+
+    /// <summary>An event gets them in each save, and any other message when it is added.</summary>
+    public MessageHeaders? Headers { get; set; }
+
+    /// <summary>How many events its entity had raised before it.</summary>
+    public int Position { get; set; } = int.MaxValue;
+
+    /// <summary>How many messages the context had seen before it.</summary>
+    public long Number { get; set; }
+
+    /// <summary>The part of a transaction in which it was first seen.</summary>
+    public TransactionSpan? Span { get; set; }
+
+    /// <summary>The unsaved change that its entity had when it was first seen, or else when its work failed.</summary>
+    public EntityChange? Change { get; set; }
+
+    /// <summary>Other rows that may belong to its work, and were still changed when that work was undone.</summary>
+    public IReadOnlyList<IUpdateEntry> LeftoverRows { get; set; } = [];
+
+    /// <summary>Whether the application got an exception from the save or transaction that should store it.</summary>
+    public bool HasFailed { get; set; }
+
+    public void MoveTo(MessageState next)
+    {
+        if (HasEnded || next <= State)
+            throw new UnreachableException($"{Value.GetType().Name} cannot go from {State} to {next}.");
+        State = next;
+    }
+
+    public void Doubt()
+    {
+        if (State == MessageState.Waiting)
+            MoveTo(MessageState.Doubted);
+    }
+}
+
+/// <summary>An entity that has pending messages.</summary>
+internal sealed class MessageSource(IUpdateEntry entry, object entity)
+{
+    public object Entity => entity;
+
+    /// <summary>EF Core gives an entity a new entry each time that it begins to track it.</summary>
+    public IUpdateEntry Entry { get; set; } = entry;
+
+    /// <summary>Mirrors the entity's own list. That can only be cleared as a whole, so it may hold dropped events.</summary>
+    public List<PendingMessage> Events { get; set; } = [];
+
+    public List<PendingMessage> Enqueued { get; } = [];
+
+    public IEnumerable<PendingMessage> Messages => Events.Concat(Enqueued).Where(message => !message.HasEnded);
+}

@@ -1,0 +1,155 @@
+using System.Diagnostics;
+using Microsoft.EntityFrameworkCore;
+
+namespace Trilha;
+
+/// <summary>What a save does with a message.</summary>
+internal enum SaveAction
+{
+    Store,
+    StoreAndWarn,
+
+    /// <summary>The same message was raised again, and takes its place.</summary>
+    Replace,
+    Drop,
+    DropAndWarn,
+
+    /// <summary>The application removed the event from its entity, and kept the change.</summary>
+    ReportCleared,
+
+    /// <summary>The save may hold a part of failed work, so both storing and dropping could be wrong.</summary>
+    Refuse,
+}
+
+/// <summary>Chooses each message's action from its state and from the rows of one save. It changes nothing.</summary>
+internal sealed class SaveRules(
+    List<PendingMessage> messages,
+    TrackedEntities entities,
+    StaleRows staleRows,
+    bool hasRows
+)
+{
+    private readonly HashSet<PendingMessage> repeatedOnStaleRows = staleRows.FindRepetitions(messages);
+
+    private ILookup<object, PendingMessage> BySubject => field ??= messages.ToLookup(message => message.Subject);
+
+    public SaveAction ActionFor(PendingMessage message)
+    {
+        var isCollected = message.Origin == MessageOrigin.Collected;
+        if (message.Source?.Entry.EntityState == EntityState.Detached && (isCollected || message.Change is not null))
+            return message.HasFailed ? SaveAction.Drop : SaveAction.DropAndWarn;
+        if (isCollected && message.Source!.Events.ElementAtOrDefault(message.Position) != message)
+            return ForCleared(message);
+
+        return message.State switch
+        {
+            MessageState.Waiting => ForWaiting(message),
+            MessageState.Doubted when message is { Origin: MessageOrigin.Audit, HasFailed: true } => ForAudit(message),
+            MessageState.Doubted => SaveAction.StoreAndWarn,
+            MessageState.Abandoned when !isCollected => ForAbandonedEnqueue(message),
+            MessageState.RolledBack or MessageState.Abandoned => ForRolledBack(message),
+            MessageState.Undone => ForUndone(message),
+            _ => throw new UnreachableException($"A save met a message that is {message.State}."),
+        };
+    }
+
+    private static ChangeExtent? ExtentOf(PendingMessage message) => message.Change?.ExtentIn(message.Source!.Entry);
+
+    private static SaveAction ForCleared(PendingMessage message)
+    {
+        // A dispatcher may have passed the event to Enqueue.
+        if (message.Source!.Enqueued.Exists(enqueued => enqueued.Value.Equals(message.Value)))
+            return SaveAction.Replace;
+        var isGivenUp =
+            message.State == MessageState.Undone
+            || (message.State != MessageState.Waiting && !EntityChange.IsWritten(message.Source.Entry));
+        return isGivenUp ? SaveAction.Drop : SaveAction.ReportCleared;
+    }
+
+    // Plain assignments can take a change back, but they can also continue the work, so they prove nothing.
+    private SaveAction ForWaiting(PendingMessage message)
+    {
+        var extent = MayBeSoftDelete(message) ? ChangeExtent.Whole : ExtentOf(message);
+        var isInDoubt = message.HasFailed
+            ? extent is ChangeExtent.Nothing or ChangeExtent.Part || IsRaisedAgain(message)
+            : extent is ChangeExtent.Nothing && IsTakenBack(message);
+        return isInDoubt || repeatedOnStaleRows.Contains(message) ? SaveAction.StoreAndWarn : SaveAction.Store;
+    }
+
+    private static bool IsTakenBack(PendingMessage message) =>
+        !EntityChange.IsWritten(message.Source!.Entry) || !message.Change!.Overlaps(message.Source.Entry);
+
+    // The trail cannot be corrected, so each entry in doubt needs a successor of its own.
+    private SaveAction ForAudit(PendingMessage entry)
+    {
+        var same = BySubject[entry.Subject];
+        var doubted = same.Count(other => other is { State: MessageState.Doubted, HasFailed: true });
+        var successors = same.Count(other => other.State <= MessageState.Doubted) - doubted;
+        return successors >= doubted ? SaveAction.Replace : SaveAction.Refuse;
+    }
+
+    // An enqueue belongs to its transaction, and any row of this save may be left over from that.
+    private SaveAction ForAbandonedEnqueue(PendingMessage message)
+    {
+        if (IsRaisedAgain(message))
+            return SaveAction.Replace;
+        return hasRows ? SaveAction.Refuse : SaveAction.Drop;
+    }
+
+    // A rollback resets no object, so the message follows whatever is left of its change.
+    private SaveAction ForRolledBack(PendingMessage message)
+    {
+        var isAbandoned = message.State == MessageState.Abandoned;
+        // The application may correct a failed save, and repeat it in a new transaction.
+        if (message.HasFailed && !isAbandoned)
+            return message.Change is null ? SaveAction.StoreAndWarn : ForWaiting(message);
+
+        var hasOtherRows =
+            message.LeftoverRows.Any(EntityChange.IsWritten)
+            || (message.Source is { } source && entities.ChangedDependentsOf(source.Entry, onlyHeld: true).Count > 0);
+        var extent = ExtentOf(message);
+        // A second run on the same object may have added to the first one's change.
+        if (extent is not null && EntityChange.IsWritten(message.Source!.Entry) && IsRaisedAgain(message))
+            return SaveAction.StoreAndWarn;
+        return extent switch
+        {
+            null when isAbandoned && !hasOtherRows => SaveAction.DropAndWarn,
+            ChangeExtent.Nothing when !hasOtherRows && !MayBeSoftDelete(message) => SaveAction.DropAndWarn,
+            ChangeExtent.Nothing or ChangeExtent.Part when isAbandoned => SaveAction.Refuse,
+            _ => SaveAction.StoreAndWarn,
+        };
+    }
+
+    private static bool MayBeSoftDelete(PendingMessage message) =>
+        message.Change?.Kind == EntityState.Deleted && message.Source!.Entry.EntityState == EntityState.Modified;
+
+    private SaveAction ForUndone(PendingMessage message)
+    {
+        var entry = message.Source!.Entry;
+        var hasLeftovers = message.LeftoverRows.Any(EntityChange.AltersRow);
+        if (hasLeftovers && !message.HasFailed)
+            return SaveAction.StoreAndWarn;
+        if (IsRaisedAgain(message))
+            return hasLeftovers ? SaveAction.DropAndWarn : SaveAction.Replace;
+
+        // The application has put the same values back, as it does to win a conflict.
+        var extent = ExtentOf(message);
+        if (extent == ChangeExtent.Whole)
+            return SaveAction.StoreAndWarn;
+
+        // An entity that repeats a change raises its event again, but an Enqueue may stand before the retry loop.
+        var mayBeRepeated =
+            MayBeSoftDelete(message)
+            || (message.Origin == MessageOrigin.Enqueued && message.Change?.Overlaps(entry) == true);
+        if (hasLeftovers || mayBeRepeated || extent is ChangeExtent.Part or ChangeExtent.Unknown)
+            return message.HasFailed ? SaveAction.Refuse : SaveAction.StoreAndWarn;
+
+        var isExpected = message.HasFailed && message.Change?.Overlaps(entry) == false;
+        return isExpected ? SaveAction.Drop : SaveAction.DropAndWarn;
+    }
+
+    // Messages of the same attempt have the same history, so a repetition is one to which less has happened.
+    private bool IsRaisedAgain(PendingMessage message) =>
+        BySubject[message.Subject].Last() is var last
+        && (last.State < message.State || (last.State == MessageState.Waiting && message.HasFailed && !last.HasFailed));
+}

@@ -1,0 +1,85 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Update;
+
+// The public ChangeTracker allocates for each entity, is closed when its context is disposed, and loses its event
+// handlers in a pool. This file and OutboxChangeTracker hold all uses of EF Core's internal API.
+#pragma warning disable EF1001
+
+namespace Trilha;
+
+/// <summary>Reads a context's entries without detecting changes, even while the context is being disposed.</summary>
+internal sealed class TrackedEntities(DbContext context)
+{
+    private readonly IStateManager states = context.GetService<IStateManager>();
+    private readonly IChangeDetector detector = context.GetService<IChangeDetector>();
+
+    public IEnumerable<IUpdateEntry> All => states.Entries;
+
+    public bool HasUnsavedRows => states.GetEntriesForState(added: true, modified: true, deleted: true).Any();
+
+    public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
+
+    public IUpdateEntry EntryOf(object entity) => context.Entry(entity).GetInfrastructure();
+
+    public void DetectChanges() => detector.DetectChanges(states);
+
+    /// <summary>The entities that hold this one through their navigations, at any depth.</summary>
+    public List<IUpdateEntry> HoldersOf(IUpdateEntry entry) =>
+        Reach(entry, from =>
+            from.EntityType.GetForeignKeys().Where(IsHeld).Select(key => states.FindPrincipal(from, key))
+        );
+
+    /// <summary>The changed entities that refer to this one, at any depth; or only those that it holds.</summary>
+    public List<IUpdateEntry> ChangedDependentsOf(IUpdateEntry entry, bool onlyHeld)
+    {
+        return Reach(entry, Dependents).FindAll(EntityChange.AltersRow);
+
+        IEnumerable<IUpdateEntry> Dependents(InternalEntityEntry from) =>
+            from
+                .EntityType.GetReferencingForeignKeys()
+                .Where(key => !onlyHeld || IsHeld(key))
+                .SelectMany(key => states.GetDependents(from, key));
+    }
+
+    private static bool IsHeld(IForeignKey key) =>
+        key.PrincipalToDependent is not null || key.GetReferencingSkipNavigations().Any();
+
+    private static List<IUpdateEntry> Reach(
+        IUpdateEntry start,
+        Func<InternalEntityEntry, IEnumerable<IUpdateEntry?>> neighbours
+    )
+    {
+        List<IUpdateEntry> reached = [start];
+        HashSet<IUpdateEntry> visited = [start];
+        for (var next = 0; next < reached.Count; next++)
+        {
+            foreach (var neighbour in neighbours((InternalEntityEntry)reached[next]))
+            {
+                if (neighbour is not null && visited.Add(neighbour))
+                    reached.Add(neighbour);
+            }
+        }
+        return reached[1..];
+    }
+
+    /// <summary>Passes on each change of an entity's state.</summary>
+    internal sealed class Listener(ContextLink link) : LocalViewListener
+    {
+        public override void StateChanging(InternalEntityEntry entry, EntityState newState)
+        {
+            link.Pending?.Undo.StateChanging(entry, newState);
+            base.StateChanging(entry, newState);
+        }
+
+        public override void StateChanged(InternalEntityEntry entry, EntityState oldState, bool fromQuery)
+        {
+            // A query creates Pending too, because a context that is being disposed can no longer find its logger.
+            if (link.Pending is { } pending && !fromQuery)
+                pending.Undo.StateChanged(entry);
+            base.StateChanged(entry, oldState, fromQuery);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+using Microsoft.Extensions.Logging;
+
+namespace Trilha;
+
+// The log messages about events and rows that may have parted.
+internal static partial class Log
+{
+    [LoggerMessage(
+        100,
+        LogLevel.Warning,
+        "Messages of type {MessageTypes} are stored, although the change that they describe may have been undone or repeated. "
+            + "After a failed save, a rollback or a reload, call ChangeTracker.Clear() and load the entities again."
+    )]
+    public static partial void MessagesInDoubt(this ILogger logger, IEnumerable<string> messageTypes);
+
+    [LoggerMessage(
+        101,
+        LogLevel.Warning,
+        "Messages of type {MessageTypes} are dropped, because their change was reloaded, detached or rolled back. "
+            + "If you repeat that change, raise or enqueue them again."
+    )]
+    public static partial void MessagesDropped(this ILogger logger, IEnumerable<string> messageTypes);
+
+    [LoggerMessage(
+        102,
+        LogLevel.Warning,
+        "Events of type {EventTypes} were raised but not saved before their context was cleared or disposed. "
+            + "Call SaveChanges after the last event."
+    )]
+    public static partial void EventsNotSaved(this ILogger logger, IEnumerable<string> eventTypes);
+
+    [LoggerMessage(
+        103,
+        LogLevel.Warning,
+        "Events of type {EventTypes} were cleared before the save reached Trilha, and are not stored. "
+            + "Replace the dispatcher that clears them with AfterCommit; or remove CollectFrom, and call Enqueue from its handlers."
+    )]
+    public static partial void EventsCleared(this ILogger logger, IEnumerable<string> eventTypes);
+
+    [LoggerMessage(
+        104,
+        LogLevel.Warning,
+        "A {EntityType} is saved again without its {MessageType}, which was rolled back to a savepoint. "
+            + "After that rollback, call ChangeTracker.Clear() and load the entities again."
+    )]
+    public static partial void SavedWithoutMessage(this ILogger logger, string entityType, string messageType);
+
+    [LoggerMessage(
+        105,
+        LogLevel.Warning,
+        "The handler of {MessageName} {MessageId} disposed a {ContextType} with unsaved changes, which are lost. "
+            + "Trilha saves only the context of the handler's scope, so inject that one instead of a factory."
+    )]
+    public static partial void ContextDisposedUnsaved(
+        this ILogger logger,
+        string messageName,
+        Guid messageId,
+        string contextType
+    );
+
+    [LoggerMessage(
+        106,
+        LogLevel.Warning,
+        "A disposed {ContextType} may have had unsaved changes or events: looking for them failed with {ExceptionType}. "
+            + "Save before you dispose it, and give CollectFrom a function that needs no context."
+    )]
+    public static partial void DisposedContextNotChecked(this ILogger logger, string contextType, Type exceptionType);
+
+    [LoggerMessage(
+        107,
+        LogLevel.Warning,
+        "Module {Module} has both Message and Map for {MessageType}, so the original is sent as well as what Map returns. "
+            + "To send only the result, raise an event of a class that is not a Message."
+    )]
+    public static partial void MessageAlsoMapped(this ILogger logger, string module, string messageType);
+
+    [LoggerMessage(
+        108,
+        LogLevel.Debug,
+        "Messages of type {MessageTypes} are discarded with their failed or cleared work."
+    )]
+    public static partial void MessagesDiscarded(this ILogger logger, IEnumerable<string> messageTypes);
+}

@@ -1,0 +1,37 @@
+namespace Trilha;
+
+/// <summary>Locks the rows of aggregate roots on PostgreSQL, before an enqueue locks their aggregates.</summary>
+/// <remarks>
+/// A save that updates a root locks the row and then the aggregate. A transaction that enqueues first and updates the
+/// root later would take them in the other order, and deadlock. The lock must not fail a save, so it is left out where
+/// the login may not update the table, and above READ COMMITTED, where it could raise a serialization failure.
+/// </remarks>
+internal static class RootLock
+{
+    /// <summary>Statements that return no row. A DO block takes no parameter, so a local setting carries it.</summary>
+    /// <param name="parameter">Names a JSON array of objects with a schema, a table, and a key by column.</param>
+    public static string Sql(string parameter) =>
+        $"""
+            SELECT 1 WHERE pg_catalog.set_config('trilha.dotnet_roots', {parameter}, true) IS NULL;
+            DO $lock$
+            DECLARE
+                root json;
+                target regclass;
+            BEGIN
+                IF current_setting('transaction_isolation') <> 'read committed' THEN
+                    RETURN;
+                END IF;
+                FOR root IN SELECT json_array_elements(current_setting('trilha.dotnet_roots')::json) LOOP
+                    SELECT oid INTO target FROM pg_catalog.pg_class
+                    WHERE relname = (root ->> 'table')::name AND relkind IN ('r', 'p')
+                        AND CASE WHEN root ->> 'schema' IS NULL THEN pg_table_is_visible(oid)
+                            ELSE relnamespace = to_regnamespace(quote_ident(root ->> 'schema')) END
+                        AND has_schema_privilege(relnamespace, 'USAGE')
+                        AND has_table_privilege(oid, 'SELECT') AND has_any_column_privilege(oid, 'UPDATE');
+                    CONTINUE WHEN NOT FOUND;
+                    EXECUTE format('SELECT FROM %s WHERE %s FOR NO KEY UPDATE', target,
+                        (SELECT string_agg(format('%I = %L', key, value), ' AND ') FROM json_each_text(root -> 'key')));
+                END LOOP;
+            END $lock$
+            """;
+}

@@ -1,0 +1,67 @@
+using Microsoft.Extensions.Logging;
+
+namespace Trilha.Simulation.Tests.Careless;
+
+/// <summary>Judges requests by what an operator could see: the tables, read with plain SQL, and the log's warnings.</summary>
+public sealed class Oracle(ScratchDatabase database) : ILoggerProvider, ILogger
+{
+    private readonly List<string> warnings = [];
+
+    /// <summary>Returns the violations of the request that has just ended, and removes its rows.</summary>
+    public List<string> Judge(Request request)
+    {
+        List<string> violations = [];
+        if (request.WasRefused && request.Promise != Promise.NeverSilent)
+            violations.Add("correct work was refused");
+        if (warnings.Count > 0 && request.Promise == Promise.Quiet)
+            violations.Add($"correct work got a warning: {warnings[0]}");
+
+        List<string> cells = [.. Read("SELECT * FROM \"Forms\""), .. Read("SELECT * FROM \"Attachment\"")];
+        var payloads = Read($"SELECT payload FROM {database.Outbox(FormsDb.Module, "outbox_message")}");
+        foreach (var edit in request.Edits)
+        {
+            var changes = cells.Count(cell => cell.Contains(edit.Token));
+            var messages = payloads.Count(payload => payload.Contains(edit.Token));
+            var isReported = warnings.Exists(warning => warning.Contains($"{edit.Field}Set"));
+            if (changes != messages && !(isReported && request.Promise == Promise.NeverSilent))
+                violations.Add(
+                    $"{changes} changes have {messages} messages{(isReported ? "" : " in silence")}: {edit}"
+                );
+            if (changes == 0 && request.Confirmed.Contains(edit))
+                violations.Add($"a call succeeded without storing its change: {edit}");
+        }
+        warnings.Clear();
+        database.Execute("DELETE FROM \"Forms\"");
+        return violations;
+    }
+
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => warnings.Add(formatter(state, exception));
+
+    public void Dispose() { }
+
+    private List<string> Read(string sql)
+    {
+        using var connection = database.Connect();
+        connection.Open();
+        using var command = connection.CreateCommand();
+        command.CommandText = sql;
+        using var reader = command.ExecuteReader();
+        List<string> cells = [];
+        while (reader.Read())
+            cells.AddRange(Enumerable.Range(0, reader.FieldCount).Select(column => $"{reader[column]}"));
+        return cells;
+    }
+}

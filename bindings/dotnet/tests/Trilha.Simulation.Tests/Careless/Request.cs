@@ -1,0 +1,352 @@
+namespace Trilha.Simulation.Tests.Careless;
+
+public enum Channel
+{
+    Event,
+    Enqueue,
+    EnqueueByKey,
+}
+
+/// <summary>One change with its message. The token is unique, and no other edit uses the same field of the form.</summary>
+public sealed record Edit(Form Form, Field Field, Channel Channel, string Token)
+{
+    /// <summary>Whether the message names an entity whose own properties hold the change.</summary>
+    public bool IsTraceable => Field <= Field.Complex && Channel != Channel.EnqueueByKey;
+
+    public override string ToString() => $"{Channel} {Field} of {Form.GetType().Name} {$"{Form.Id}"[..4]}";
+}
+
+/// <summary>What a request may expect, from the most to the least.</summary>
+public enum Promise
+{
+    /// <summary>Rows and messages agree, with no warning and no refusal.</summary>
+    Quiet,
+
+    /// <summary>Rows and messages agree, with no refusal.</summary>
+    Exact,
+
+    /// <summary>They agree, or a warning names the message. A save may be refused.</summary>
+    NeverSilent,
+}
+
+public sealed class WorkFailure(bool isTransient) : Exception
+{
+    public bool IsTransient => isTransient;
+}
+
+/// <summary>Random application code that undoes work, catches errors, and goes on with the same context.</summary>
+public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
+{
+    public List<string> Steps { get; } = [];
+    public List<Edit> Edits { get; } = [];
+
+    /// <summary>The edits whose save returned, and that nothing undid.</summary>
+    public List<Edit> Confirmed { get; } = [];
+
+    public Promise Promise { get; private set; }
+    public bool WasRefused { get; private set; }
+
+    public async Task RunAsync()
+    {
+        Func<Edit, Task>[] keeping = [Save, Detach, WinConflict, Retry, Dispatch];
+        Func<Edit, Task>[] resetting =
+        [
+            AttachAndUpdate,
+            BulkUpdateAndReload,
+            Reload,
+            Reset,
+            LoseConflict,
+            FailManagedWork,
+            RollBack,
+            RollBackToSavepoint,
+        ];
+        try
+        {
+            for (var left = 1 + dice.Next(3); left > 0; left--)
+            {
+                var edit = NewEdit();
+                // Even without Trilha, EF Core 10 loses changes after it reloads or attaches a changed entity with a complex collection.
+                var moves = edit.Form is ListForm ? keeping : [.. keeping, .. resetting, .. resetting];
+                var move = moves[dice.Next(moves.Length)];
+                Steps.Add(move.Method.Name);
+                await move(edit);
+            }
+            if (dice.OneIn(8))
+                await RaiseAfterLastSave(NewEdit() with { Channel = Channel.Event });
+        }
+        catch (TrilhaException error) when (error.Code == "TRANSACTION_NOT_REPEATABLE")
+        {
+            WasRefused = true;
+        }
+        catch (DbUpdateConcurrencyException) when (Promise == Promise.NeverSilent)
+        {
+            Steps.Add("met a version that had rolled back");
+        }
+    }
+
+    private async Task Save(Edit edit)
+    {
+        Apply(edit);
+        await SaveAsync();
+        Confirmed.Add(edit);
+    }
+
+    // As the stores of ASP.NET Core Identity do.
+    private async Task AttachAndUpdate(Edit edit)
+    {
+        var message = edit.Form.Set(edit.Field, edit.Token);
+        edit.Form.Version--;
+        Send(edit, message);
+        db.ChangeTracker.DetectChanges();
+        db.Attach(edit.Form);
+        db.Update(edit.Form).Entity.Version++;
+        await SaveAsync();
+    }
+
+    private async Task BulkUpdateAndReload(Edit edit)
+    {
+        if (edit.Field != Field.Plain)
+            return;
+        await db
+            .Forms.Where(form => form.Id == edit.Form.Id)
+            .ExecuteUpdateAsync(set => set.SetProperty(form => form.Plain, edit.Token));
+        if (dice.OneIn(2))
+        {
+            Send(edit, new PlainSet(edit.Token));
+        }
+        else
+        {
+            Expect(Promise.Exact);
+            Apply(edit);
+        }
+        await ReloadAsync(edit.Form);
+        await SaveAsync();
+    }
+
+    private async Task Reload(Edit edit)
+    {
+        // An entry that was taken before the change has not detected it.
+        var early = dice.OneIn(2) ? db.Entry(edit.Form) : null;
+        Apply(edit);
+        await (early?.ReloadAsync() ?? ReloadAsync(edit.Form));
+        await GoOnAsync(edit, edit.IsTraceable);
+    }
+
+    private Task Reset(Edit edit)
+    {
+        Apply(edit);
+        db.Entry(edit.Form).State = EntityState.Unchanged;
+        // EF Core now shares a mutable value between the entity and its snapshot, and would miss the next change.
+        edit.Form.Converted = [.. edit.Form.Converted];
+        return GoOnAsync(edit, edit.IsTraceable);
+    }
+
+    private Task Detach(Edit edit)
+    {
+        Apply(edit);
+        db.Entry(edit.Form).State = EntityState.Detached;
+        forms.Remove(edit.Form);
+        return GoOnAsync(null, edit.IsTraceable);
+    }
+
+    private async Task LoseConflict(Edit edit)
+    {
+        Expect(edit.IsTraceable ? Promise.Exact : Promise.NeverSilent);
+        do
+        {
+            await ConflictAsync(edit);
+            await ReloadAsync(edit.Form);
+        } while (dice.OneIn(3));
+        await GoOnAsync(edit, edit.IsTraceable);
+    }
+
+    private async Task WinConflict(Edit edit)
+    {
+        await ConflictAsync(edit);
+        var stored = await db.Entry(edit.Form).GetDatabaseValuesAsync();
+        db.Entry(edit.Form).Property(form => form.Version).OriginalValue = stored!.GetValue<int>(nameof(Form.Version));
+        await SaveAsync();
+        Confirmed.Add(edit);
+    }
+
+    private async Task FailManagedWork(Edit edit)
+    {
+        await Assert.ThrowsAsync<WorkFailure>(() =>
+            db.ExecuteInTransactionAsync(_ =>
+            {
+                Apply(edit);
+                throw new WorkFailure(isTransient: false);
+            })
+        );
+        await RecoverAsync(edit);
+    }
+
+    private async Task RollBack(Edit edit)
+    {
+        await db
+            .Database.CreateExecutionStrategy()
+            .ExecuteAsync(async () =>
+            {
+                await using var transaction = await db.Database.BeginTransactionAsync();
+                await ApplyAndPerhapsSaveAsync(edit);
+            });
+        await RecoverAsync(edit);
+    }
+
+    private Task RollBackToSavepoint(Edit edit) =>
+        db
+            .Database.CreateExecutionStrategy()
+            .ExecuteAsync(async () =>
+            {
+                await using var transaction = await db.Database.BeginTransactionAsync();
+                await dice.Either(() => transaction.CreateSavepoint("a"), () => transaction.CreateSavepointAsync("a"));
+                await ApplyAndPerhapsSaveAsync(edit);
+                await dice.Either(
+                    () => transaction.RollbackToSavepoint("a"),
+                    () => transaction.RollbackToSavepointAsync("a")
+                );
+                await RecoverAsync(edit);
+                await transaction.CommitAsync();
+            });
+
+    private async Task Retry(Edit edit)
+    {
+        if (edit.Field is Field.Element or Field.Child)
+            Expect(Promise.NeverSilent);
+        var failures = 1 + dice.Next(2);
+        await db.ExecuteInTransactionAsync(async _ =>
+        {
+            Apply(edit);
+            if (dice.OneIn(2))
+                await SaveAsync();
+            if (failures-- > 0)
+                throw new WorkFailure(isTransient: true);
+        });
+        Confirmed.Add(edit);
+    }
+
+    private Task Dispatch(Edit edit)
+    {
+        if (edit.Channel == Channel.Event)
+            Expect(Promise.NeverSilent);
+        Apply(edit);
+        foreach (var entry in db.ChangeTracker.Entries<Form>())
+            entry.Entity.Events.Clear();
+        return SaveAsync();
+    }
+
+    private async Task RaiseAfterLastSave(Edit edit)
+    {
+        Steps.Add(nameof(RaiseAfterLastSave));
+        Expect(Promise.NeverSilent);
+        var message = edit.Form.Set(edit.Field, edit.Token);
+        await SaveAsync();
+        Send(edit, message);
+    }
+
+    private async Task ApplyAndPerhapsSaveAsync(Edit edit)
+    {
+        Apply(edit);
+        if (dice.OneIn(2))
+            return;
+        Expect(Promise.NeverSilent);
+        await SaveAsync();
+    }
+
+    private async Task ConflictAsync(Edit edit)
+    {
+        await db.Database.ExecuteSqlAsync(
+            $"""UPDATE "Forms" SET "Version" = "Version" + 100 WHERE "Id" = {edit.Form.Id}"""
+        );
+        Apply(edit);
+        try
+        {
+            await SaveAsync();
+            Assert.Fail("A save with an old version succeeded.");
+        }
+        catch (DbUpdateConcurrencyException)
+        {
+            Steps.Add("conflict");
+        }
+    }
+
+    // What a catch block does after a rollback.
+    private async Task RecoverAsync(Edit edit)
+    {
+        switch (dice.Next(3))
+        {
+            case 0:
+                await ReloadAsync(edit.Form);
+                await GoOnAsync(edit, edit.IsTraceable);
+                break;
+            case 1:
+                Steps.Add("overwrite");
+                edit.Form.Set(edit.Field, "failed");
+                await GoOnAsync(null, edit is { IsTraceable: true, Channel: Channel.Event }, isOverwritten: true);
+                break;
+            default:
+                await GoOnAsync(edit, isProvable: false);
+                break;
+        }
+    }
+
+    private async Task GoOnAsync(Edit? repeatable, bool isProvable, bool isOverwritten = false)
+    {
+        Expect(isProvable ? Promise.Exact : Promise.NeverSilent);
+        if (repeatable is not null && dice.OneIn(2))
+            Apply(repeatable);
+        if (dice.OneIn(3))
+            forms[dice.Next(forms.Count)].Remark += "!";
+        if (dice.OneIn(3))
+        {
+            var next = NewEdit();
+            // Without a reload, a changed child may be left over from the work that rolled back.
+            if (isOverwritten && next.Field is Field.Owned or Field.Child)
+                Expect(Promise.NeverSilent);
+            Apply(next);
+        }
+        await SaveAsync();
+    }
+
+    private Edit NewEdit()
+    {
+        var free = forms
+            .SelectMany(_ => Enum.GetValues<Field>(), (form, field) => (Form: form, Field: field))
+            .Where(place => place.Field != Field.Element || place.Form is ListForm)
+            .Except(Edits.Select(edit => (edit.Form, edit.Field)))
+            .ToList();
+        // Mostly the first forms, so that moves meet each other's leftovers.
+        var (chosen, field) = free[dice.Next(Math.Min(free.Count, 11))];
+        var channel = dice.OneIn(2) ? Channel.Event : (Channel)dice.Next(3);
+        Edits.Add(new(chosen, field, channel, $"token{Guid.NewGuid():N}"));
+        return Edits[^1];
+    }
+
+    private void Expect(Promise weaker) => Promise = weaker > Promise ? weaker : Promise;
+
+    private void Apply(Edit edit) => Send(edit, edit.Form.Set(edit.Field, edit.Token));
+
+    private void Send(Edit edit, object message)
+    {
+        Steps.Add($"{edit}");
+        if (edit.Channel == Channel.Event)
+            edit.Form.Events.Add(message);
+        else
+            db.Enqueue(
+                message,
+                edit.Channel == Channel.Enqueue ? edit.Form : new AggregateKey("form", $"{edit.Form.Id}")
+            );
+    }
+
+    private Task ReloadAsync(Form form)
+    {
+        Steps.Add("reload");
+        return dice.Either(() => db.Entry(form).Reload(), () => db.Entry(form).ReloadAsync());
+    }
+
+    private Task SaveAsync()
+    {
+        Steps.Add("save");
+        return dice.Either(() => db.SaveChanges(), () => db.SaveChangesAsync());
+    }
+}

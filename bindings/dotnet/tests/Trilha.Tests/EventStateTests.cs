@@ -1,0 +1,234 @@
+namespace Trilha.Tests;
+
+/// <summary>How an event ends when the application undoes, repeats or forgets its work.</summary>
+public class EventStateTests
+{
+    private const string Dropped = "Warning: Messages of type Approved are dropped";
+    private const string InDoubt = "Warning: Messages of type Approved are stored, although";
+
+    [Theory, EveryCase]
+    public async Task A_catch_block_does_not_send_the_event_of_the_failed_work(Store store, bool changesRow)
+    {
+        await using App app = new(store);
+        var (db, order) = await StoredOrder(app);
+        await Assert.ThrowsAsync<FormatException>(() =>
+            db.ExecuteInTransactionAsync(_ =>
+            {
+                order.Raise(new Approved(changesRow ? order.Name = "approved" : ""));
+                throw new FormatException();
+            })
+        );
+        order.Name = "failed";
+        await db.SaveChangesAsync();
+        Assert.Equal(["failed"], app.Orders);
+        Assert.Empty(app.Messages);
+        Assert.Empty(app.Events);
+        Assert.True(app.Logged(Dropped));
+    }
+
+    [Fact]
+    public async Task A_failed_save_can_be_repeated_in_a_new_transaction()
+    {
+        await using App app = new(Store.Postgres);
+        app.Database.FailOnce("orders");
+        var db = app.Db();
+        using (db.Database.BeginTransaction())
+            await Assert.ThrowsAnyAsync<Exception>(() => db.Save(Order.Approved("a")));
+        await db.ExecuteInTransactionAsync(_ => Task.CompletedTask);
+        app.AssertSaved("a");
+        Assert.False(app.Logged("Warning: Messages"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reload_drops_the_event_unless_the_change_may_be_stored(Store store, bool stored)
+    {
+        await using App app = new(store);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        if (stored)
+            db.Database.ExecuteSqlRaw("UPDATE orders SET name = 'approved'");
+        db.Entry(order).Reload();
+        await db.SaveChangesAsync();
+        Assert.Equal(stored ? ["approved"] : [], app.Messages);
+        Assert.True(app.Logged(stored ? InDoubt : Dropped));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_reload_keeps_the_message_of_a_bulk_update(Store store, bool byKey)
+    {
+        await using App app = new(store);
+        var (db, order) = await StoredOrder(app);
+        await db.Orders.ExecuteUpdateAsync(set => set.SetProperty(each => each.Name, "a"));
+        db.Enqueue(new Approved("a"), byKey ? new AggregateKey("orders", "1") : order);
+        await db.Entry(order).ReloadAsync();
+        await db.SaveChangesAsync();
+        Assert.Equal(["a"], app.Messages);
+        Assert.False(app.Logged("Warning: Messages"));
+    }
+
+    [Fact]
+    public async Task A_conflict_loop_that_enqueues_by_key_gets_a_warning()
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        db.Enqueue(new Approved(order.Name = "a"), new AggregateKey("orders", "1"));
+        await LoseConflict(app, db, order);
+        db.Enqueue(new Approved(order.Name = "a"), new AggregateKey("orders", "1"));
+        await db.SaveChangesAsync();
+        Assert.True(app.Logged(InDoubt));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_soft_delete_after_a_failed_save_keeps_its_event(bool removedBefore)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Order other = new();
+        await db.Save(other);
+        Approve(order);
+        if (removedBefore)
+            db.Remove(other).Entity.Raise(new Approved("removed"));
+        await LoseConflict(app, db, order);
+        if (!removedBefore)
+            db.Remove(other).Entity.Raise(new Approved("removed"));
+        db.Entry(other).State = EntityState.Unchanged;
+        other.Name = "removed";
+        await db.SaveChangesAsync();
+        Assert.Equal(["removed"], app.Messages);
+        Assert.False(app.Logged("Warning: Messages"));
+    }
+
+    [Theory, EveryCase]
+    public async Task Attach_and_Update_after_a_reload_are_not_refused(bool redone)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        await LoseConflict(app, db, order);
+        if (redone)
+            Approve(order);
+        db.ChangeTracker.DetectChanges();
+        db.Attach(order).Entity.Version++;
+        db.Update(order);
+        await db.SaveChangesAsync();
+        Assert.Equal(redone ? ["approved"] : [], app.Messages);
+        Assert.False(app.Logged("Warning: Messages"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_removal_that_is_taken_back_loses_its_event(bool byReload)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        db.Remove(order).Entity.Raise(new Approved("removed"));
+        if (byReload)
+            db.Entry(order).Reload();
+        else
+            db.Entry(order).State = EntityState.Unchanged;
+        await db.SaveChangesAsync();
+        Assert.Empty(app.Messages);
+        Assert.True(app.Logged(Dropped));
+    }
+
+    [Fact]
+    public async Task An_undone_event_does_not_follow_its_entity_into_another_context()
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        db.Entry(order).Reload();
+        db.Dispose();
+        await app.Db().Update(order).Context.SaveChangesAsync();
+        Assert.Empty(app.Messages);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_removal_precedes_the_row_that_takes_its_key(Store store)
+    {
+        await using App app = new(store);
+        var (db, old) = await StoredOrder(app);
+        old.Raise(new Approved("closed"));
+        db.Remove(old).Entity.Raise(new Approved("removed"));
+        var successor = db.Entry(Order.Approved("added"));
+        successor.Property(order => order.Id).CurrentValue = old.Id;
+        successor.State = EntityState.Added;
+        await db.SaveChangesAsync();
+        Assert.Equal(["closed", "removed", "added"], app.Messages);
+        Assert.Equal(app.Messages, app.Events);
+    }
+
+    [Theory, EveryCase]
+    public async Task An_event_after_the_last_save_is_reported(bool pooled, bool saves)
+    {
+        await using App app = new(Store.Sqlite) { Pooled = pooled };
+        await StoredOrder(app);
+        for (var lease = 0; lease < 2; lease++)
+        {
+            using var scope = app.Host.Services.CreateScope();
+            var db = scope.ServiceProvider.GetRequiredService<PurchasingDb>();
+            var order = db.Orders.Single();
+            if (saves)
+                db.SaveChanges();
+            order.Raise(new Approved("late"));
+        }
+        Assert.Equal(
+            2,
+            app.Log.Count(line => line.StartsWith("Warning: Events of type Approved were raised but not saved"))
+        );
+    }
+
+    [Theory, EveryCase]
+    public async Task An_override_that_clears_events_is_reported_unless_it_enqueues_them(bool changesRow, bool enqueues)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        db.BeforeSave = self =>
+        {
+            var events = self.ChangeTracker.Entries<Order>().Single().Entity.Events!;
+            if (enqueues)
+                self.Enqueue(events[0], order);
+            events.Clear();
+        };
+        order.Raise(new Approved(changesRow ? order.Name = "a" : "a"));
+        await db.SaveChangesAsync();
+        Assert.Equal(enqueues ? ["a"] : [], app.Messages);
+        Assert.Equal(!enqueues, app.Logged("Warning: Events of type Approved were cleared"));
+    }
+
+    [Fact]
+    public async Task Events_that_are_new_objects_in_each_read_are_stored_once()
+    {
+        List<string> notes = ["a", "b"];
+        await using App app = new(Store.Sqlite)
+        {
+            Purchasing = t => t.CollectFrom<Order>(_ => notes.Select(note => new Approved(note)), _ => notes.Clear()),
+        };
+        await StoredOrder(app);
+        Assert.Equal(["a", "b"], app.Messages);
+        Assert.False(app.Logged("Warning: Events"));
+    }
+
+    [Fact]
+    public async Task A_message_that_also_has_a_mapper_is_reported_at_the_start()
+    {
+        await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Approved>(e => e with { Note = "" }) };
+        await app.Host.StartAsync();
+        Assert.True(app.Logged("Warning: Module purchasing has both Message and Map for Approved"));
+    }
+
+    private static void Approve(Order order) => order.Raise(new Approved(order.Name = "approved"));
+
+    private static async Task<(PurchasingDb, Order)> StoredOrder(App app)
+    {
+        var (db, order) = (app.Db(), new Order());
+        await db.Save(order);
+        return (db, order);
+    }
+
+    private static async Task LoseConflict(App app, DbContext db, Order order)
+    {
+        app.Database.Query($"UPDATE orders SET version = 5 WHERE \"Id\" = {order.Id}");
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
+        db.Entry(order).Reload();
+    }
+}

@@ -1,0 +1,99 @@
+using System.Data;
+using Microsoft.Data.Sqlite;
+
+namespace Trilha.Tests;
+
+public class LockTests
+{
+    [Theory, EveryCase]
+    public async Task A_transaction_that_updates_the_root_after_its_message_does_not_deadlock(bool atOnce)
+    {
+        await using App app = new(Store.Postgres);
+        var (first, second, order) = (app.Db(), app.Db(), new Order());
+        await first.Save(order);
+        using var transaction = first.Database.BeginTransaction();
+        order.Lines.Add(new());
+        if (atOnce)
+            await first.EnqueueNowAsync(new Approved("first"), order);
+        else
+            order.Raise(new Approved("first"));
+        await first.SaveChangesAsync();
+
+        var rival = second.ExecuteInTransactionAsync(async token =>
+        {
+            await second.Orders.ExecuteUpdateAsync(set => set.SetProperty(each => each.Name, "second"), token);
+            second.Orders.Single().Raise(new Approved("second"));
+        });
+        const string Waiting =
+            "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+        await app.UntilAsync(() => app.Database.Query(Waiting).Count > 0);
+        order.Name = "first";
+        await first.SaveChangesAsync();
+        transaction.Commit();
+        await rival;
+        Assert.Equal(["first", "second"], app.Messages);
+    }
+
+    [Fact]
+    public async Task Locking_the_root_takes_no_round_trip()
+    {
+        using PostgresProxy proxy = new(TestDatabase.Server);
+        await using App app = new(Store.Postgres) { Settings = proxy.Settings };
+        var (db, order) = (app.Db(), Order.Approved("a"));
+        await db.Save(order);
+        using var transaction = db.Database.BeginTransaction();
+        order.Raise(new Approved("b"));
+        // The savepoint, and the enqueue.
+        Assert.Equal(2, await proxy.CountAsync(() => db.SaveChangesAsync()));
+    }
+
+    [Fact]
+    public async Task A_root_that_changed_since_the_snapshot_fails_no_save()
+    {
+        await using App app = new(Store.Postgres);
+        var db = app.Db();
+        await db.Save(new Order());
+        using var transaction = db.Database.BeginTransaction(IsolationLevel.RepeatableRead);
+        db.Orders.Single().Raise(new Approved("a"));
+        app.Database.Query("UPDATE orders SET name = 'a'");
+        await db.SaveChangesAsync();
+        transaction.Commit();
+        app.AssertSaved("a");
+    }
+
+    [Fact]
+    public async Task A_login_that_may_not_update_the_root_still_enqueues()
+    {
+        await using App app = new(Store.Postgres);
+        var (db, order, role) = (app.Db(), new Order(), $"reader_{Guid.NewGuid():N}");
+        await db.Save(order);
+        // The rollback removes the role.
+        using var transaction = db.Database.BeginTransaction();
+        var becomeReader = $"""
+            CREATE ROLE {role} IN ROLE pg_read_all_data;
+            GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA outbox_purchasing TO {role};
+            SET LOCAL ROLE {role}
+            """;
+        db.Database.ExecuteSqlRaw(becomeReader);
+        order.Raise(new Approved("a"));
+        await db.SaveChangesAsync();
+        Assert.Single(db.Database.SqlQueryRaw<int>("SELECT 1 FROM outbox_purchasing.outbox_message").ToList());
+    }
+
+    [Theory, EveryCase]
+    public async Task A_save_inside_a_query_that_SQLite_refuses_advises_ToList(bool withEvent)
+    {
+        await using App app = new(Store.Sqlite) { Settings = ";Default Timeout=1" };
+        var db = app.Db();
+        await db.Save(new Order());
+        using var orders = db.Orders.AsEnumerable().GetEnumerator();
+        orders.MoveNext();
+        await app.SendAsync(new Approved("from another connection"));
+        orders.Current.Name = "a";
+        if (withEvent)
+            orders.Current.Raise(new Approved("a"));
+        var error = Assert.ThrowsAny<Exception>(() => db.SaveChanges());
+        Assert.Contains("ToList()", error.Message);
+        Assert.Equal(5, Assert.IsType<SqliteException>(error.GetBaseException()).SqliteErrorCode);
+    }
+}
