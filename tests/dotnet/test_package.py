@@ -92,7 +92,7 @@ class Shop:
             postgres.query(self.server, f"DROP DATABASE {self.name} WITH (FORCE)")
             postgres.query(self.server, f"CREATE DATABASE {self.name}")
 
-    def invoices_after_an_order(self, count=1):
+    def invoices_after_an_order(self, count=1, orders=1):
         log = self.folder.parent / "log"
         with log.open("w") as output, subprocess.Popen(START.split(), cwd=self.folder, stdout=output, stderr=output) as app:
             def until(get):
@@ -105,7 +105,7 @@ class Shop:
             try:
                 address = until(lambda: re.search(r"listening on: (\S+)\n", log.read_text()))[1]
                 order, read = REQUESTS.replace("http://localhost:5000", address).replace("curl", "curl -sf --noproxy '*'").splitlines()
-                self.run(order)
+                self.run(f"seq {orders} | xargs -P 16 -I NUMBER {order}")
                 invoices = until(lambda: len(listed := json.loads(self.run(read))) >= count and listed)
             finally:
                 app.terminate()
@@ -135,6 +135,13 @@ def test_each_package_has_documentation_symbols_and_a_readme():
 def test_the_first_use_handles_a_message(shop):
     assert shop.calls("Initial") == ["InstallTrilha", "AddTrilhaRoute", "CreateTable", "CreateTable", "RemoveTrilhaRoute", "DropTable", "DropTable"]
     assert shop.invoices_after_an_order() == [12]
+
+
+def test_orders_that_come_at_once_get_one_invoice_each():
+    shop = shop_on("postgresql")
+    shop.empty()
+    shop.run("dotnet ef database update --no-build")
+    assert shop.invoices_after_an_order(200, orders=200) == [12] * 200
 
 
 @on_both_stores

@@ -88,6 +88,25 @@ public class RecoveryTests : Scenario
 
     private void ExpireLeases() => Database.Execute("UPDATE outbox_purchasing.outbox_lane SET due_at = now()");
 
+    [Fact]
+    public async Task Orders_that_are_handled_at_once_get_one_notice_and_one_booking_each()
+    {
+        const int Orders = 24;
+        answersAtOnce = true;
+        await OrderAsync();
+        for (var amount = 1; amount < Orders; amount++)
+        {
+            var id = await AwaitingLastVoteAsync(amount);
+            await LastVoteAsync(id);
+            await SendAsync(new IssueOrder(id, "paper-mill", amount));
+        }
+        await StartWorkerProcessAsync();
+        await DeliveredAsync();
+        await Wait.UntilAsync(() => (long)books.Execute("SELECT count(DISTINCT Text) FROM Books")! == Orders);
+        Assert.Equal(Orders, (long)books.Execute("SELECT count(*) FROM Books")!);
+        Assert.Equal(Orders, Count("notices"));
+    }
+
     private async Task AssertBookedOnceAsync(Guid id)
     {
         await SendAsync(new IssueOrder(id, "paper-mill", 120));

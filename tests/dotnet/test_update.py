@@ -1,0 +1,137 @@
+"""test_update.py BUILD: an application on the packages of 0.5.0 is updated to this tree's under traffic, and rolled back."""
+import contextlib
+import functools
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "release"))
+import previous
+from deployment import ROOT, Deployment, tap
+from dotnet_application import CONTEXTS, Application, connection_string, use_sdk
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+SCRATCH = tempfile.TemporaryDirectory()
+OLD, NEW = pathlib.Path(SCRATCH.name, "old"), pathlib.Path(SCRATCH.name, "new")
+RELEASE, LAST_MIGRATION = "0.5.0", "20270101235959_needs_0_3_0.sql"
+TIMEOUT_S = 180
+
+
+@functools.cache
+def updated() -> Application:
+    """Builds OLD, follows the steps of an update, and builds NEW."""
+    use_sdk()
+    application = Application(RELEASE, previous.build_nuget(RELEASE), SCRATCH.name, BUILD / "update-nuget-cache")
+    output = application.folder / "bin/Debug/net10.0"
+    shutil.copy(ROOT / "tests/dotnet/update/Program.cs", application.folder)
+    application.command("dotnet", "build", "--no-restore")
+    shutil.move(output, OLD)
+
+    subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, BUILD / "nuget"], stdout=sys.stderr, check=True)
+    version = next(BUILD.glob("nuget/Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+    application.variables.update(TRILHA_PACKAGES=str(BUILD / "nuget"), TrilhaVersion=version)
+    application.command("dotnet", "build")
+    application.add_migrations("Update")
+    shutil.move(output, NEW)
+    return application
+
+
+class Replica(contextlib.ExitStack):
+    def __init__(self, build: pathlib.Path, site: Deployment) -> None:
+        super().__init__()
+        self.site, self.output = site, self.enter_context(tempfile.NamedTemporaryFile())
+        self.process = self.enter_context(subprocess.Popen([build / "Depot"], cwd=build, stdin=subprocess.PIPE, stdout=self.output, stderr=self.output,
+                                                           env=os.environ | {"Database": connection_string(site)}, bufsize=0))
+        self.callback(self.process.kill)
+
+    def log(self) -> str:
+        return pathlib.Path(self.output.name).read_text()
+
+    def until(self, condition: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not condition():
+            assert self.process.poll() is None and time.monotonic() < deadline, self.log()[-4000:]
+            time.sleep(0.2)
+
+    def await_line(self, text: str) -> None:
+        self.until(lambda: text in self.log())
+
+    def effects(self) -> list[dict[str, object]]:
+        return self.site.query(f"""SELECT "Step", "Content" FROM effects WHERE "Name" = '{self.process.pid}' ORDER BY "Id" """)
+
+    def await_more_effects(self) -> None:
+        goal = len(self.effects()) + 3
+        self.until(lambda: len(self.effects()) >= goal)
+
+    def stop(self) -> None:
+        self.await_more_effects()
+        self.process.stdin.close()
+        assert self.process.wait(TIMEOUT_S) == 0 and "fail:" not in self.log().partition("started")[2], self.log()[-4000:]
+
+    def check_effects(self) -> int:
+        saved = self.site.query(f"""SELECT "Step" FROM "Numbers" WHERE "Name" = '{self.process.pid}'""")[0]["Step"]
+        assert self.effects() == [{"Step": step, "Content": "attempt 1"} for step in range(1, saved + 1)], self.effects()
+        return saved
+
+
+def migrate_at_once(replicas: list[Replica]) -> None:
+    for replica in replicas:
+        replica.await_line("pending model changes: False")
+    for replica in replicas:
+        replica.process.stdin.write(b"\n")
+    for replica in replicas:
+        replica.await_line("started")
+        replica.await_more_effects()
+
+
+def update_and_roll_back(store: str) -> None:
+    updated()
+    with Deployment(store, BUILD / "trilha") as site, contextlib.ExitStack() as running:
+        old, new, rolled_back = ([running.enter_context(Replica(build, site)) for _ in range(count)] for build, count in ((OLD, 1), (NEW, 3), (OLD, 1)))
+        for starting, stopping in ((old, []), (new, old), (rolled_back, new), ([], rolled_back)):
+            migrate_at_once(starting)
+            for replica in stopping:
+                replica.stop()
+        print(f"# {sum(replica.check_effects() for replica in old + new + rolled_back)} messages")
+        pending = [BUILD / "trilha", "outbox", "install", "--store", connection_string(site), "--schema", "outbox_depot", "--print-sql", "--pending"]
+        assert subprocess.check_output(pending) == b""
+
+
+def test_the_migration_upgrades_only_the_schemas_that_have_changed() -> None:
+    folders = {"InstallTrilha": "outbox", "InstallTrilhaAudit": "migrations"}
+    expected = [call for call, folder in folders.items() if any(path.name > LAST_MIGRATION for path in ROOT.glob(f"sql/*/{folder}/2*.sql"))]
+    for store in CONTEXTS:
+        migration = next(updated().folder.glob(f"Migrations/{store}/*_Update.cs")).read_text()
+        assert re.findall(r"migrationBuilder\.(\w+)", migration) == expected, migration
+
+
+def test_an_update_and_its_rollback_fail_no_save_and_use_no_attempt_on_postgresql() -> None:
+    update_and_roll_back("postgresql")
+
+
+def test_an_update_and_its_rollback_fail_no_save_and_use_no_attempt_on_sqlite() -> None:
+    update_and_roll_back("sqlite")
+
+
+def test_the_build_refuses_packages_of_two_versions() -> None:
+    variables, project = updated().variables, pathlib.Path(SCRATCH.name, "mixed/Mixed.csproj")
+    project.parent.mkdir()
+    project.write_text(f"""<Project Sdk="Microsoft.NET.Sdk">
+      <PropertyGroup><TargetFramework>net10.0</TargetFramework></PropertyGroup>
+      <ItemGroup>
+        <PackageReference Include="Trilha" Version="$(TrilhaVersion)" />
+        <PackageReference Include="Trilha.Relay" Version="{RELEASE}" />
+      </ItemGroup>
+    </Project>""")
+    built = subprocess.run(["dotnet", "build", project], env=os.environ | variables, capture_output=True, text=True, check=False)
+    assert built.returncode != 0 and re.search(f"Update all Trilha packages together.* Trilha.Relay {RELEASE}", built.stdout), built.stdout
+
+
+with SCRATCH:
+    tap.run(globals())
