@@ -194,6 +194,8 @@ def test_an_upgrade_extends_a_backup_role_and_closes_only_new_objects():
                 GRANT SELECT ON core.event_position, billing.producer_outbox TO {report};
                 GRANT SELECT ON ALL TABLES IN SCHEMA core, billing TO {backup}; GRANT SELECT ON ALL SEQUENCES IN SCHEMA core, billing TO {backup};
                 ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {report}; ALTER DEFAULT PRIVILEGES GRANT ALL ON FUNCTIONS TO {report}""")
+            if RELEASE not in ("0.2.0", "0.3.0", "0.4.0"):  # in later releases, the view has the rights of its reader
+                site.execute(f"GRANT SELECT ON core.event_log, core.archived_event TO {report}")
             before = psql(site.url(), held.format(report))
             for command in COMMANDS:
                 if scripted:
