@@ -181,7 +181,7 @@ test("a relay's bad message makes no dead letter of a consumer's event in the sa
     await kill(child);
   }
   await app.superviseUntil(
-    { parts: ['relay', 'consumer'], fault: 'kill', maxAttempts: 3 },
+    { parts: ['relay', 'consumer'], fault: 'kill', maxAttempts: 1 },
     () => app.handled(1) && app.entries('relay.dead_letter').length > 0,
   );
   assert.deepEqual([app.attempts(1), await app.bus.listDeadLetters()], [[1, 2, 3], []]);

@@ -149,6 +149,8 @@ trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_ev
 trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_event *event, int64_t attempt,
                                                trilha_error *err);
 
+/* The number of crashes that makes an event a dead letter. */
+int64_t trilha_consumer_crashes_max(const trilha_consumer *c);
 /* How often the process may have died in the call of this suspect. */
 int64_t trilha_consumer_crashes_of(const trilha_consumer *c, const trilha_event *event, const trilha_due_event *due);
 /* Waits until the event may run beside the process's other suspects. Call it before the attempt is recorded. False: the

@@ -19,6 +19,12 @@ trilha_status trilha_consumer_begin_turn(trilha_consumer *c, trilha_error *err) 
   return TRILHA_OK;
 }
 
+/* In an application, the first crashes may be those of another handler that ran at the same time. */
+int64_t trilha_consumer_crashes_max(const trilha_consumer *c) {
+  const int64_t attempts = trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts);
+  return c->deferred != NULL && attempts < TRILHA_CRASHES_BEFORE_BLAME ? TRILHA_CRASHES_BEFORE_BLAME : attempts;
+}
+
 trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_event *events,
                                              const trilha_due_event *due, size_t count, bool *ret_recorded,
                                              trilha_error *err) {
@@ -32,8 +38,7 @@ trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_ev
   if (at == count || due[at].closed || due[at].attempts >= suspects->attempt) return TRILHA_OK;
   suspects->unnamed = 0;
   /* The lease can carry the count on, unless an earlier event's attempt may replace it there. */
-  if (is_next && suspects->attempt < trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts))
-    return TRILHA_OK;
+  if (is_next && suspects->attempt < trilha_consumer_crashes_max(c)) return TRILHA_OK;
   for (int64_t stored = due[at].attempts; stored < suspects->attempt && status == TRILHA_OK; stored++)
     status = trilha_consumer_record_failure(c, trilha_call_crashed(&c->caller, &events[at]), err);
   if (status == TRILHA_OK) suspects->attempt = 0;

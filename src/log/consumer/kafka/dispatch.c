@@ -242,7 +242,7 @@ static trilha_status deliver_suspect(dispatch *d, trilha_call *call, trilha_erro
   size_t *suspects = item->again ? &d->from->pending_suspects : &d->from->suspects;
   if (!item->again) d->from->crashed_attempt = 0;
   if (*suspects > 0) --*suspects;
-  if (crashed >= trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts)) {
+  if (crashed >= trilha_consumer_crashes_max(c)) {
     d->failures = crashed;
     return fail(call, trilha_call_crashed(&c->caller, call->events), err);
   }
