@@ -8,3 +8,7 @@ CREATE TABLE {{p}}outbox_route_history (
 
 INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
 SELECT r.type_pattern, (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = r.destination) FROM {{p}}outbox_route r;
+
+-- Earlier removals left no record. But a destination without any route has had all of its routes removed.
+INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+SELECT '*', d.name FROM {{p}}outbox_destination d WHERE d.destination NOT IN (SELECT r.destination FROM {{p}}outbox_route r);

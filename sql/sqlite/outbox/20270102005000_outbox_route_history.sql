@@ -9,6 +9,10 @@ CREATE TABLE {{p}}outbox_route_history (
 INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
 SELECT r.type_pattern, d.name FROM {{p}}outbox_route r JOIN {{p}}outbox_destination d ON d.destination = r.destination;
 
+-- Earlier removals left no record. But a destination without any route has had all of its routes removed.
+INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
+SELECT '*', d.name FROM {{p}}outbox_destination d WHERE d.destination NOT IN (SELECT r.destination FROM {{p}}outbox_route r);
+
 CREATE TRIGGER {{p}}outbox_route_history_add AFTER INSERT ON {{p}}outbox_route BEGIN
     INSERT INTO {{p}}outbox_route_history (type_pattern, destination_name)
     SELECT NEW.type_pattern, d.name FROM {{p}}outbox_destination d WHERE d.destination = NEW.destination ON CONFLICT DO NOTHING;

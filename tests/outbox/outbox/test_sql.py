@@ -60,6 +60,15 @@ def contents(site: Deployment) -> dict[str, list[str]]:
     return {table: sorted(map(str, rows)) for table, rows in zip(tables, site.queries([f"SELECT * FROM {table}" for table in tables]), strict=True)}
 
 
+def test_an_upgrade_remembers_the_routes_and_a_destination_that_was_turned_off() -> None:
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.5.0")
+        site.execute(route("remove", "note.*", "archive"))
+        site.upgrade()
+        rows = site.query("SELECT destination_name, type_pattern FROM {p}outbox_route_history WHERE destination_name IN ('archive', 'erp') ORDER BY 1")
+        assert [(row["destination_name"], row["type_pattern"]) for row in rows] == [("archive", "*"), ("erp", "invoice.*")], rows
+
+
 def test_adding_and_removing_a_route_can_be_repeated() -> None:
     with installed() as site:
         site.execute(";".join([route("add", "order.*", "erp"), route("add", "*", "mail"), route("add", "é" * 255, "erp")] * 2 + [ENQUEUE]))
