@@ -96,16 +96,18 @@ THREADED = threads http eventlog registry redaction bus conformance
 # The thread sanitizer of clang 14 cannot place its shadow memory where the kernel randomizes with more bits than it knows.
 STEADY = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
+# The sanitizers' default options are those of .ci/run, so that these targets repeat its failures.
 # Up to LLVM 16 and GCC 13, the hook on __tls_get_addr misreads some blocks of thread-local storage, and the leak check then crashes.
 sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	@UBSAN_OPTIONS=$${UBSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:print_stacktrace=1} \
-	  ASAN_OPTIONS=$$ASAN_OPTIONS:intercept_tls_get_addr=0:handle_sigill=1 \
+	  ASAN_OPTIONS=$${ASAN_OPTIONS:-abort_on_error=1:detect_stack_use_after_return=1:strict_string_checks=1}:intercept_tls_get_addr=0:handle_sigill=1 \
 	  LSAN_OPTIONS=suppressions=$(CURDIR)/tests/support/leaks-of-libraries:print_suppressions=0 \
 	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
 	  $(or $(T),--no-suite=tools --no-suite=processes --no-suite=plain)
 
 threads: ## run the threaded tests under the thread sanitizer
-	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
+	@TSAN_OPTIONS=$${TSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:second_deadlock_stack=1} \
+	  $(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
 	  $(or $(T),--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite)))
 
 model: ## verify the model of the outbox protocol with Spin

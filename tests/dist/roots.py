@@ -74,9 +74,7 @@ class Root:
     def node(self, *words: str, **variables: str) -> str:
         """Runs Node, or skips the rest of the case."""
         if not (self.path / NODE[1:]).exists():
-            reason = f"Node for {self.target.libc} is not installed"
-            print(f"skipped: dist / {self.target.name} ({reason})")  # for .ci/run, which runs this test without tools/run-tests
-            tap.skip(reason)
+            tap.skip(f"Node for {self.target.libc} is not installed")
         return self.run(NODE, *words, **variables)
 
     def add_c_library(self, debian_13):

@@ -191,6 +191,16 @@ def test_a_skip_is_a_failure_unless_it_is_allowed():
         assert call()[1:3] == ([], (3, 0))
 
 
+def test_a_skip_counts_also_in_a_step_that_starts_its_test_program_itself():
+    with project():
+        run = runner.Runner()
+        assert not run.step("deployment", "echo 1..1; echo 'ok 1 - rolls # SKIP no SDK'")
+        assert not run.step("deployment", "echo '1..0 # SKIP no SDK'")
+        shutil.copy(ROOT / ".ci/unavailable", ".ci")
+        assert run.step("dist", "echo 1..1; echo 'ok 1 - loads # SKIP Node for musl is not installed'")
+        assert (run.failed, run.skipped) == (2, 3)
+
+
 def test_a_listed_tool_excuses_only_its_own_skips_and_only_while_it_is_missing() -> None:
     with project():
         write(".ci/unavailable", "[Broker]\nregistry = Far\ninstalled = build/broker-*\nskips = no broker\nuntested = nothing is sent\n")

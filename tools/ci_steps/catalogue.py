@@ -38,6 +38,7 @@ RELEASE_STEPS = {
     "portability": f"{BUILT} && tools/check-portability {BUILD}",
     "portable": "make test-portable",
     "other-nodes": f"{BUILT} && make test-node",
+    "postgresql-18": f"{BUILT} && tools/test-on-postgres 18 {BUILD}",
     "all-gcc": "make test-all",
     "all-address": f"{ALL_TOOLS} && {ADDRESS.command}",
     "all-thread": f"{ALL_TOOLS} && {THREAD.command}",

@@ -31,6 +31,12 @@ def unexpected_skips(lines: list[str]) -> list[str]:
     return [line for line in lines if line.startswith("skipped: ") and not any(re.search(pattern, line) for pattern in allowed)]
 
 
+def tap_skips(name: str, lines: list[str]) -> list[str]:
+    """The skips of test programs that a step starts without tools/run-tests, in the form in which that tool prints them."""
+    matches = (re.fullmatch(r"(?:ok \d+ - (.*)|1\.\.0) # SKIP ?(.*)", line) for line in lines)
+    return [f"skipped: {name} / {match[1] or 'every case'} ({match[2]})" for match in matches if match]
+
+
 def stop(process: subprocess.Popen[bytes]) -> None:
     """Ends a step's process group. Meson and Ninja pass SIGTERM on to what they started."""
     with contextlib.suppress(ProcessLookupError):
@@ -75,6 +81,8 @@ class Runner:
         lines = step.log.read_text(encoding="utf-8", errors="replace").splitlines()
         totals = [match for line in lines[-5:] if (match := re.fullmatch(r"(\d+) passed, (\d+) failed", line))]
         passed, failed = (int(totals[-1][1]), int(totals[-1][2])) if totals else (int(status == 0), 0)
+        if not totals:
+            lines += tap_skips(step.name, lines)
         unexpected = [f"failed: not in .ci/allowed-skips: {line}" for line in unexpected_skips(lines)]
         failed = max(failed, int(status != 0)) + len(unexpected)
         skips = [line for line in lines if line.startswith("skipped: ")]
