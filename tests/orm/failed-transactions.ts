@@ -6,6 +6,7 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { Client, type Pool } from 'pg';
 import { Inbox, type Outbox, transaction } from 'trilha/outbox';
 import { LIBRARIES } from './libraries.js';
+import { QUERY_LIBRARIES } from './query-functions.js';
 
 type Work = (tx: object) => Promise<unknown>;
 
@@ -50,6 +51,22 @@ export function describeFailedTransactions(outbox: Outbox, site: () => { url: st
           assert.deepEqual(await stored(key), [2]);
         });
 
+      test(`${name}: a handler that loses a race is repeated`, async (t) => {
+        const lib = await open(site().url);
+        t.after(() => lib.close());
+        const key = randomUUID();
+        const inbox = new Inbox(lib.db, { schema: 'shop', consumer: 'bank', isolationLevel: 'repeatable read' });
+        const message = { message_type: 'kept', aggregate_type: 'order', aggregate_key: key, payload: {} };
+        let calls = 0;
+        const handler = inbox.handler(async (tx) => {
+          await lib.insert(tx, key, `${++calls}`);
+          if (calls === 1) await transaction(site().pool, (rival) => outbox.enqueue(rival, message));
+          await outbox.enqueue(tx, message);
+        });
+        await handler({ message_id: key, body: '' } as never, {} as never);
+        assert.deepEqual(await stored(key), [2]);
+      });
+
       test(`${name}: a cut connection fails only its transaction, with the work's own error`, async (t) => {
         const key = randomUUID();
         const lib = await open(`${withTimeout(site().url)}&application_name=${key}`);
@@ -66,6 +83,23 @@ export function describeFailedTransactions(outbox: Outbox, site: () => { url: st
         assert.deepEqual(await stored(key), [2]);
       });
     }
+
+    for (const [name, open] of Object.entries(QUERY_LIBRARIES))
+      test(`${name}, query function: after a query timeout, nothing commits with the next one`, async (t) => {
+        const lib = await open(withTimeout(site().url));
+        t.after(() => lib.close());
+        const key = randomUUID();
+        const inbox = new Inbox({}, { schema: 'shop', consumer: 'bank' });
+        const insert = (...numbers: number[]) =>
+          lib.transaction((query) =>
+            inbox.accept(query, { message_id: key, body: '' }, async () => {
+              for (const n of numbers) await query(`INSERT INTO effect VALUES ($1, ${n})`, [key]);
+            }),
+          );
+        await whileBlocked(key, () => assert.rejects(insert(1, -1)));
+        await insert(2);
+        assert.deepEqual(await stored(key), [2]);
+      });
 
     for (const name of ['pg', 'drizzle'])
       test(`${name}: a single Client rolls back late, and stays usable`, async (t) => {

@@ -45,7 +45,14 @@ export const QUERY_LIBRARIES: Record<string, (url: string) => Promise<QueryLibra
     };
   },
   async mikroorm(url) {
-    const orm = await MikroORM.init({ clientUrl: url, entities: [], discovery: { warnWhenNoEntities: false } });
+    // It ignores the URL's parameters.
+    const driverOptions = { connection: { query_timeout: Number(new URL(url).searchParams.get('query_timeout')) } };
+    const orm = await MikroORM.init({
+      clientUrl: url,
+      driverOptions,
+      entities: [],
+      discovery: { warnWhenNoEntities: false },
+    });
     return {
       transaction: (work) =>
         orm.em.fork().transactional((em) => work((sql, values) => em.execute(sql.replace(/\$\d+/g, '?'), values), em)),

@@ -347,7 +347,7 @@ export class EventBus {
     await Promise.all([...consumers.map(started), ...types.map((tipo) => this.#warnOfUnknownType(tipo))]);
     for (const [i, consumer] of consumers.entries()) {
       // If no successor can be created, health() goes on reporting the failure.
-      restartAfterFailures(this.#session, this.#workers, consumer, all[i]).catch(() => undefined);
+      restartAfterFailures(this, this.#session, this.#workers, consumer, all[i]).catch(() => undefined);
     }
   }
 

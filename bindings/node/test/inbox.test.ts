@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { Client, Pool, type QueryConfig } from 'pg';
-import { Inbox, Outbox, afterCommit, transaction } from 'trilha/outbox';
-import { freshBus, gate, sql, until } from './fixture.js';
+import { Inbox, Outbox, afterCommit, atomicHandler, transaction } from 'trilha/outbox';
+import { freshBus, gate, publish, range, settled, sql, until } from './fixture.js';
 
 const NAMES = { schema: 'shop', consumer: 'stock' };
 const INSERT = 'INSERT INTO effect VALUES (1)';
@@ -207,4 +207,70 @@ test("an effect's own ROLLBACK fails the call, and its own COMMIT does not", asy
     client.query = client.query.bind(client);
     client.release();
   }
+});
+
+const raise = (sqlstate: string): string => `BEGIN RAISE SQLSTATE '${sqlstate}'; END`;
+
+for (const kind of ['inbox', 'atomic'])
+  test(`an ${kind} handler that loses a race for a row is repeated without an attempt`, async (t) => {
+    const { bus, store } = await scene(t);
+    const pool = new Pool({ connectionString: store, max: 5 }).on('error', ignore);
+    t.after(() => pool.end());
+    await pool.query(INSERT);
+    const attempts: number[] = [];
+    const racing = gate();
+    const effect = async (tx: Pick<Pool, 'query'>, _: unknown, { attempt }: { attempt: number }): Promise<void> => {
+      const [{ n }] = (await tx.query('SELECT n FROM effect')).rows;
+      if (attempts.push(attempt) === 2) racing.open();
+      await racing.opened;
+      await tx.query('UPDATE effect SET n = $1', [n + 1]);
+    };
+    const isolationLevel = 'serializable';
+    if (kind === 'inbox') {
+      for (const n of range(20))
+        await transaction(pool, (tx) => outbox.enqueue(tx, { ...ORDER, aggregate_key: `${n}` }));
+      const stock = new Inbox(pool, { ...NAMES, isolationLevel }).handler(effect);
+      await outbox.startRelay(bus, { handlers: { stock }, once: true }).done;
+      assert.deepEqual(await sql(store, 'SELECT FROM shop.outbox_attempt'), []);
+    } else {
+      for (const n of range(20)) await publish(bus, 'a', n);
+      const handler = atomicHandler(pool, effect, { isolationLevel });
+      await bus.consume({
+        colonia: 'stock',
+        tipos: ['a'],
+        from: 'start',
+        guarantee: 'atomic',
+        concurrency: 4,
+        orderBy: 'none',
+        handler,
+      });
+      await settled(bus);
+    }
+    assert.deepEqual(await sql(store, 'SELECT n FROM effect'), [{ n: 21 }]);
+    assert.ok(attempts.length > 20 && attempts.every((attempt) => attempt === 1));
+  });
+
+test('an atomic handler whose commit loses a race moves its cursor in the repeat', async (t) => {
+  const { bus, store, pool } = await scene(t);
+  await pool.query(`CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS $$ ${raise('40001')} $$;
+    CREATE CONSTRAINT TRIGGER lose AFTER INSERT ON effect INITIALLY DEFERRED FOR EACH ROW WHEN (NEW.n = 1) EXECUTE FUNCTION lose()`);
+  let calls = 0;
+  const handler = atomicHandler(pool, (tx) => tx.query('INSERT INTO effect VALUES ($1)', [++calls]));
+  await bus.consume({ colonia: 'stock', tipos: ['a'], guarantee: 'atomic', handler });
+  await publish(bus, 'a', 1);
+  await settled(bus);
+  assert.deepEqual([await sql(store, 'SELECT n FROM effect'), await bus.listDeadLetters()], [[{ n: 2 }], []]);
+});
+
+test('a handler that always deadlocks fails in the end, and another error is not repeated', async (t) => {
+  const { inbox } = await scene(t);
+  async function callsUntil(sqlstate: string): Promise<number> {
+    let calls = 0;
+    const handler = inbox.handler((tx) => (calls++, tx.query(`DO $$ ${raise(sqlstate)} $$`)));
+    await assert.rejects(async () => await handler(fresh() as never, {} as never), { sqlstate });
+    return calls;
+  }
+  const calls = await callsUntil('40P01');
+  assert.ok(calls > 5 && calls <= 51, `${calls} calls`);
+  assert.equal(await callsUntil('23505'), 1);
 });

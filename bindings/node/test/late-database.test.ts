@@ -8,7 +8,7 @@ import { type StoredEvent, openBus } from 'trilha';
 import { Consume, EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
 import { startApplication } from './application.js';
-import { PATIENCE_MS, TYPES, freshOptions, freshStore, publish, sql, until } from './fixture.js';
+import { PATIENCE_MS, TYPES, freshBus, freshOptions, freshStore, publish, sql, until } from './fixture.js';
 
 const admin = (statement: string) => sql(process.env.TRILHA_TEST_POSTGRES_URL as string, statement);
 const nameOf = (url: string): string => new URL(url).pathname.slice(1);
@@ -55,4 +55,51 @@ test('a declared consumer starts again in a new database, and misses none of its
   await publish(bus, 'a', 3);
   await until(async () => seen.length === 3 && (await bus.health(PATIENCE_MS)).status === 'up');
   assert.deepEqual(seen, [1, 2, 3]);
+});
+
+test("a restart does not replace a deleted cursor, also with from: 'start'", async (t) => {
+  const seen: unknown[] = [];
+  @Injectable()
+  class Mailer {
+    @Consume('a', 'D-1', { from: 'start' })
+    send({ payload }: StoredEvent): void {
+      seen.push(payload.n);
+    }
+  }
+  const { bus, store, named } = await startApplication(t, [Mailer]);
+  await publish(bus, 'a', 1);
+  await bus.waitForDeliveries(PATIENCE_MS);
+  await sql(store, 'DELETE FROM d1.consumer_offset');
+  await publish(bus, 'a', 2);
+  await until(() => named('worker.failed').length > 1 || seen.lastIndexOf(1) > 0);
+  assert.equal(seen.lastIndexOf(1), 0);
+  assert.equal(named('worker.failed')[1].fields.code, 'CURSOR_LOST');
+});
+
+test('in a restored backup that lacks its cursor, a restarted consumer skips the old events', async (t) => {
+  const seen: unknown[] = [];
+  @Injectable()
+  class Mailer {
+    @Consume('a', 'D-1')
+    send({ payload }: StoredEvent): void {
+      seen.push(payload.n);
+    }
+  }
+  const backup = await freshBus(t);
+  for (const n of [1, 2, 3, 4, 5]) await publish(backup.bus, 'a', n);
+  await backup.bus.close();
+  await sql(
+    backup.store,
+    `ALTER TABLE core.event_log DISABLE TRIGGER USER;
+     UPDATE core.event_log SET criado_em = criado_em - interval '1 day' WHERE sequence_number <= 3;
+     ALTER TABLE core.event_log ENABLE TRIGGER USER`,
+  );
+  const { store, named } = await startApplication(t, [Mailer]);
+  await admin(`DROP DATABASE ${nameOf(store)} WITH (FORCE)`);
+  await admin(`CREATE DATABASE ${nameOf(store)} TEMPLATE template0`);
+  await until(() => named('worker.failed').length > 0);
+  await admin(`DROP DATABASE ${nameOf(store)} WITH (FORCE)`);
+  await admin(`CREATE DATABASE ${nameOf(store)} TEMPLATE ${nameOf(backup.store)}`);
+  await until(() => seen.includes(5));
+  assert.deepEqual(seen, [4, 5]);
 });

@@ -256,8 +256,8 @@ function rowsOf(result: unknown): Row[] {
   return (Array.isArray(rows[0]) ? rows[0] : rows) as Row[];
 }
 
-/** The transactions of Knex and postgres.js are functions too. */
-function isQueryFunction(value: object): value is QueryFunction {
+/** @internal The transactions of Knex and postgres.js are functions too. */
+export function isQueryFunction(value: object): value is QueryFunction {
   return typeof value === 'function' && !('raw' in value) && !('unsafe' in value);
 }
 

@@ -6,6 +6,7 @@ import { snapshotPayload } from '../payload.js';
 import { acceptProxies, markTarget } from '../proxies.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
 import type { RunningDelivery } from '../running-delivery.js';
+import { ConflictQueue } from './conflict-queue.js';
 import {
   type QueryFunction,
   type TransactionOf,
@@ -195,17 +196,22 @@ export class Inbox<D extends object> {
 
   /**
    * Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried.
+   * After a serialization failure or a deadlock, the transaction is repeated at once.
    *
    * Together, such handlers leave one connection of a `pg` pool to the rest of the application.
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
+    const conflicts = new ConflictQueue();
     return async (envelope, delivery) => {
+      const tryOnce = (): Promise<InboxResult<void>> => {
+        // Reading the signal of a running delivery would discard its late result.
+        if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
+        return this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery)));
+      };
       const { outcome } = await unlessDeadlocked(this.#db, (endWait) =>
         withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
           endWait();
-          // Reading the signal of a running delivery would discard its late result.
-          if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-          return withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
+          return withoutData(conflicts.run(delivery, tryOnce));
         }),
       );
       if (outcome === 'held') {

@@ -1,9 +1,10 @@
 // Keeps a failed transaction from staying open on a connection of `pg`.
 //
-// With `query_timeout`, a ROLLBACK that waits behind a slow statement times out too, and `pg` never sends it. TypeORM,
-// Drizzle and Prisma then return the connection to the pool, where the next COMMIT stores the failed work. None of them
+// With `query_timeout`, a ROLLBACK that waits behind a slow statement times out too, and `pg` never sends it. Most
+// libraries then return the connection to the pool, where the next COMMIT stores the failed work. None of them
 // has a hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
+import { createRequire } from 'node:module';
 import { reportToAll } from '../host-faults.js';
 import { poolOf } from './pool-share.js';
 
@@ -15,6 +16,9 @@ interface PgClient extends EventEmitter {
   end(): Promise<void>;
   /** A pool sets it after its 'acquire' event. */
   release?(error: unknown): void;
+  /** Knex has a pool of its own, which sets the first and drops a connection that has the second. */
+  __knexUid?: string;
+  __knex__disposed?: string;
 }
 
 /** Of `@prisma/adapter-pg`: its adapter, whose client is the pool, or a transaction. */
@@ -31,12 +35,14 @@ interface PrismaFactory {
   connect(): Promise<PrismaQueryable>;
 }
 
+const PG_CLIENT_FILE = /[\\/]pg[\\/]lib[\\/]client\.js$/;
 const ENDS_TRANSACTION = /^\s*(rollback|commit)\b/i;
 /** The longest timer. With 0, `pg` would use the connection's limit. */
 const UNLIMITED_MS = 2 ** 31 - 1;
 
 const guarded = new WeakSet<object>();
 const originals = new WeakMap<object, object>();
+let hasGuardedDrivers = false;
 const ignore = (): void => undefined;
 
 function isFirstVisit(value: object): boolean {
@@ -47,26 +53,39 @@ function isFirstVisit(value: object): boolean {
 
 /** @internal Returns the method that the guard has replaced with `query`, or else `query`. */
 export function withoutGuard(query: object): object {
-  return originals.get(query) ?? query;
+  const original = originals.get(query);
+  return original === undefined ? query : withoutGuard(original);
 }
 
 function guardTransactionEnds(client: PgClient): void {
   const { query } = client;
   /** A pool replaces a closed connection. Nothing replaces a single Client, so its rollback is queued again. */
   function abort(failed: string): Promise<unknown> | undefined {
-    if (client.release !== undefined) return client.end();
+    const ofKnex = client.__knexUid !== undefined;
+    if (ofKnex) client.__knex__disposed = 'the end of its transaction timed out';
+    if (ofKnex || client.release !== undefined) return client.end();
     return query.call(client, {
       text: /^\s*rollback/i.test(failed) ? failed : 'ROLLBACK',
       query_timeout: UNLIMITED_MS,
     });
   }
+  function abortUnlessAnswered(text: string, error: { severity?: string }): void {
+    if (error?.severity === undefined) abort(text)?.catch(ignore);
+  }
   client.query = (statement, ...rest) => {
+    const text = typeof statement === 'string' ? statement : (statement?.text ?? '');
+    if (!ENDS_TRANSACTION.test(text)) return query.call(client, statement, ...rest);
+    const callback = rest.at(-1);
+    if (typeof callback === 'function') {
+      return query.call(client, statement, ...rest.slice(0, -1), (error: object | null, result: unknown) => {
+        if (error) abortUnlessAnswered(text, error);
+        callback(error, result);
+      });
+    }
     const result = query.call(client, statement, ...rest);
-    const text = typeof statement === 'string' ? statement : (statement.text ?? '');
-    if (!ENDS_TRANSACTION.test(text) || typeof result?.catch !== 'function') return result;
-    return result.catch((error: { severity?: string }) => {
-      const serverAnswered = error?.severity !== undefined;
-      if (!serverAnswered) abort(text)?.catch(ignore);
+    if (typeof result?.catch !== 'function') return result;
+    return result.catch((error) => {
+      abortUnlessAnswered(text, error);
       throw error;
     });
   };
@@ -91,6 +110,23 @@ export function guardConnection(connection: object | undefined, pooled = false):
   if (client?.connectionParameters === undefined || !isFirstVisit(client)) return;
   if (client.connectionParameters.query_timeout) guardTransactionEnds(client);
   if (pooled || client.release !== undefined) surviveDisconnect(client);
+}
+
+/** @internal A query function hides its connection, so every loaded copy of `pg` guards those that have the setting. */
+export function guardDrivers(): void {
+  if (hasGuardedDrivers) return;
+  hasGuardedDrivers = true;
+  // The cache is the process's, and a bundle may lack __filename.
+  for (const [file, module] of Object.entries(createRequire(process.execPath).cache ?? {})) {
+    const prototype = PG_CLIENT_FILE.test(file) ? (module?.exports?.prototype as PgClient | undefined) : undefined;
+    if (typeof prototype?.query !== 'function') continue;
+    const { query } = prototype;
+    prototype.query = function (...values) {
+      if (this.connectionParameters?.query_timeout) guardConnection(this);
+      return query.apply(this, values);
+    };
+    originals.set(prototype.query, query);
+  }
 }
 
 /** Prisma hides its connections. A second adapter, which never connects, leads to the class that sends its ROLLBACK. */

@@ -6,6 +6,7 @@ import { type HostFault, reportToAll } from '../host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import type { RunningDelivery } from '../running-delivery.js';
 import { noteAmbientSource, reportBypassedRunner } from './ambient.js';
+import { ConflictQueue } from './conflict-queue.js';
 import {
   type Connection,
   type PrismaEngine,
@@ -18,13 +19,14 @@ import {
   connectionOf,
   dataSourceOf,
   dialectOf,
+  isQueryFunction,
   isRunner,
   isTransaction,
   sharesConnection,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 import { type Call, LAST_STATEMENT, inDialect, refuseRolledBack } from './dialects.js';
-import { guardConnection, guardPool } from './pg-guard.js';
+import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { unlessDeadlocked } from './pool-deadlock.js';
 import { checkExtensions, noteBegin, warnOfBegins } from './prisma-extensions.js';
@@ -186,6 +188,7 @@ function guardTypeOrmCommits(tx: object): void {
 
 /** For a transaction that Trilha did not begin. */
 function guardForeign(tx: object, { client }: Connection): void {
+  if (isQueryFunction(tx)) return guardDrivers();
   guardPool(tx);
   guardConnection(client);
 }
@@ -430,24 +433,25 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
  * Returns a durable consumer's `handler` or `batchHandler` that commits the effect and the cursor in one transaction.
  *
  * `db` must be connected to the bus's PostgreSQL database. Start the consumer with `guarantee: 'atomic'`.
+ * After a serialization failure or a deadlock, the transaction is repeated at once.
  */
 export function atomicHandler<D extends object, E>(
   db: D,
   effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
   options?: WatchedTransactionOptions,
 ): (evento: E, delivery: Delivery) => Promise<void> {
-  const handler = (evento: E, delivery: Delivery): Promise<void> =>
-    withoutData(
-      transaction(
-        db,
-        async (tx) => {
-          await effect(tx, evento, delivery);
-          await delivery.confirm((sql, values) =>
-            statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
-          );
-        },
-        options,
-      ),
-    );
+  const conflicts = new ConflictQueue();
+  const handler = async (evento: E, delivery: Delivery): Promise<void> => {
+    const work = async (tx: TransactionOf<D>): Promise<void> => {
+      await effect(tx, evento, delivery);
+      await delivery.confirm((sql, values) =>
+        statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
+      );
+    };
+    const tryOnce = (): Promise<void> => transaction(db, work, options);
+    // Only its owner can repeat an ambient transaction.
+    const joins = isRunner(db) && isTransaction(db.tx);
+    await withoutData(joins ? tryOnce() : conflicts.run(delivery, tryOnce));
+  };
   return Object.defineProperty(handler, 'name', { value: effect.name });
 }

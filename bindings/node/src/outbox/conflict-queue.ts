@@ -1,0 +1,67 @@
+// Repeats a handler's transaction that lost a race. The database has rolled it back, so that uses no attempt.
+import type { Delivery } from '../delivery.js';
+import { DeliveryError } from '../delivery-error.js';
+import type { RunningDelivery } from '../running-delivery.js';
+import { now, within } from '../timers.js';
+import { sqlStateOf } from './database-errors.js';
+
+/** A serialization failure, and a deadlock. */
+const LOST_RACE = ['40001', '40P01'];
+const PRISMA_LOST_RACE = 'P2034';
+
+// A handler that conflicts every time must fail in the end. The time limit applies after REPEATS_MIN.
+const REPEATS_MIN = 5;
+const REPEATS_MAX = 50;
+const REPEAT_MS_MAX = 5000;
+const YIELD_MS_MAX = 1000;
+
+const ignore = (): void => undefined;
+/** Reading the signal of a running delivery would discard its late result. */
+const isOver = (delivery: Delivery | undefined): boolean => (delivery as RunningDelivery | undefined)?.aborted === true;
+
+/** False if the handler has chosen another treatment for the error. */
+function lostRace(error: unknown): boolean {
+  const { code, permanent } = Object(error) as { code?: unknown; permanent?: unknown };
+  if (error instanceof DeliveryError || permanent === true) return false;
+  return code === PRISMA_LOST_RACE || LOST_RACE.includes(sqlStateOf(error) ?? '');
+}
+
+async function repeat<R>(delivery: Delivery, tryOnce: () => Promise<R>, conflict: unknown): Promise<R> {
+  const deadline = now() + REPEAT_MS_MAX;
+  for (let repeats = 0; repeats < (now() < deadline ? REPEATS_MAX : REPEATS_MIN) && !isOver(delivery); repeats++) {
+    try {
+      return await tryOnce();
+    } catch (error) {
+      if (!lostRace(error)) throw error;
+      conflict = error;
+    }
+  }
+  throw conflict;
+}
+
+/** @internal The losers of one handler repeat one at a time, or they would race again. */
+export class ConflictQueue {
+  /** Resolves when the newest loser has ended. */
+  #last: Promise<void> | undefined;
+
+  async run<R>(delivery: Delivery, tryOnce: () => Promise<R>): Promise<R> {
+    // Otherwise a backlog would win every race against the losers.
+    if (this.#last !== undefined) await within(YIELD_MS_MAX, this.#last);
+    try {
+      return await tryOnce();
+    } catch (error) {
+      if (!lostRace(error)) throw error;
+      return await this.#inTurn(() => repeat(delivery, tryOnce, error));
+    }
+  }
+
+  /** The waits are limited, because a loser may hang. */
+  #inTurn<R>(work: () => Promise<R>): Promise<R> {
+    const result = (this.#last ?? Promise.resolve()).then(work);
+    const last = within(REPEAT_MS_MAX, result.catch(ignore)).then(() => {
+      if (this.#last === last) this.#last = undefined;
+    });
+    this.#last = last;
+    return result;
+  }
+}
