@@ -1,8 +1,8 @@
 // Keeps a failed transaction from staying open on a connection of `pg`.
 //
 // With `query_timeout`, a ROLLBACK that waits behind a slow statement times out too, and `pg` never sends it. Most
-// libraries then return the connection to the pool, where the next COMMIT stores the failed work. None of them
-// has a hook between the two steps, so query() is wrapped on the connections that have that setting.
+// libraries then return the connection to the pool, where the next COMMIT stores the failed work. None of them has a
+// hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
 import { reportToAll } from '../host-faults.js';
