@@ -68,7 +68,7 @@ def dotnet_tests_pass() -> None:
     print(*(f"# {line}" for line in (*failed, passed[0])), sep="\n")
 
 
-for program, stores in re.findall(r"(?m)^    \['(\w+)', \[(.*?)\]", (ROOT / "bindings/node/meson.build").read_text()):
+for program, stores in re.findall(r"(?m)^    \['([\w-]+)', \[(.*?)\]", (ROOT / "bindings/node/meson.build").read_text()):
     for each in re.findall(r"\w+", stores):
         if {program, f"{program}-{each}"}.isdisjoint(left_out("program")):
             globals()[f"test_node-{program}-{each}"] = functools.partial(node_tests_pass, program, each)
