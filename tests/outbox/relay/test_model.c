@@ -44,6 +44,9 @@ typedef struct known_message {
 typedef struct known_lane {
   int64_t token; /* of the newest lease; 0: not leased */
   bool expired, dead, in_backoff;
+  bool used_attempt;   /* its head did */
+  int crashes;         /* expired leases since its head had a result */
+  int64_t stored_head; /* of a lane that has used an attempt; it may lie before the first waiting message */
 } known_lane;
 
 typedef struct held {
@@ -145,10 +148,28 @@ static void note_claimed(model *m, const trilha_lane_lease *lease, int destinati
   /* A head that points before the first waiting message is right too: what is between went elsewhere or was given up.
    */
   expect(m, head == 0 || lease->head_sequence <= head, "a claim skips an unfinished message");
+  lane->used_attempt |= lane->token != 0;
+  lane->crashes += lane->token != 0;
+  lane->stored_head = lease->head_sequence;
   lane->token = lease->token;
   lane->expired = !lasts;
   m->claimed++;
   if (m->held < LEASES_MAX) m->leases[m->held++] = (held){*lease, key, destination};
+}
+
+/* Such a lane may keep the other suspects out of a claim. */
+static bool has_isolated_lane(const model *m, int destination) {
+  for (int key = 0; key < KEYS; key++) {
+    const known_lane *lane = &m->lanes[key][destination];
+    if (may_be_claimed(m, key, destination) && lane->crashes + (lane->token != 0) >= 2) return true;
+  }
+  return false;
+}
+
+static bool must_be_found(const model *m, int key, int destination, bool isolating) {
+  const known_lane *lane = &m->lanes[key][destination];
+  const bool is_suspect = lane->crashes > 0 || lane->token != 0;
+  return head_of(m, key, destination) != 0 && may_be_claimed(m, key, destination) && !(isolating && is_suspect);
 }
 
 static void claim(model *m, bool all) {
@@ -158,20 +179,22 @@ static void claim(model *m, bool all) {
   size_t count = 0, wanted = 0;
   trilha_text after = {0};
   trilha_error err = {0};
+  char owner[32]; /* a new one, which holds no suspect yet */
+  snprintf(owner, sizeof owner, "model %d", m->claimed);
+  const bool isolating = has_isolated_lane(m, destination);
   const trilha_claim asked = {.destination = trilha_text_of(names[destination]),
-                              .owner = TRILHA_TEXT("model"),
+                              .owner = trilha_text_of(owner),
                               .after = TRILHA_TEXT(""),
                               .lanes = all ? LANES : 1 + roll(m, 2),
                               .quota = LANES,
                               .lease_ms = lasts ? FAR_MS : 1};
   trilha_clock_sleep_ms(8); /* short leases are over, and lanes that were released with messages left are due */
-  for (int key = 0; all && key < KEYS; key++)
-    wanted += head_of(m, key, destination) != 0 && may_be_claimed(m, key, destination);
+  for (int key = 0; all && key < KEYS; key++) wanted += must_be_found(m, key, destination, isolating);
   if (m->store->op->claim(m->store, &asked, &m->arena, leases, &count, &after, &err) != TRILHA_OK)
     fail_msg("%s: %s", err.code, err.text);
   size_t with_messages = 0;
   for (size_t i = 0; i < count; i++) {
-    with_messages += head_of(m, leases[i].aggregate_key.data[0] - '0', destination) != 0;
+    with_messages += must_be_found(m, leases[i].aggregate_key.data[0] - '0', destination, isolating);
     note_claimed(m, &leases[i], destination, lasts);
   }
   expect(m, !all || with_messages == wanted, "a lane with work is not found");
@@ -213,7 +236,12 @@ static void check_run(model *m, const fetched *f) {
 static void note_settled(model *m, const fetched *f, int delivered, const trilha_lane_outcome *o) {
   known_lane *lane = &m->lanes[f->h->key][f->h->destination];
   for (int i = 0; i < delivered; i++) m->messages[f->h->key][f->sequences[i] - 1].fate[f->h->destination] = DONE;
-  *lane = (known_lane){.dead = o->failed && o->dead, .in_backoff = o->failed && !o->dead && o->delay_ms > 0};
+  const bool given_back = delivered == 0 && !o->failed && f->count > 0;
+  *lane = (known_lane){.dead = o->failed && o->dead,
+                       .in_backoff = o->failed && !o->dead && o->delay_ms > 0,
+                       .used_attempt = o->failed || (given_back && lane->used_attempt),
+                       .crashes = given_back ? lane->crashes : 0,
+                       .stored_head = o->next_sequence};
 }
 
 static void settle(model *m) {
@@ -277,7 +305,8 @@ static void operate(model *m) {
   bool discard = roll(m, 3) == 0;
   known_lane *lane = &m->lanes[key][destination];
   bool leased = lane->token != 0 && !lane->expired;
-  bool allowed = (lane->dead || (discard && !leased)) && sequence == head_of(m, key, destination);
+  const bool ends_backoff = !discard && !lane->dead && lane->token == 0 && lane->used_attempt;
+  bool allowed = (lane->dead || ends_backoff || (discard && !leased)) && sequence == head_of(m, key, destination);
   unsigned char id[16];
   assert_true(trilha_uuid_parse(trilha_text_of(m->messages[key][sequence - 1].id), id));
   const trilha_outbox_operation operation = {
@@ -288,7 +317,8 @@ static void operate(model *m) {
   trilha_status status = m->store->op->operate(m->store, id, &operation, discard, NULL);
   expect(m, (status == TRILHA_OK) == allowed, "an operator passes what may not be passed, or cannot pass what may");
   if (status != TRILHA_OK) return;
-  *lane = (known_lane){0};
+  lane->in_backoff = false;
+  if (!ends_backoff) *lane = (known_lane){0};
   m->operated++;
   if (discard) m->messages[key][sequence - 1].fate[destination] = GIVEN_UP;
 }
@@ -315,7 +345,9 @@ static void note_corrected(model *m, int key, int64_t sequence) {
   for (int d = 0; d < DESTINATIONS; d++) {
     known_lane *lane = &m->lanes[key][d];
     if (!message->goes_to[d] || message->fate[d] != WAITING) continue;
-    if (lane->token != 0 || sequence == head_of(m, key, d)) *lane = (known_lane){0};
+    lane->used_attempt |= lane->token != 0;
+    lane->token = 0;
+    if (sequence == lane->stored_head) *lane = (known_lane){0};
   }
 }
 
