@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { BAD, type Part, type Plan } from './crashing.js';
@@ -100,7 +101,7 @@ for (const part of ['relay', 'consumer'] as const) {
     await until(() => app.attempts(BAD).length === 1);
     // A process that is frozen during a heartbeat would keep SQLite's write lock.
     if (onPostgres && !onWindows) first.kill('SIGSTOP');
-    cpSync(files, copy, { recursive: true });
+    await cp(files, copy, { recursive: true }); // under Wine, cpSync() ends the process
     for (const [i, folder] of [copy, files].entries()) {
       const peer = app.start({ parts: [part], fault: 'none' }, folder);
       await app.send(part, -1 - i);
