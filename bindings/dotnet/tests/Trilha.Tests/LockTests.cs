@@ -5,6 +5,9 @@ namespace Trilha.Tests;
 
 public class LockTests
 {
+    private const string Waiting =
+        "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+
     [Theory, EveryCase]
     public async Task A_transaction_that_updates_the_root_after_its_message_does_not_deadlock(bool atOnce)
     {
@@ -24,14 +27,58 @@ public class LockTests
             await second.Orders.ExecuteUpdateAsync(set => set.SetProperty(each => each.Name, "second"), token);
             second.Orders.Single().Raise(new Approved("second"));
         });
-        const string Waiting =
-            "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
         await app.UntilAsync(() => app.Database.Query(Waiting).Count > 0);
         order.Name = "first";
         await first.SaveChangesAsync();
         transaction.Commit();
         await rival;
         Assert.Equal(["first", "second"], app.Messages);
+    }
+
+    [Fact]
+    public async Task A_transaction_that_holds_a_child_does_not_deadlock_on_the_root()
+    {
+        // A loaded machine may take longer than the default to reach the save.
+        await using App app = new(Store.Postgres) { Settings = ";Options=-c deadlock_timeout=4s" };
+        var (first, second, order) = (app.Db(), app.Db(), new Order { Lines = { new() } });
+        await first.Save(order);
+        using var transaction = first.Database.BeginTransaction();
+        await first.Set<Line>().ExecuteDeleteAsync();
+        var rival = second.ExecuteInTransactionAsync(async token =>
+        {
+            await second.Orders.ExecuteUpdateAsync(set => set.SetProperty(each => each.Name, "second"), token);
+            await second.Set<Line>().ExecuteDeleteAsync(token);
+            second.Orders.Single().Raise(new Approved("second"));
+        });
+        await app.UntilAsync(() => app.Database.Query(Waiting).Count > 0);
+        order.Raise(new Approved("first"));
+        await first.SaveChangesAsync();
+        transaction.Commit();
+        await rival;
+        Assert.Equal(["first", "second"], app.Messages);
+    }
+
+    [Theory, EveryCase]
+    public async Task Locking_the_root_keeps_the_lock_timeout_and_survives_row_security(bool policyFails)
+    {
+        await using App app = new(Store.Postgres);
+        var (db, order, role) = (app.Db(), new Order(), $"editor_{Guid.NewGuid():N}");
+        await db.Save(order);
+        using var transaction = db.Database.BeginTransaction();
+        var becomeEditor = $"""
+            CREATE ROLE {role} IN ROLE pg_read_all_data, pg_write_all_data;
+            GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA outbox_purchasing TO {role};
+            ALTER TABLE orders ENABLE ROW LEVEL SECURITY;
+            CREATE POLICY reads ON orders FOR SELECT USING (true);
+            CREATE POLICY edits ON orders FOR UPDATE USING (current_setting('app.editor', {!policyFails}) = name);
+            SET LOCAL lock_timeout = '7s';
+            SET LOCAL ROLE {role}
+            """;
+        db.Database.ExecuteSqlRaw(becomeEditor);
+        order.Raise(new Approved("a"));
+        await db.SaveChangesAsync();
+        Assert.Single(db.Database.SqlQueryRaw<int>("SELECT 1 FROM outbox_purchasing.outbox_message").ToList());
+        Assert.Equal(["7s"], db.Database.SqlQueryRaw<string>("SHOW lock_timeout").ToList());
     }
 
     [Fact]
