@@ -80,4 +80,12 @@ internal static partial class Log
         "Messages of type {MessageTypes} are discarded with their failed or cleared work."
     )]
     public static partial void MessagesDiscarded(this ILogger logger, IEnumerable<string> messageTypes);
+
+    [LoggerMessage(
+        109,
+        LogLevel.Warning,
+        "A {EntityType} changed again after each save, so its transaction commits without the last change. "
+            + "Make that change before the save; or set the property's OriginalValue too, if it is not meant to be stored."
+    )]
+    public static partial void ChangedAfterEverySave(this ILogger logger, string entityType);
 }

@@ -5,6 +5,14 @@ public class EventStateTests
 {
     private const string Dropped = "Warning: Messages of type Approved are dropped";
     private const string InDoubt = "Warning: Messages of type Approved are stored, although";
+    private const string NotSaved = "Warning: Events of type Approved were raised but not saved";
+
+    public enum Detour
+    {
+        FreshCopy,
+        BulkUpdate,
+        OtherRow,
+    }
 
     [Theory, EveryCase]
     public async Task A_catch_block_does_not_send_the_event_of_the_failed_work(Store store, bool changesRow)
@@ -171,10 +179,7 @@ public class EventStateTests
                 db.SaveChanges();
             order.Raise(new Approved("late"));
         }
-        Assert.Equal(
-            2,
-            app.Log.Count(line => line.StartsWith("Warning: Events of type Approved were raised but not saved"))
-        );
+        Assert.Equal(2, app.Log.Count(line => line.StartsWith(NotSaved)));
     }
 
     [Theory, EveryCase]
@@ -214,6 +219,157 @@ public class EventStateTests
         await using App app = new(Store.Sqlite) { Purchasing = t => t.Map<Approved>(e => e with { Note = "" }) };
         await app.Host.StartAsync();
         Assert.True(app.Logged("Warning: Module purchasing has both Message and Map for Approved"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_change_that_the_application_stores_with_its_own_SQL_keeps_its_event(bool isSoftDelete)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        app.Database.Query("UPDATE orders SET name = 'approved'");
+        if (isSoftDelete)
+            db.Remove(order).Reload();
+        else
+            db.Entry(order).State = EntityState.Unchanged;
+        await db.SaveChangesAsync();
+        app.AssertSaved("approved");
+        Assert.True(app.Logged(InDoubt));
+    }
+
+    [Theory, EveryCase]
+    public async Task Failed_work_that_is_stored_in_another_way_reports_its_event(Detour detour)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        if (detour == Detour.OtherRow)
+            db.Add(new Order());
+        await LoseConflict(app, db, order);
+        if (detour == Detour.BulkUpdate)
+            db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "approved"));
+        if (detour == Detour.FreshCopy)
+        {
+            db.Entry(order).State = EntityState.Detached;
+            db.Orders.Single().Name = "approved";
+        }
+        await db.SaveChangesAsync();
+        Assert.Empty(app.Messages);
+        Assert.True(app.Logged(Dropped));
+    }
+
+    [Theory, EveryCase]
+    public async Task Clear_reports_an_event_only_after_a_bulk_update(bool updates)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        if (updates)
+            db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "approved"));
+        db.ChangeTracker.Clear();
+        Assert.Equal(updates, app.Logged(NotSaved));
+    }
+
+    [Theory, EveryCase]
+    public async Task Detach_and_Update_get_no_warning(bool inAnotherContext)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        Approve(order);
+        db.Entry(order).State = EntityState.Detached;
+        await (inAnotherContext ? app.Db() : db).Update(order).Context.SaveChangesAsync();
+        db.Dispose();
+        app.AssertSaved("approved");
+        Assert.False(app.Logged("of type Approved are stored") || app.Logged(NotSaved));
+    }
+
+    [Fact]
+    public async Task An_entity_may_keep_only_its_latest_event()
+    {
+        await using App app = new(Store.Sqlite);
+        var db = app.Db();
+        var order = db.Add(Order.Approved("a")).Entity;
+        order.Events!.Clear();
+        Approve(order);
+        await db.SaveChangesAsync();
+        app.AssertSaved("approved");
+        Assert.False(app.Logged("Warning: Events"));
+    }
+
+    [Fact]
+    public async Task Requests_that_save_nothing_share_one_warning()
+    {
+        await using App app = new(Store.Sqlite);
+        app.Db().Add(Order.Approved("a")).Context.Dispose();
+        app.Db().Add(Order.Approved("b")).Context.Dispose();
+        Assert.Single(app.Log, line => line.StartsWith(NotSaved));
+    }
+
+    [Fact]
+    public async Task A_reload_reads_the_events_of_no_other_entity()
+    {
+        HashSet<Order> read = [];
+        await using App app = new(Store.Sqlite) { Purchasing = OnRead(order => read.Add(order)) };
+        var (db, order) = await StoredOrder(app);
+        await db.Save(new Order());
+        read.Clear();
+        db.Entry(order).Reload();
+        await db.Entry(order).ReloadAsync();
+        Assert.Same(order, Assert.Single(read));
+    }
+
+    [Fact]
+    public async Task Entries_can_be_listed_while_a_collector_loads_children()
+    {
+        PurchasingDb? db = null;
+        await using App app = new(Store.Sqlite) { Purchasing = OnRead(_ => db?.Set<Line>().Load()) };
+        await app.Db().Save(new Order { Lines = { new() } });
+        db = app.Db();
+        var order = db.Orders.Single();
+        Assert.Same(order, Assert.Single(db.ChangeTracker.Entries()).Entity);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_change_that_is_repeated_after_Clear_reports_its_missing_message(bool isSame, bool enqueuesAgain)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        db.Enqueue(new Approved(order.Name = "approved"), order);
+        await LoseConflict(app, db, order);
+        db.ChangeTracker.Clear();
+        order = db.Orders.Single();
+        order.Name = isSame ? "approved" : "failed";
+        if (enqueuesAgain)
+            db.Enqueue(new Approved(order.Name), order);
+        await db.SaveChangesAsync();
+        Assert.Equal(isSame && !enqueuesAgain, app.Logged(Dropped));
+    }
+
+    [Theory, EveryCase]
+    public async Task An_event_that_outlives_the_rollback_of_a_TransactionScope_gets_a_warning(bool completes)
+    {
+        await using App app = new(Store.Postgres);
+        var (db, _) = await StoredOrder(app);
+        using (System.Transactions.TransactionScope scope = new())
+        {
+            Approve(db.Orders.Single());
+            if (completes)
+                scope.Complete();
+        }
+        await db.SaveChangesAsync();
+        app.AssertSaved("approved");
+        Assert.Equal(!completes, app.Logged(InDoubt));
+    }
+
+    private static Action<TrilhaBuilder<PurchasingDb>> OnRead(Action<Order> notice)
+    {
+        return t => t.CollectFrom<Order>(Read, _ => { });
+
+        IEnumerable<object> Read(Order order)
+        {
+            notice(order);
+            return [];
+        }
     }
 
     private static void Approve(Order order) => order.Raise(new Approved(order.Name = "approved"));

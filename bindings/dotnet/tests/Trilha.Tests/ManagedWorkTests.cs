@@ -89,6 +89,17 @@ public class ManagedWorkTests
         Assert.Equal(["a", "b"], app.Orders);
     }
 
+    [Theory, EveryCase]
+    public async Task A_change_after_the_last_save_is_saved_too(bool afterEverySave)
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = (app.Db(), new Order());
+        db.SavedChanges += (_, _) => order.Name = afterEverySave ? order.Name + "b" : "b";
+        await db.ExecuteInTransactionAsync(_ => Task.FromResult(db.Add(order)));
+        Assert.Equal(["b"], app.Orders);
+        Assert.Equal(afterEverySave, app.Logged("Warning: A Order changed again"));
+    }
+
     [Fact]
     public async Task Nothing_commits_while_rows_remain_unsaved()
     {

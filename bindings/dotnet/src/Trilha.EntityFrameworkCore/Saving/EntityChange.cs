@@ -32,14 +32,14 @@ internal sealed class EntityChange
         if (!Exists(entry))
             return null;
         EntityChange change = new(KindOf(entry));
-        if (change.Kind != EntityState.Modified)
+        if (change.Kind == EntityState.Added)
             return change;
 
         foreach (var property in entry.EntityType.GetFlattenedProperties().Where(entry.CanHaveOriginalValue))
         {
             var original = entry.GetOriginalValue(property);
             change.originalRow.Add((property, original));
-            if (!Holds(entry, property, original))
+            if (change.Kind == EntityState.Modified && !Holds(entry, property, original))
                 change.changed.Add(new(property, original, Copy(entry, property)));
         }
         // Every change raises the version, so the version does not identify this one.
@@ -109,8 +109,8 @@ internal sealed class EntityChange
 
     /// <summary>Whether the row of an entity that is unchanged again proves that nobody has stored this change.</summary>
     public bool IsRevertedIn(IUpdateEntry entry) =>
-        Kind == EntityState.Deleted
-        || (changed.Count > 0 && originalRow.TrueForAll(each => Holds(entry, each.Property, each.Value)));
+        (Kind == EntityState.Deleted || changed.Count > 0)
+        && originalRow.TrueForAll(each => Holds(entry, each.Property, each.Value));
 
     /// <summary>Whether the entity has this change and no other.</summary>
     public bool IsAllOf(IUpdateEntry entry) =>

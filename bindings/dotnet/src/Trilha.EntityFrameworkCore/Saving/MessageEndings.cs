@@ -56,6 +56,8 @@ internal sealed class MessageEndings(Producer producer)
 
     public void WarnOfDoubt(IEnumerable<PendingMessage> messages) => Log(messages, Logger.MessagesInDoubt);
 
+    public void WarnOfDrop(IEnumerable<PendingMessage> messages) => Log(messages, Logger.MessagesDropped);
+
     private void End(IEnumerable<PendingMessage> messages, MessageState state, Action<IEnumerable<string>>? log = null)
     {
         foreach (var message in messages.Where(message => !message.HasEnded))

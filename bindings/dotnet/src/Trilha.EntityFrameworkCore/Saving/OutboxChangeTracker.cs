@@ -58,7 +58,8 @@ internal sealed class OutboxChangeTracker(
     private IEnumerable<TEntry> Observed<TEntry>(IEnumerable<TEntry> entries)
         where TEntry : EntityEntry
     {
-        foreach (var entry in entries)
+        // A copy, because the application's function may lazy-load further entities.
+        foreach (var entry in entries.ToList())
         {
             if (link.UsedPending?.Tracker is { IsSaving: false } tracker)
                 tracker.Observe(entry.GetInfrastructure());

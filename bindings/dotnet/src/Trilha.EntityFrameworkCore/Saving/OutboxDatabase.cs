@@ -46,8 +46,7 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
                 Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate)
                     or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete)
             };
-        // This is the shape of the query behind Reload() and GetDatabaseValues().
-        var readsValues = query.Type == typeof(object[]);
+        var reload = ReloadQuery.Match(query);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
@@ -58,8 +57,10 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
                 outbox.CheckWrite();
                 outbox.Pending.Undo.BulkWriting();
             }
-            if (readsValues)
-                running.Context.GetService<ContextLink>().UsedPending?.Undo.ReadingDatabaseValues();
+            if (reload is not null && running.Context.GetService<ContextLink>().UsedPending is { } pending)
+                pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
+            if (ScopeWatcher.Current is { } scope)
+                running.Context.GetService<ContextLink>().Pending?.Undo.Scopes.Watch(scope);
             return compiled(running);
         };
     }

@@ -84,6 +84,9 @@ internal sealed class PendingMessage(object value, MessageOrigin origin)
     /// <summary>Whether the application got an exception from the save or transaction that should store it.</summary>
     public bool HasFailed { get; set; }
 
+    /// <summary>Whether it is an event that has left its entity's list.</summary>
+    public bool IsCleared => origin == MessageOrigin.Collected && Source!.Events.ElementAtOrDefault(Position) != this;
+
     public void MoveTo(MessageState next)
     {
         if (HasEnded || next <= State)

@@ -11,8 +11,10 @@ internal sealed class PendingMessages
     private readonly ClearedEventCheck cleared = new();
     private readonly StaleRows staleRows = new();
     private readonly MessageEndings endings;
+    private readonly ClearedWork clearedWork;
     private (SaveBatch Batch, TransactionRecord? Record)? lastSave;
     private (SaveBatch Batch, TransactionRecord? Record)? unacceptedSave;
+    private bool hasSaved;
 
     public PendingMessages(DbContext context, Producer producer)
     {
@@ -20,6 +22,7 @@ internal sealed class PendingMessages
         Producer = producer;
         endings = new(producer);
         Entities = new(context);
+        clearedWork = new(Entities);
         Events = new(producer.Module.Collectors);
         Tracker = new(Entities, Events);
         Undo = new(context, Entities, Tracker, staleRows);
@@ -132,6 +135,7 @@ internal sealed class PendingMessages
     public SaveBatch Collect(IList<IUpdateEntry> rows)
     {
         SaveBatch batch = new() { Sources = Tracker.Observe(), Rows = rows };
+        Undo.Scopes.Watch(ScopeWatcher.Current);
         Events.RequireRepeatableReads();
         cleared.Require(batch.Sources.SelectMany(source => source.Events).Concat(Tracker.Enqueued));
         AddRepeated(batch);
@@ -141,6 +145,7 @@ internal sealed class PendingMessages
             AddPending(batch);
         }
 
+        endings.WarnOfDrop(clearedWork.TakeMissingFrom(batch));
         foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
         {
             var entity = row.EntityType.ClrType.Name;
@@ -155,6 +160,7 @@ internal sealed class PendingMessages
 
     public void Saved(SaveBatch batch, TransactionRecord? record, TransactionSpan? span = null)
     {
+        hasSaved = true;
         endings.Saved(batch);
         // Only a mapper or a command's interceptor can have added these, too late for this save.
         endings.Unsaved(Tracker.Messages, isExpected: _ => false);
@@ -180,7 +186,8 @@ internal sealed class PendingMessages
     public void Clear()
     {
         Tracker.Observe();
-        Forget(message => message is { Origin: MessageOrigin.Collected, Change: not null });
+        clearedWork.Remember(Tracker.Messages);
+        Forget(IsDiscardedWithChange);
     }
 
     /// <summary>The context is disposed, or returns to its pool.</summary>
@@ -191,13 +198,18 @@ internal sealed class PendingMessages
         try
         {
             Tracker.Observe();
+            foreach (
+                var source in Tracker.Sources.Where(source => source.Entry.EntityState == EntityState.Detached).ToList()
+            )
+                Tracker.Observe(source.Entry);
             if (delivery is not null)
                 Entities.DetectChanges();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // Both run the application's code, which may need the disposed context. Dispose must not throw.
-            Producer.Host.Logger.DisposedContextNotChecked(context.GetType().Name, error.GetType());
+            if (Producer.Host.IsFirstReport((context.GetType(), error.GetType())))
+                Producer.Host.Logger.DisposedContextNotChecked(context.GetType().Name, error.GetType());
         }
         if (delivery is not null && Entities.HasUnsavedRows)
             Producer.Host.Logger.ContextDisposedUnsaved(
@@ -205,7 +217,15 @@ internal sealed class PendingMessages
                 delivery.Context.MessageId,
                 context.GetType().Name
             );
-        Forget(isExpected: _ => false);
+        // Another context may have stored a cleared event.
+        Forget(message => message.IsCleared || IsRoutine(message));
+
+        // A request that fails its validation ends like one that forgets to save, and parts nothing. One warning is enough for both.
+        bool IsRoutine(PendingMessage message) =>
+            !hasSaved
+            && message.State == MessageState.Waiting
+            && IsDiscardedWithChange(message)
+            && !Producer.Host.IsFirstReport((nameof(Log.EventsNotSaved), Module.Name, message.Value.GetType()));
     }
 
     /// <summary>Ends every message without storing it.</summary>
@@ -235,6 +255,9 @@ internal sealed class PendingMessages
             $"{cause} Call ChangeTracker.Clear() before you go on, and load or create the entities again in each attempt."
         );
 
+    private bool IsDiscardedWithChange(PendingMessage message) =>
+        message is { Origin: MessageOrigin.Collected, Change: not null } && !Undo.HasBulkWrite;
+
     private void Reset()
     {
         Tracker.Reset();
@@ -248,7 +271,7 @@ internal sealed class PendingMessages
         Tracker.ApplyRollbacks();
         Undo.BeforeSave();
         List<PendingMessage> messages = [.. Tracker.Messages];
-        SaveRules rules = new(messages, Entities, staleRows, hasRows: batch.Rows.Count > 0);
+        SaveRules rules = new(messages, Entities, staleRows, batch.Rows, Undo.HasBulkWrite);
         foreach (var message in messages)
         {
             var action = rules.ActionFor(message);

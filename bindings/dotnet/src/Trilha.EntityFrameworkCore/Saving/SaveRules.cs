@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -26,19 +27,26 @@ internal sealed class SaveRules(
     List<PendingMessage> messages,
     TrackedEntities entities,
     StaleRows staleRows,
-    bool hasRows
+    IList<IUpdateEntry> rows,
+    bool hasBulkWrite
 )
 {
     private readonly HashSet<PendingMessage> repeatedOnStaleRows = staleRows.FindRepetitions(messages);
 
     private ILookup<object, PendingMessage> BySubject => field ??= messages.ToLookup(message => message.Subject);
 
+    private HashSet<Type> TypesSinceFailure =>
+        field ??= [.. messages.Where(message => !message.HasFailed).Select(message => message.Value.GetType())];
+
+    private List<IUpdateEntry> RowsWithoutMessage =>
+        field ??= [.. rows.Except(messages.Select(message => message.Source?.Entry).OfType<IUpdateEntry>())];
+
     public SaveAction ActionFor(PendingMessage message)
     {
         var isCollected = message.Origin == MessageOrigin.Collected;
         if (message.Source?.Entry.EntityState == EntityState.Detached && (isCollected || message.Change is not null))
-            return message.HasFailed ? SaveAction.Drop : SaveAction.DropAndWarn;
-        if (isCollected && message.Source!.Events.ElementAtOrDefault(message.Position) != message)
+            return message.HasFailed ? DropFailed(message) : SaveAction.DropAndWarn;
+        if (message.IsCleared)
             return ForCleared(message);
 
         return message.State switch
@@ -60,10 +68,27 @@ internal sealed class SaveRules(
         // A dispatcher may have passed the event to Enqueue.
         if (message.Source!.Enqueued.Exists(enqueued => enqueued.Value.Equals(message.Value)))
             return SaveAction.Replace;
+        // Some entities keep only the latest event of a type.
+        if (
+            message.Source.Events.Exists(other =>
+                other.Number > message.Number && other.Subject.Equals(message.Subject)
+            )
+        )
+            return SaveAction.Replace;
         var isGivenUp =
             message.State == MessageState.Undone
             || (message.State != MessageState.Waiting && !EntityChange.IsWritten(message.Source.Entry));
         return isGivenUp ? SaveAction.Drop : SaveAction.ReportCleared;
+    }
+
+    // The application knows of the failure. It needs a warning only if it may store the work in another way, as on a fresh copy of the entity.
+    private SaveAction DropFailed(PendingMessage message)
+    {
+        var mayBeStored =
+            hasBulkWrite || RowsWithoutMessage.Exists(row => !row.EntityType.IsOwned() || EntityChange.AltersRow(row));
+        return mayBeStored && !TypesSinceFailure.Contains(message.Value.GetType())
+            ? SaveAction.DropAndWarn
+            : SaveAction.Drop;
     }
 
     // Plain assignments can take a change back, but they can also continue the work, so they prove nothing.
@@ -93,7 +118,7 @@ internal sealed class SaveRules(
     {
         if (IsRaisedAgain(message))
             return SaveAction.Replace;
-        return hasRows ? SaveAction.Refuse : SaveAction.Drop;
+        return rows.Count > 0 ? SaveAction.Refuse : SaveAction.Drop;
     }
 
     // A rollback resets no object, so the message follows whatever is left of its change.
@@ -145,7 +170,7 @@ internal sealed class SaveRules(
             return message.HasFailed ? SaveAction.Refuse : SaveAction.StoreAndWarn;
 
         var isExpected = message.HasFailed && message.Change?.Overlaps(entry) == false;
-        return isExpected ? SaveAction.Drop : SaveAction.DropAndWarn;
+        return isExpected ? DropFailed(message) : SaveAction.DropAndWarn;
     }
 
     // Messages of the same attempt have the same history, so a repetition is one to which less has happened.

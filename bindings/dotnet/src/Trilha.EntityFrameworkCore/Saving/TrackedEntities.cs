@@ -24,6 +24,13 @@ internal sealed class TrackedEntities(DbContext context)
 
     public IUpdateEntry EntryOf(object entity) => context.Entry(entity).GetInfrastructure();
 
+    /// <summary>Returns null also if the values do not fit the key.</summary>
+    public IUpdateEntry? Find(IKey? key, object?[] values) =>
+        key?.Properties.Count == values.Length
+        && key.Properties.Zip(values).All(part => part.First.ClrType.IsInstanceOfType(part.Second))
+            ? states.TryGetEntry(key, values)
+            : null;
+
     public void DetectChanges() => detector.DetectChanges(states);
 
     /// <summary>The entities that hold this one through their navigations, at any depth.</summary>

@@ -21,28 +21,36 @@ internal sealed class UndoDetector(
     // Entities that became Unchanged but kept their values, each with the number of the next message at that time.
     private readonly List<(IUpdateEntry Entry, long Before)> suspended = [];
 
-    // When the last reload began: the entities that had a change, and the number of the next message.
-    private HashSet<IUpdateEntry>? changedAtReload;
+    // The messages that changed entities had when they were detached.
+    private readonly List<PendingMessage> detached = [];
+
+    // When the last reload began: whether each entity that it may concern had a change, and the number of the next message.
+    private Dictionary<IUpdateEntry, bool>? changedAtReload;
     private long reloadBefore;
     private long lastGivenUpBefore;
-    private bool hasBulkWrite;
 
-    /// <summary>ExecuteUpdate or ExecuteDelete runs, and may store what a message describes.</summary>
-    public void BulkWriting() => hasBulkWrite = true;
+    /// <summary>Whether ExecuteUpdate or ExecuteDelete has run since the last save, and may have stored what a message describes.</summary>
+    public bool HasBulkWrite { get; private set; }
+
+    public ScopeWatcher Scopes { get; } = new();
+
+    public void BulkWriting() => HasBulkWrite = true;
 
     /// <summary>EF Core reads an entity's database values, with which a reload then overwrites the entity.</summary>
-    public void ReadingDatabaseValues()
+    /// <param name="target">That entity, or null if it may be any.</param>
+    public void ReadingDatabaseValues(IUpdateEntry? target)
     {
         if (tracker.IsSaving)
             return;
-        foreach (var source in tracker.Observe())
+        List<IUpdateEntry> candidates = target is null ? [.. entities.All] : [target];
+        foreach (var entry in candidates)
         {
-            // Only EF Core's detection finds new children and changed complex collections. Once for each event is enough.
-            if (source.Events[^1].Number >= reloadBefore && context.ChangeTracker.AutoDetectChangesEnabled)
-                source.Entry.ToEntityEntry().DetectChanges();
+            // Only EF Core's detection finds new children and changed complex collections.
+            if (tracker.Observe(entry) is { Events.Count: > 0 } && context.ChangeTracker.AutoDetectChangesEnabled)
+                entry.ToEntityEntry().DetectChanges();
         }
         reloadBefore = tracker.NextNumber;
-        changedAtReload = tracker.IsEmpty ? [] : [.. entities.All.Where(EntityChange.Exists)];
+        changedAtReload = candidates.ToDictionary(entry => entry, EntityChange.Exists);
     }
 
     public void StateChanging(IUpdateEntry entry, EntityState next)
@@ -56,9 +64,12 @@ internal sealed class UndoDetector(
         {
             // An owned entity is also detached when another value replaces it.
             if (EntityChange.IsWritten(entry) && !entry.EntityType.IsOwned())
-                GiveUp(entry, tracker.NextNumber);
+            {
+                detached.AddRange(MessagesOf(entry, tracker.NextNumber));
+                Doubt(entities.HoldersOf(entry), tracker.NextNumber);
+            }
         }
-        else if (entry.EntityState == EntityState.Modified || changedAtReload?.Contains(entry) == true)
+        else if (entry.EntityState == EntityState.Modified || changedAtReload?.GetValueOrDefault(entry) == true)
         {
             resetting[entry] = EntityChange.HasNewValues(entry) ? EntityChange.Of(entry) : null;
         }
@@ -77,8 +88,9 @@ internal sealed class UndoDetector(
         if (entry.EntityState != EntityState.Unchanged || !resetting.Remove(entry, out var newValues))
             return;
 
-        var isReload = newValues is null && changedAtReload is not null && tracker.NextNumber == reloadBefore;
-        var hadChange = !isReload || changedAtReload!.Contains(entry);
+        var isReload =
+            newValues is null && changedAtReload?.ContainsKey(entry) == true && tracker.NextNumber == reloadBefore;
+        var hadChange = !isReload || changedAtReload![entry];
         changedAtReload = null;
         if (!isReload && !HasLostValues(entry, newValues))
         {
@@ -90,7 +102,7 @@ internal sealed class UndoDetector(
             RolledBackMessages.Restored(TrackedEntities.EntityOf(entry));
             staleRows.Reloaded(entry);
         }
-        Undo(entry, tracker.NextNumber);
+        Undo(entry, tracker.NextNumber, isReload);
         if (hadChange)
             GiveUp(entry, tracker.NextNumber);
     }
@@ -104,11 +116,22 @@ internal sealed class UndoDetector(
             if (entry.EntityState is EntityState.Modified or EntityState.Added)
                 continue;
             if (entry.EntityState != EntityState.Detached)
-                Undo(entry, before);
+                Undo(entry, before, isReload: false);
             GiveUp(entry, before);
         }
         suspended.Clear();
         changedAtReload = null;
+
+        // Repositories often detach an entity just before Update(), which writes all of its change.
+        foreach (var message in detached.Where(message => !EntityChange.WritesWholeRow(message.Source!.Entry)))
+            message.Doubt();
+        detached.Clear();
+
+        if (Scopes.HasRolledBack)
+        {
+            foreach (var message in tracker.Messages.Where(message => message.Origin == MessageOrigin.Collected))
+                message.Doubt();
+        }
 
         // Nothing links these to a row, so any change that was given up after them may be theirs.
         foreach (var message in tracker.Enqueued)
@@ -123,7 +146,9 @@ internal sealed class UndoDetector(
         resetting.Clear();
         suspended.Clear();
         changedAtReload = null;
-        hasBulkWrite = false;
+        detached.Clear();
+        Scopes.Reset();
+        HasBulkWrite = false;
     }
 
     // Without new values at the change of state, the application may have put the old ones back before it.
@@ -134,11 +159,11 @@ internal sealed class UndoDetector(
 
     private bool HasFailedMessage() => tracker.Messages.FirstOrDefault()?.HasFailed == true;
 
-    private void Undo(IUpdateEntry entry, long before)
+    private void Undo(IUpdateEntry entry, long before, bool isReload)
     {
         foreach (var message in MessagesOf(entry, before))
         {
-            if (message.State != MessageState.Undone && IsNeverStored(message, entry))
+            if (message.State != MessageState.Undone && IsNeverStored(message, entry, isReload))
             {
                 message.LeftoverRows = entities.ChangedDependentsOf(entry, onlyHeld: message.HasFailed);
                 message.MoveTo(MessageState.Undone);
@@ -148,20 +173,24 @@ internal sealed class UndoDetector(
         }
     }
 
-    private bool IsNeverStored(PendingMessage message, IUpdateEntry entry)
+    private bool IsNeverStored(PendingMessage message, IUpdateEntry entry, bool isReload)
     {
         if (message.State is MessageState.RolledBack or MessageState.Abandoned)
             return message.Change is not null || !message.LeftoverRows.Any(EntityChange.AltersRow);
         if (message.HasFailed)
-            return message.Change is not null || !hasBulkWrite;
-        return !hasBulkWrite && message.Change?.IsRevertedIn(entry) == true;
+            return message.Change is not null || !HasBulkWrite;
+        // Code also resets an entity after it has stored the new values with its own SQL, so only a reload proves anything of those.
+        var isConclusive = isReload || message.Change?.Kind == EntityState.Deleted;
+        return isConclusive && !HasBulkWrite && message.Change?.IsRevertedIn(entry) == true;
     }
 
-    private void GiveUp(IUpdateEntry entry, long before)
+    private void GiveUp(IUpdateEntry entry, long before) => Doubt([.. entities.HoldersOf(entry), entry], before);
+
+    private void Doubt(List<IUpdateEntry> entries, long before)
     {
         var isNow = before == tracker.NextNumber;
         lastGivenUpBefore = Math.Max(lastGivenUpBefore, before);
-        foreach (var concerned in entities.HoldersOf(entry).Append(entry))
+        foreach (var concerned in entries)
         {
             if (concerned.EntityState == EntityState.Detached)
                 continue;

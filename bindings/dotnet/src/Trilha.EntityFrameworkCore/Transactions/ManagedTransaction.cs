@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -111,13 +112,22 @@ internal static class ManagedTransaction
         context.SavedChanges += NoteAcceptance;
         try
         {
-            // A dispatcher that runs after a save may add rows and messages.
+            // A dispatcher that runs after a save may add or change rows, and add messages.
+            HashSet<IUpdateEntry> leftBefore = [];
             for (var saves = 0; saves < FinalSavesMax; saves++)
             {
-                await context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+                var written = await context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
                 // An override that accepts changes only after the commit has written its rows, and must not repeat them.
-                if (pending.AwaitsAcceptance || !(pending.Entities.HasUnsavedRows || pending.HasWork()))
+                if (pending.AwaitsAcceptance || !context.ChangeTracker.HasChanges())
                     return;
+                HashSet<IUpdateEntry> left = [.. pending.Entities.All.Where(EntityChange.IsWritten)];
+                // Code that changes the same entities after every save, as to decrypt them, would never finish.
+                if (written > 0 && left.Count > 0 && left.SetEquals(leftBefore) && !pending.HasWork())
+                {
+                    pending.Producer.Host.Logger.ChangedAfterEverySave(left.First().EntityType.ClrType.Name);
+                    return;
+                }
+                leftBefore = left;
             }
         }
         finally
@@ -128,7 +138,7 @@ internal static class ManagedTransaction
         {
             throw new InvalidOperationException(
                 $"SaveChangesAsync left a {unsaved.EntityType.ClrType.Name} unsaved, so the transaction cannot commit. "
-                    + "Check for an override or interceptor that suppresses the save, or that changes entities after every save."
+                    + "Check for an override or interceptor that suppresses the save, or that adds entities after every save."
             );
         }
 

@@ -138,7 +138,8 @@ public sealed class Request(FormsDb db, List<Form> forms, Dice dice)
         db.Entry(edit.Form).State = EntityState.Unchanged;
         // EF Core now shares a mutable value between the entity and its snapshot, and would miss the next change.
         edit.Form.Converted = [.. edit.Form.Converted];
-        return GoOnAsync(edit, edit.IsTraceable);
+        // The application may have stored the change with its own SQL.
+        return GoOnAsync(edit, isProvable: false);
     }
 
     private Task Detach(Edit edit)
