@@ -150,6 +150,14 @@ export class Dispatcher {
     return this.#tasks.values().map(({ delivery }) => delivery);
   }
 
+  /** The calls of consumers and relays that have begun. */
+  runningOfWorkers(): Delivery[] {
+    return this.#tasks
+      .values()
+      .filter(({ called, queue }) => called && queue === undefined)
+      .map(({ delivery }) => delivery);
+  }
+
   /** Aborts the signals of the consumers' and relays' calls, and with `subscribers` those of running subscribers too. */
   interrupt(subscribers: boolean): void {
     const message = 'the application is shutting down';

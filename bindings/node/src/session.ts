@@ -5,7 +5,7 @@ import { type AroundDelivery, deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher } from './dispatcher.js';
 import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
-import { watchForCrash } from './exit-watch.js';
+import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from './failure-reporter.js';
 import { type HostFault, openBuses } from './host-faults.js';
 import { ignoredValues } from './ignored-values.js';
@@ -176,7 +176,7 @@ export class Session implements Acknowledger {
   #keepAliveTimer: NodeJS.Timeout | undefined;
   #open = false;
   #closing: Promise<void> | undefined;
-  #endCrashWatch: (() => void) | undefined;
+  #crashWatch: CrashWatch | undefined;
   #onClosed: (() => void) | undefined;
 
   private constructor(options: BusOptions) {
@@ -226,7 +226,10 @@ export class Session implements Acknowledger {
     }
     session.#open = true;
     openBuses.add(session);
-    session.#endCrashWatch = watchForCrash(() => session.#addon.noteCrash(session.#handle));
+    session.#crashWatch = watchForCrash({
+      running: () => session.#dispatcher.runningOfWorkers(),
+      onCrash: () => session.#addon.noteCrash(session.#handle),
+    });
     session.warnOfIgnoredValues('openBus', options);
     const file = sqliteFileOf(session.#store);
     const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
@@ -514,7 +517,7 @@ export class Session implements Acknowledger {
 
   /** Gives each subscriber that waits to retry its last attempt now. An exit from now on is orderly. */
   beginDrain(): void {
-    this.#endCrashWatch?.();
+    this.#crashWatch?.beginShutdown();
     if (this.#open) this.#addon.endRetries(this.#handle);
   }
 
@@ -620,7 +623,7 @@ export class Session implements Acknowledger {
 
   close(timeoutMs = this.shutdownTimeoutMs): Promise<void> {
     checkMilliseconds('timeoutMs', timeoutMs);
-    this.#endCrashWatch?.();
+    this.#crashWatch?.beginShutdown();
     if (this.#open) this.#addon.shutdown(this.#opened(), timeoutMs);
     return (this.#closing ??= this.#finishClosing());
   }
