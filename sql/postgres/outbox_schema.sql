@@ -812,10 +812,10 @@ CREATE FUNCTION billing.outbox_claim_gate(p_destination smallint, p_started time
 DECLARE
     seen record;
 BEGIN
-    SELECT b.dispatch_held, b.version, b.probe_at, b.retry_at, h.probed_at INTO seen
+    SELECT b.dispatch_held, b.crash_pause_until, b.version, b.probe_at, b.retry_at, h.probed_at INTO seen
     FROM "billing".outbox_breaker b LEFT JOIN "billing".outbox_breaker_hold h ON h.destination = b.destination AND h.failing_since = b.failing_since
     WHERE b.destination = p_destination;
-    IF seen.dispatch_held THEN RETURN 0; END IF;
+    IF seen.dispatch_held OR seen.crash_pause_until > clock_timestamp() THEN RETURN 0; END IF;
     IF seen.probe_at IS NULL OR (p_started IS NOT NULL AND seen.probed_at IS NULL) THEN RETURN NULL; END IF;
     PERFORM FROM "billing".outbox_breaker b WHERE b.destination = p_destination AND b.version = seen.version AND NOT b.dispatch_held
         AND (b.probe_at <= clock_timestamp() OR (seen.probed_at < p_started AND (b.retry_at > clock_timestamp()) IS NOT TRUE)) FOR UPDATE SKIP LOCKED;
@@ -886,6 +886,7 @@ BEGIN
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
                     AND l.failed_at < coalesce(p_failed_before, 'infinity') ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
         END IF;
+        rows_at := "billing".outbox_suspects_apart(rows_at, p_owner);
         CONTINUE WHEN rows_at = '{}';
         lease_end := begun + p_lease_ms * interval '1 ms';
         RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
@@ -941,6 +942,7 @@ DECLARE
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
     last_due timestamptz;
+    any_isolated boolean;     -- one of them has two crashes or more
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
     held boolean;
@@ -951,7 +953,8 @@ DECLARE
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    SELECT b.dispatch_held OR b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
+        CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
     INTO held, failing, next_probe, open_since FROM "billing".outbox_breaker b WHERE b.destination = p_destination;
     IF held OR next_probe IS NOT NULL THEN
         allowed := "billing".outbox_claim_gate(p_destination, p_started);
@@ -1023,13 +1026,14 @@ BEGIN
             share := least(share, greatest(p_quota - in_flight, 0));
         END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM "billing".outbox_lane l
+        SELECT array_agg(p.row_at), max(p.was_due), bool_or(p.crashes >= 2) INTO rows_at, last_due, any_isolated
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.expired_leases + (l.state = 'L')::int AS crashes FROM "billing".outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
                 AND CASE WHEN l.state = 'L' OR l.attempts > 0 AND l.expired_leases > 0
                     THEN coalesce(l.expired_leases, 0) + (l.state = 'L')::int <= (SELECT "billing".outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
+        IF any_isolated THEN rows_at := "billing".outbox_suspects_apart(rows_at, p_owner); END IF;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE "billing".outbox_lane l SET state = 'L', lease_owner = p_owner,
@@ -1046,8 +1050,8 @@ BEGIN
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
         tenant_id := t;
-        more_due := taken = share;
-        due_from := nullif(CASE WHEN share = 0 THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+        more_due := taken = share OR any_isolated IS TRUE;
+        due_from := nullif(CASE WHEN share = 0 OR any_isolated THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
             ELSE greatest(lowest, begun - slack) END, '-infinity');
         leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;
@@ -2831,6 +2835,8 @@ BEGIN
         version = b.version + 1
     WHERE b.destination = d AND b.failing_since IS NOT NULL;
     failing := FOUND;
+    UPDATE "billing".outbox_breaker b SET crash_pause_until = NULL WHERE b.destination = d AND b.crash_pause_until > clock_timestamp();
+    failing := failing OR FOUND;
     UPDATE "billing".outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
     WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM "billing".outbox_tenant_breaker o
         WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));
@@ -4079,6 +4085,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_subject_applied(jsonb)', 'operator', 'EXECUTE', ''),
     ('function', 'outbox_worker_died(text, bigint, bigint, bigint)', 'relay', 'EXECUTE', ''),
     ('function', 'outbox_crashes_allowed(text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_suspects_apart(tid[], text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_space_crashes(smallint, bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_suspects()', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
@@ -4593,6 +4601,29 @@ BEGIN
     RETURN QUERY SELECT unnest(done);
 END
 $$;
+CREATE FUNCTION billing.outbox_space_crashes(p_destination smallint, p_backoff_ms bigint, p_backoff_max_ms bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    begun constant timestamptz := clock_timestamp();
+    blamed bigint;
+    similar_rows tid[];
+BEGIN
+    WITH suspect AS (SELECT l.ctid AS row_at, l.expired_leases >= 3 AS is_blamed, (SELECT m.message_type FROM "billing".outbox_message m
+            WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1
+            ORDER BY m.aggregate_sequence LIMIT 1) AS message_type
+        FROM "billing".outbox_lane l WHERE l.destination = p_destination AND l.expired_leases > 0 AND l.attempts > 0
+            AND (l.state <> 'X' OR l.state = 'X' AND l.failed_at > begun - interval '1 hour'))
+    SELECT count(*) FILTER (WHERE s.is_blamed), array_agg(s.row_at) INTO blamed, similar_rows FROM suspect s
+    WHERE s.message_type IN (SELECT b.message_type FROM suspect b WHERE b.is_blamed);
+    UPDATE "billing".outbox_lane o SET due_at = begun + o.expired_leases * interval '1 us' WHERE o.ctid = ANY (ARRAY(SELECT l.ctid FROM "billing".outbox_lane l
+        WHERE l.ctid = ANY (similar_rows) AND l.state = 'R' AND l.due_at < begun FOR UPDATE SKIP LOCKED));
+    IF blamed < 2 THEN RETURN; END IF;
+    INSERT INTO "billing".outbox_breaker (destination, version, crash_pause_until)
+    VALUES (p_destination, 0, begun + least(5 * p_backoff_ms * 2 ^ least(blamed - 2, 20), p_backoff_max_ms) * interval '1 ms')
+    ON CONFLICT (destination) DO UPDATE SET crash_pause_until = EXCLUDED.crash_pause_until;
+END
+$$;
 CREATE FUNCTION billing.outbox_stalls() RETURNS TABLE(destination text, lanes bigint, seconds bigint, locked_by bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4823,19 +4854,43 @@ CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
             (SELECT min(d.written_at) FROM "billing".outbox_delayed d),
             (SELECT min(i.accepted_at) FROM "billing".inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
 $$;
-CREATE FUNCTION billing.outbox_suspects() RETURNS TABLE(destination text, message_id uuid, message_type text, crashes bigint, dead boolean, next_at timestamp with time zone)
+CREATE FUNCTION billing.outbox_suspects() RETURNS TABLE(destination text, message_id uuid, message_type text, crashes bigint, dead boolean, next_at timestamp with time zone, paused_until timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     SET jit TO 'off'
     AS $$
-    SELECT d.name, m.message_id, m.message_type, l.expired_leases::bigint, l.state = 'X', CASE WHEN l.state = 'R' THEN l.due_at END
+    SELECT d.name, m.message_id, m.message_type, l.expired_leases::bigint, l.state = 'X', CASE WHEN l.state = 'R' THEN greatest(l.due_at, b.crash_pause_until) END,
+        CASE WHEN row_number() OVER (PARTITION BY l.destination ORDER BY l.expired_leases DESC, l.aggregate_id) = 1 THEN b.crash_pause_until END
     FROM (SELECT o.destination, o.aggregate_id, o.head_sequence, o.expired_leases, o.state, o.due_at FROM "billing".outbox_lane o
         WHERE o.expired_leases > 0 AND o.attempts > 0 ORDER BY o.state = 'X', o.expired_leases DESC, o.aggregate_id LIMIT 10) l
     JOIN "billing".outbox_destination d ON d.destination = l.destination
+    LEFT JOIN "billing".outbox_breaker b ON b.destination = l.destination AND b.crash_pause_until > statement_timestamp()
     CROSS JOIN LATERAL (SELECT h.message_id, h.message_type FROM "billing".outbox_message h WHERE h.aggregate_id = l.aggregate_id
         AND h.aggregate_sequence >= l.head_sequence AND (h.destinations >> l.destination) & 1 = 1 ORDER BY h.aggregate_sequence LIMIT 1) m
     ORDER BY l.expired_leases DESC, l.aggregate_id
+$$;
+CREATE FUNCTION billing.outbox_suspects_apart(p_rows tid[], p_worker text) RETURNS tid[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    kept tid[] := '{}';
+    row_at tid;
+    crashes integer;
+    allowed integer;
+BEGIN
+    FOREACH row_at IN ARRAY p_rows LOOP
+        SELECT CASE WHEN l.state = 'L' THEN coalesce(l.expired_leases, 0) + 1 WHEN l.attempts > 0 THEN l.expired_leases END INTO crashes
+        FROM "billing".outbox_lane l WHERE l.ctid = row_at;
+        IF crashes > 0 THEN
+            allowed := coalesce(allowed, "billing".outbox_crashes_allowed(p_worker));
+            CONTINUE WHEN crashes > allowed;
+            allowed := CASE crashes WHEN 1 THEN 1 ELSE 0 END;
+        END IF;
+        kept := kept || row_at;
+    END LOOP;
+    RETURN kept;
+END
 $$;
 CREATE FUNCTION billing.outbox_tenant_audit_write(tenant_id text, entity text, entity_id text, change_type text, action text, user_name text DEFAULT NULL::text, metadata jsonb DEFAULT NULL::jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -5097,12 +5152,14 @@ CREATE FUNCTION billing.outbox_worker_died(p_worker text, p_backoff_ms bigint, p
 DECLARE
     begun constant timestamptz := clock_timestamp();
     rows_at constant tid[] := ARRAY(SELECT l.ctid FROM "billing".outbox_lane l WHERE l.state = 'L' AND l.lease_owner = p_worker FOR UPDATE SKIP LOCKED);
+    crashed_again constant smallint[] := ARRAY(SELECT DISTINCT l.destination FROM "billing".outbox_lane l WHERE l.ctid = ANY (rows_at) AND l.expired_leases > 0 ORDER BY 1);
 BEGIN
     UPDATE "billing".outbox_lane l SET state = 'R', lease_owner = NULL, spared = NULL, expired_leases = coalesce(l.expired_leases, 0) + 1,
         attempts = "billing".outbox_lease_expired(l.destination, l.aggregate_id, l.head_sequence, least(l.due_at, begun), p_worker, l.attempts),
         due_at = CASE WHEN l.expired_leases + 1 BETWEEN 3 AND p_crashes_max - 1
             THEN greatest(l.due_at, begun + least(p_backoff_ms * 2 ^ least(l.expired_leases, 30), p_backoff_max_ms) * interval '1 ms') ELSE begun END
     WHERE l.ctid = ANY (rows_at);
+    PERFORM "billing".outbox_space_crashes(d, p_backoff_ms, p_backoff_max_ms) FROM unnest(crashed_again) d;
     DELETE FROM "billing".outbox_worker w WHERE w.worker = p_worker;
     RETURN cardinality(rows_at);
 END
@@ -5260,7 +5317,8 @@ CREATE TABLE billing.outbox_breaker (
     requested boolean DEFAULT false NOT NULL,
     error_code text,
     error_text text,
-    dispatch_held boolean DEFAULT false NOT NULL
+    dispatch_held boolean DEFAULT false NOT NULL,
+    crash_pause_until timestamp with time zone
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY billing.outbox_breaker ALTER COLUMN error_text SET STATISTICS 0;

@@ -384,7 +384,7 @@ END;
 
 CREATE TABLE billing_outbox_destination (
     destination INTEGER NOT NULL PRIMARY KEY,
-    name        TEXT    NOT NULL UNIQUE,
+    name        TEXT    NOT NULL UNIQUE, crash_pause_until_us INTEGER,
     CONSTRAINT outbox_destination_range CHECK (destination BETWEEN 0 AND 62),
     CONSTRAINT outbox_destination_name_form CHECK (name GLOB '[a-z]*' AND name NOT GLOB '*[^a-z0-9-]*' AND length(name) <= 63)
 ) STRICT;

@@ -17,6 +17,7 @@ interface Entry {
   name: string;
   n?: number;
   attempt?: number;
+  fields?: Record<string, string>;
 }
 
 const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null;
@@ -49,6 +50,7 @@ async function deploy(t: TestContext) {
   };
   return {
     bus,
+    store,
     folder,
     entries,
     start,
@@ -124,6 +126,23 @@ for (const part of ['relay', 'consumer'] as const) {
       assert.deepEqual(app.attempts(BAD), [1, fault === 'exit' ? 2 : 1]);
     });
   }
+
+  const listeners: NonNullable<Plan['listener']>[] = [
+    ['uncaughtException', 'closes the bus'],
+    ['unhandledRejection', 'exits with 0'],
+    ['unhandledRejection', 'goes on until SIGTERM'],
+  ];
+  for (const listener of onWindows ? [] : listeners) {
+    const isCrash = listener[1] !== 'goes on until SIGTERM';
+    test(`a listener for ${listener.join(' that ')} costs a ${part} ${isCrash ? 'an' : 'no'} attempt`, async (t) => {
+      const app = await deploy(t);
+      await app.send(part, BAD);
+      await once(app.start({ parts: [part], fault: 'forgotten await', listener }), 'exit');
+      app.start({ parts: [part], fault: 'none' }, join(app.folder, 'elsewhere'));
+      await until(() => app.attempts(BAD).length === 2);
+      assert.deepEqual(app.attempts(BAD), [1, isCrash ? 2 : 1]);
+    });
+  }
 }
 
 for (const fault of ['kill', 'forgotten await'] as const) {
@@ -156,6 +175,45 @@ for (const fault of ['kill', 'forgotten await'] as const) {
   }
 }
 
+test('many bad messages pause only their destination, for longer each time, until a probe', async (t) => {
+  const app = await deploy(t);
+  await app.bus.installOutbox({ schema: 'shop', routes: { a: 'mail', good: 'mail', other: 'sms' } });
+  const operator = app.bus.outboxOperator({ schema: 'shop' });
+  const goodAfter = join(app.folder, 'go');
+  const plan: Plan = { parts: ['relay'], fault: 'kill', goodAfter, withSms: true };
+  for (const i of range(7)) await app.send('relay', BAD + i);
+  await enqueue(app.store, 'good', 'good', 0);
+  for (const attempt of [1, 2]) {
+    const child = app.start({ ...plan, fault: 'hang' });
+    await until(() => app.attempts(0).includes(attempt));
+    await kill(child);
+  }
+  writeFileSync(goodAfter, '');
+  await once(app.start(plan), 'exit');
+  let child = app.start(plan);
+  for (const [i, pauseMs] of [5000, 10_000, 20_000, 40_000].entries()) {
+    // The first pause ends by itself.
+    if (i > 1) await operator.probe('mail', { reason: 'try again' });
+    await until(() => hasEnded(child));
+    const diedAt = Date.now();
+    child = app.start(plan);
+    await until(() => app.entries('relay.crash_pause').length > i);
+    const beganAt = Date.parse(app.entries('relay.crash_pause')[i].fields?.next_at ?? '') - pauseMs;
+    assert.ok(beganAt >= diedAt - 1000 && beganAt <= Date.now(), `pause ${i} lasts ${pauseMs} ms`);
+    assert.ok(app.handled(0), 'a suspect of another type goes first');
+  }
+  await app.send('relay', -1);
+  await enqueue(app.store, 'other', 'other', -2);
+  await until(() => app.handled(-2));
+  assert.match(JSON.stringify(await app.bus.health(PATIENCE_MS)), /mail is paused until/);
+  assert.deepEqual([hasEnded(child), app.attempts(-1)], [false, []]);
+  await kill(child);
+  await operator.probe('mail', { reason: 'fixed' });
+  assert.doesNotMatch(JSON.stringify(await app.bus.health(PATIENCE_MS)), /is paused until/);
+  app.start({ ...plan, fault: 'none' });
+  await until(() => app.handled(-1) && range(7).every((i) => app.handled(BAD + i)));
+});
+
 test('with a single attempt, only the third message of an aggregate dies of its crashes', async (t) => {
   const app = await deploy(t);
   for (const n of [-1, -2, BAD]) await app.send('relay', n, 'one');
@@ -186,6 +244,16 @@ test("a relay's bad message makes no dead letter of a consumer's event in the sa
     () => app.handled(1) && app.entries('relay.dead_letter').length > 0,
   );
   assert.deepEqual([app.attempts(1), await app.bus.listDeadLetters()], [[1, 2, 3], []]);
+});
+
+test('an open bus leaves a rejection to its default action once the last listener is gone', async () => {
+  const { options } = await freshOptions();
+  const script = `require('trilha').openBus(${JSON.stringify(options)}).then(() => {
+    process.once('unhandledRejection', () => setImmediate(() => Promise.reject(new Error('second'))));
+    Promise.reject(new Error('first'));
+  })`;
+  const { status, stderr } = spawnSync(process.execPath, ['-e', script], { cwd: PACKAGE, encoding: 'utf8' });
+  assert.deepEqual([status, /^Error: second/m.test(stderr)], [1, true]);
 });
 
 test('an open bus leaves a signal to its default action, and to a library that counts the listeners', async () => {

@@ -1,7 +1,7 @@
-// An application whose handlers go wrong for the payload { n: BAD }. It appends what happens to a journal.
+// An application whose handlers go wrong for the payload { n: BAD } and above. It appends what happens to a journal.
 import { appendFileSync, existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BusOptions, type Delivery, openBus } from 'trilha';
+import { type BusOptions, type Delivery, type EventBus, openBus } from 'trilha';
 
 export const BAD = 13;
 const CALL_MS = 300;
@@ -19,11 +19,21 @@ const faults = {
   'exit without a failure': () => process.exit(0),
 };
 
+const reactions = {
+  'closes the bus': (bus: EventBus) => bus.close(50).then(() => process.exit(1)),
+  'exits with 0': () => process.exit(0),
+  'goes on until SIGTERM': (bus: EventBus) =>
+    sleep(50).then(() => process.on('SIGTERM', () => void bus.close(50).then(() => process.exit(0))).emit('SIGTERM')),
+};
+
 export type Part = 'relay' | 'consumer' | 'concurrent consumer' | 'batch consumer';
 export interface Plan {
   parts: Part[];
   fault: keyof typeof faults;
   maxAttempts?: number;
+  /** The relay has a second destination. */
+  withSms?: boolean;
+  listener?: [event: 'uncaughtException' | 'unhandledRejection', reaction: keyof typeof reactions];
   /** Good calls last until this file exists. */
   goodAfter?: string;
 }
@@ -35,14 +45,21 @@ async function main(options: BusOptions, journal: string, plan: Plan): Promise<v
     const n = payload.n as number;
     note({ name: 'began', n, attempt });
     await sleep(n < 0 ? 0 : CALL_MS);
-    if (n === BAD) await faults[plan.fault]();
+    if (n >= BAD) await faults[plan.fault]();
     while (n >= 0 && plan.goodAfter !== undefined && !existsSync(plan.goodAfter)) await sleep(10);
     note({ name: 'handled', n });
   };
-  const { maxAttempts } = plan;
+  const { maxAttempts, listener } = plan;
+  if (listener) (process as NodeJS.EventEmitter).prependListener(listener[0], () => void reactions[listener[1]](bus));
   const consumer = { colonia: 'mail', tipos: ['a'], from: 'start' as const, leaseMs, maxAttempts };
   for (const part of plan.parts) {
-    if (part === 'relay') bus.startRelay({ schema: 'shop', handlers: { mail: handler }, leaseMs, maxAttempts });
+    if (part === 'relay')
+      bus.startRelay({
+        schema: 'shop',
+        handlers: { mail: handler, ...(plan.withSms && { sms: handler }) },
+        leaseMs,
+        maxAttempts,
+      });
     else if (part === 'consumer') await bus.consume({ ...consumer, handler });
     else if (part === 'concurrent consumer')
       await bus.consume({ ...consumer, handler, concurrency: 8, orderBy: 'none' });

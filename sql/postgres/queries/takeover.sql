@@ -9,9 +9,9 @@ SELECT {{p}}outbox_worker_died($1::text, $2::int8, $3::int8, $4::int8);
 
 -- name: suspect_messages
 -- statement: reads
--- row: receiver text, id uuid, type text, crashes int, dead bool, next_at time
+-- row: receiver text, id uuid, type text, crashes int, dead bool, next_at time, paused_until time
 -- No locks. Reads every lane.
-SELECT s.destination, s.message_id, s.message_type, s.crashes, s.dead::int::int8, s.next_at FROM {{p}}outbox_suspects() s;
+SELECT s.destination, s.message_id, s.message_type, s.crashes, s.dead::int::int8, s.next_at, s.paused_until FROM {{p}}outbox_suspects() s;
 
 -- name: holder_died
 -- statement: writes
@@ -25,4 +25,5 @@ SELECT d.suspect FROM core.lease_holder_died($1::text, $2::text, $3::text) d;
 -- statement: reads
 -- row: as suspect_messages
 -- No locks. The last call may still be running, so it does not count.
-SELECT s.colonia, s.event_id, s.tipo, s.calls - 1, 0::int8, NULL::timestamptz FROM core.consumer_suspects() s ORDER BY s.calls DESC, s.event_id LIMIT 10;
+SELECT s.colonia, s.event_id, s.tipo, s.calls - 1, 0::int8, NULL::timestamptz, NULL::timestamptz
+FROM core.consumer_suspects() s ORDER BY s.calls DESC, s.event_id LIMIT 10;

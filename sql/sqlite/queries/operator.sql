@@ -197,10 +197,12 @@ UPDATE {{p}}outbox_tenant_breaker SET probe_us = ?20, retry_us = NULL, changed_u
 WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND state <> 'passing';
 INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason) SELECT ?20, 'trilha.outbox-destination.probed', ?1, ?2, ?3 FROM {{p}}outbox_destination d
 WHERE d.name = ?1 AND (EXISTS (SELECT 1 FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.failing_since_us IS NOT NULL)
+    OR d.crash_pause_until_us > ?20
     OR EXISTS (SELECT 1 FROM {{p}}outbox_tenant_breaker b WHERE b.destination = d.destination AND b.state <> 'passing')
     OR EXISTS (SELECT 1 FROM {{p}}outbox_lane l
         WHERE l.destination = d.destination AND l.state <> 'X' AND l.state <> 'L' AND l.due_us > ?20 AND l.due_us < 253402214400000000));
 SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
+UPDATE {{p}}outbox_destination SET crash_pause_until_us = NULL WHERE name = ?1 AND crash_pause_until_us > ?20;
 UPDATE {{p}}outbox_lane SET due_us = ?20
 WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1)
     AND state <> 'X' AND state <> 'L' AND due_us > ?20 AND due_us < 253402214400000000;

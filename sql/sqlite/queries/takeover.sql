@@ -2,7 +2,7 @@
 -- ?20 is the wall clock in microseconds, and ?22 the time since boot.
 
 -- name: worker_died
--- As outbox_worker_died. Needs the write transaction. Index: outbox_lane_leased.
+-- As outbox_worker_died and outbox_space_crashes. Needs the write transaction. Index: outbox_lane_leased; after a repeated crash, it reads the destination's lanes.
 INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code)
 SELECT h.aggregate_id, h.head, h.destination, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
         WHERE a.aggregate_id = h.aggregate_id AND a.aggregate_sequence = h.head AND a.destination = h.destination), min(h.due_us, ?20), ?1, 'LEASE_EXPIRED'
@@ -10,6 +10,22 @@ FROM (SELECT l.aggregate_id, l.destination, l.due_us, (SELECT min(m.aggregate_se
         WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1) AS head
     FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_leased WHERE l.state = 'L' AND l.lease_owner = ?1) h
 WHERE h.head IS NOT NULL;
+WITH suspect AS MATERIALIZED (SELECT l.destination, l.aggregate_id, l.expired_leases + (l.state = 'L' AND l.lease_owner = ?1) >= 3 AS is_blamed,
+        (SELECT m.message_type FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
+            AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS message_type
+    FROM (SELECT DISTINCT destination FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE state = 'L' AND lease_owner = ?1 AND expired_leases > 0) d
+    CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination
+    WHERE l.expired_leases > 0 AND l.attempts > 0 AND (l.state <> 'X' OR l.failed_us > ?20 - 3600000000))
+UPDATE {{p}}outbox_lane SET due_us = ?20 + expired_leases
+WHERE state = 'R' AND due_us < ?20 AND (destination, aggregate_id) IN (SELECT s.destination, s.aggregate_id FROM suspect s
+    WHERE (s.destination, s.message_type) IN (SELECT b.destination, b.message_type FROM suspect b WHERE b.is_blamed));
+WITH blamed AS (SELECT l.destination, count(*) AS heads
+    FROM (SELECT DISTINCT destination FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE state = 'L' AND lease_owner = ?1 AND expired_leases > 0) d
+    CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination
+    WHERE l.expired_leases + (l.state = 'L' AND l.lease_owner = ?1) >= 3 AND l.attempts > 0 AND (l.state <> 'X' OR l.failed_us > ?20 - 3600000000)
+    GROUP BY l.destination)
+UPDATE {{p}}outbox_destination AS d SET crash_pause_until_us = ?20 + min((5 * ?2) << min(b.heads - 2, 20), ?3) * 1000
+FROM blamed b WHERE b.destination = d.destination AND b.heads >= 2;
 DELETE FROM {{p}}outbox_worker WHERE worker = ?1;
 UPDATE {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased
 SET state = 'R', lease_owner = NULL, spared = NULL, expired_leases = coalesce(expired_leases, 0) + 1, attempts = attempts + 1,
@@ -19,7 +35,8 @@ SELECT changes();
 
 -- name: suspect_messages
 -- As outbox_suspects. No locks. Reads every lane.
-SELECT d.name, m.message_id, m.message_type, l.expired_leases, l.state = 'X', iif(l.state = 'R', l.due_us, NULL)
+SELECT d.name, m.message_id, m.message_type, l.expired_leases, l.state = 'X', iif(l.state = 'R', max(l.due_us, coalesce(d.crash_pause_until_us, 0)), NULL),
+    iif(row_number() OVER (PARTITION BY l.destination ORDER BY l.expired_leases DESC, l.aggregate_id) = 1 AND d.crash_pause_until_us > ?20, d.crash_pause_until_us, NULL)
 FROM (SELECT o.destination, o.aggregate_id, o.head_sequence, o.expired_leases, o.state, o.due_us FROM {{p}}outbox_lane o
     WHERE o.expired_leases > 0 AND o.attempts > 0 ORDER BY o.state = 'X', o.expired_leases DESC, o.aggregate_id LIMIT 10) l
 CROSS JOIN {{p}}outbox_destination d ON d.destination = l.destination
@@ -52,5 +69,5 @@ WITH recorded AS (
     SELECT l.colonia, l.grupo, p.event_id, p.tipo, p.sequence_number, p.crashes
     FROM core_consumer_lease l CROSS JOIN json_each(l.types) t CROSS JOIN core_consumer_progress p ON p.colonia = l.colonia AND p.tipo = t.value
     WHERE l.working_token IS NOT NULL AND NOT p.finished)
-SELECT s.colonia, s.event_id, s.tipo, max(s.calls) - 1, 0, NULL FROM recorded s CROSS JOIN core_cursor_anchor a ON a.colonia = s.colonia AND a.tipo = s.tipo
+SELECT s.colonia, s.event_id, s.tipo, max(s.calls) - 1, 0, NULL, NULL FROM recorded s CROSS JOIN core_cursor_anchor a ON a.colonia = s.colonia AND a.tipo = s.tipo
 WHERE a.last_sequence < s.sequence_number AND s.calls > 1 GROUP BY 1, 2, 3 ORDER BY 4 DESC, 2 LIMIT 10;

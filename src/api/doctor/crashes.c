@@ -3,9 +3,26 @@
 #include "doctor/check.h"
 #include "trilha/inspect.h"
 
+static void report_pause(trilha_doctor *d, const trilha_suspect *first) {
+  d->about = (trilha_finding_about){.kind = "handler_crashed",
+                                    .code = TRILHA_TEXT("LEASE_EXPIRED"),
+                                    .destination = first->receiver,
+                                    .next_at = first->paused_until,
+                                    .count = 1};
+  trilha_doctor_fix(d, "outbox probe");
+  trilha_doctor_add_word(&d->fix, TRILHA_TEXT("--destination"));
+  trilha_doctor_add_word(&d->fix, first->receiver);
+  trilha_doctor_evidence(d, "Fix the handler. A probe then ends the pause",
+                         "Corrija o handler. Depois, uma sondagem encerra a pausa");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "several messages crash their process, so %.*s is paused until %.*s",
+                       "várias mensagens derrubam o processo, por isso %.*s está em pausa até %.*s",
+                       TEXT_ARGUMENTS(first->receiver), TEXT_ARGUMENTS(first->paused_until));
+}
+
 static trilha_status report_message(void *user, const trilha_suspect *suspect) {
   trilha_doctor *d = user;
   const bool is_blamed = suspect->crashes >= TRILHA_CRASHES_BEFORE_BLAME;
+  if (suspect->paused_until.data != NULL) report_pause(d, suspect);
   d->about = (trilha_finding_about){.kind = "handler_crashed",
                                     .code = TRILHA_TEXT("LEASE_EXPIRED"),
                                     .destination = suspect->receiver,

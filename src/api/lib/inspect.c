@@ -74,7 +74,8 @@ static trilha_status visit_suspect(void *user, const trilha_sql_suspect_messages
                                   .type = row->type,
                                   .crashes = row->crashes,
                                   .dead = row->dead,
-                                  .next_at = row->next_at};
+                                  .next_at = row->next_at,
+                                  .paused_until = row->paused_until};
   return list->visit(list->user, &suspect);
 }
 

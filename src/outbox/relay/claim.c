@@ -156,10 +156,12 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   trilha_outbox_store *store = round->worker->store;
   trilha_deadline end = trilha_deadline_in_ms(o->lease_ms);
   trilha_text after = {0};
+  const bool was_shut = round->gate.shut;
   group->begun_ns = trilha_clock_monotonic_ns();
   trilha_status status = store->op->claim(store, asked, &group->arena, group->leases, &group->count, &after, err);
   if (status != TRILHA_OK) return status;
   trilha_relay_route_found(round);
+  if (round->gate.shut && !was_shut) trilha_relay_log_crash_pause(round);
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   if (asked->grant_count == 0) follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)

@@ -440,6 +440,8 @@ void trilha_relay_take_over(trilha_relay_worker *worker);
 trilha_deadline trilha_relay_next_takeover(const trilha_relay_worker *worker);
 /* After the workers' threads, before their stores are closed. */
 void trilha_relay_end_takeover(trilha_relay *relay);
+/* Call it when the gate has just shut. It logs only if crashes are the reason. */
+void trilha_relay_log_crash_pause(trilha_relay_round *round);
 
 /* watches.c */
 /* Call it once the worker's store is open. */

@@ -72,9 +72,10 @@ bool trilha_relay_admit_suspect(trilha_sending *lane) {
   return false;
 }
 
-/* The suspects that claims have skipped meanwhile lie before the low-water marks. */
+/* The suspects that claims have skipped meanwhile lie before the low-water marks. They also skip them for a
+ * lane that was leased only to become a dead letter. */
 void trilha_relay_release_suspect(const trilha_sending *lane) {
-  if (lane->suspicion == TRILHA_UNSUSPECTED) return;
+  if (lane->suspicion == TRILHA_UNSUSPECTED && lane->lease->expired_leases < TRILHA_CRASHES_BEFORE_ISOLATION) return;
   trilha_relay_worker *worker = lane->round->worker;
   trilha_suspect_release(lane->suspicion);
   for (size_t i = 0; i < worker->relay->options.transport_count; i++) {

@@ -70,3 +70,24 @@ void trilha_relay_end_takeover(trilha_relay *relay) {
   trilha_owner_file_free(relay->owner_file, crashed);
   relay->owner_file = NULL;
 }
+
+static trilha_status log_if_paused(void *user, const trilha_sql_suspect_messages_row *row, trilha_error *err) {
+  const trilha_relay_round *round = user;
+  if (row->paused_until.data == NULL || !trilha_text_equal(row->receiver, round->transport->destination))
+    return TRILHA_OK;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "destination", row->receiver);
+  trilha_fields_text(&fields, "type", row->type);
+  trilha_fields_text(&fields, "next_at", row->paused_until);
+  trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.crash_pause",
+              "several messages crash the process, so their destination is paused; fix the handler, then wait or run "
+              "`trilha outbox probe`",
+              &fields);
+  return TRILHA_OK;
+}
+
+/* An outage shuts the gate after every probe, which is too often to read all lanes. */
+void trilha_relay_log_crash_pause(trilha_relay_round *round) {
+  if (!takes_over(round->worker) || round->gate.outage_since_us != 0) return;
+  (void)!trilha_statement_on_outbox(round->worker->store, trilha_sql_suspect_messages(log_if_paused, round), NULL);
+}

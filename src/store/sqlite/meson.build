@@ -134,6 +134,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20270101235959_needs_0_3_0.sql',
     '../../../sql/sqlite/outbox/20270102005000_outbox_route_history.sql',
     '../../../sql/sqlite/outbox/20270102080000_outbox_hung_calls.sql',
+    '../../../sql/sqlite/outbox/20270102090000_outbox_crash_pause.sql',
     '../../../sql/sqlite/outbox/20270102235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

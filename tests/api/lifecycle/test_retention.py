@@ -289,7 +289,7 @@ def test_what_an_earlier_release_left_can_leave():
     with Scene() as scene:
         app = scene.app
         install_release(app)
-        app.sql("INSERT INTO {p}outbox_destination VALUES (0, 'erp')", "INSERT INTO {p}outbox_route VALUES ('*', 0)")
+        app.sql("INSERT INTO {p}outbox_destination (destination, name) VALUES (0, 'erp')", "INSERT INTO {p}outbox_route VALUES ('*', 0)")
         app.enqueue("a1", "a2")
         assert app.accept(new_id(), 1, 0) == "new"
         app.sql("DELETE FROM {p}outbox_lane", "DELETE FROM {p}outbox_message",
@@ -360,7 +360,7 @@ def test_the_upgrade_gives_way_to_a_producer_that_has_begun_to_enqueue():
 
 
 def fill_slots(database):
-    database.sql(*(f"INSERT INTO {{p}}outbox_destination VALUES ({n}, 'other-{n}')" for n in range(1, 63)),
+    database.sql(*(f"INSERT INTO {{p}}outbox_destination (destination, name) VALUES ({n}, 'other-{n}')" for n in range(1, 63)),
                  "INSERT INTO {p}outbox_route SELECT 'never.sent', destination FROM {p}outbox_destination WHERE destination > 0")
 
 

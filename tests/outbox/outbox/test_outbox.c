@@ -409,7 +409,7 @@ static const char *const duty_sql[] = {
 };
 static const char *const never_sql[] = {
     "SELECT * FROM {p}outbox_message",
-    "INSERT INTO {p}outbox_destination VALUES (9, 'x')",
+    "INSERT INTO {p}outbox_destination (destination, name) VALUES (9, 'x')",
     "DELETE FROM {p}outbox_lane",
     "UPDATE {p}outbox_lane SET head_sequence = 9",
     "SELECT {p}outbox_route_add('*', 'mine')",

@@ -119,7 +119,7 @@ static void those_who_change_routes_at_once_lose_none(void **state) {
   trilha_producer p = trilha_producer_open(f, true), other = trilha_producer_open(f, false);
   char why[512];
   trilha_error err = {0};
-  trilha_producer_run(&p, "INSERT INTO {p}outbox_destination VALUES (1, 'a'), (2, 'b'), (3, 'c')");
+  trilha_producer_run(&p, "INSERT INTO {p}outbox_destination (destination, name) VALUES (1, 'a'), (2, 'b'), (3, 'c')");
   /* By hand, and so without the lock of outbox_route_add. */
   trilha_producer_run(&p, "BEGIN; INSERT INTO {p}outbox_route VALUES ('no*', 1)");
   trilha_producer_run(&other, "SET lock_timeout = '100ms'");

@@ -5,10 +5,10 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_claim_gate(p_destination smallint, p_star
 DECLARE
     seen record;
 BEGIN
-    SELECT b.dispatch_held, b.version, b.probe_at, b.retry_at, h.probed_at INTO seen
+    SELECT b.dispatch_held, b.crash_pause_until, b.version, b.probe_at, b.retry_at, h.probed_at INTO seen
     FROM {{p}}outbox_breaker b LEFT JOIN {{p}}outbox_breaker_hold h ON h.destination = b.destination AND h.failing_since = b.failing_since
     WHERE b.destination = p_destination;
-    IF seen.dispatch_held THEN RETURN 0; END IF;
+    IF seen.dispatch_held OR seen.crash_pause_until > clock_timestamp() THEN RETURN 0; END IF;
     IF seen.probe_at IS NULL OR (p_started IS NOT NULL AND seen.probed_at IS NULL) THEN RETURN NULL; END IF;
     PERFORM FROM {{p}}outbox_breaker b WHERE b.destination = p_destination AND b.version = seen.version AND NOT b.dispatch_held
         AND (b.probe_at <= clock_timestamp() OR (seen.probed_at < p_started AND (b.retry_at > clock_timestamp()) IS NOT TRUE)) FOR UPDATE SKIP LOCKED;

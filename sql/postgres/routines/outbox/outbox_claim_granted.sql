@@ -64,6 +64,7 @@ BEGIN
                 WHERE l.destination = p_destination AND l.tenant_id = g.tenant AND l.state = 'R' AND l.due_at < '9999-12-31 00:00:00+00'
                     AND l.failed_at < coalesce(p_failed_before, 'infinity') ORDER BY l.due_at LIMIT 1 FOR UPDATE SKIP LOCKED);
         END IF;
+        rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner);
         CONTINUE WHEN rows_at = '{}';
         lease_end := begun + p_lease_ms * interval '1 ms';
         RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,

@@ -46,6 +46,7 @@ DECLARE
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
     last_due timestamptz;
+    any_isolated boolean;     -- one of them has two crashes or more
     allowed bigint;           -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
     held boolean;
@@ -56,7 +57,8 @@ DECLARE
     watched boolean := false; -- this one has a breaker
     passed_by boolean := false;
 BEGIN
-    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at, CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
+    SELECT b.dispatch_held OR b.crash_pause_until > clock_timestamp(), b.failing_since IS NOT NULL, b.probe_at,
+        CASE WHEN b.opened_at IS NOT NULL THEN b.failing_since END
     INTO held, failing, next_probe, open_since FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
     IF held OR next_probe IS NOT NULL THEN
         allowed := {{p}}outbox_claim_gate(p_destination, p_started);
@@ -128,13 +130,14 @@ BEGIN
             share := least(share, greatest(p_quota - in_flight, 0));
         END IF;
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
-        SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
-        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM {{p}}outbox_lane l
+        SELECT array_agg(p.row_at), max(p.was_due), bool_or(p.crashes >= 2) INTO rows_at, last_due, any_isolated
+        FROM (SELECT l.ctid AS row_at, l.due_at AS was_due, l.expired_leases + (l.state = 'L')::int AS crashes FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
                 AND (l.failed_at >= p_failed_before) IS NOT TRUE
                 AND CASE WHEN l.state = 'L' OR l.attempts > 0 AND l.expired_leases > 0
                     THEN coalesce(l.expired_leases, 0) + (l.state = 'L')::int <= (SELECT {{p}}outbox_crashes_allowed(p_owner)) ELSE true END
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
+        IF any_isolated THEN rows_at := {{p}}outbox_suspects_apart(rows_at, p_owner); END IF;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', lease_owner = p_owner,
@@ -151,8 +154,8 @@ BEGIN
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
         tenant_id := t;
-        more_due := taken = share;
-        due_from := nullif(CASE WHEN share = 0 THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
+        more_due := taken = share OR any_isolated IS TRUE;
+        due_from := nullif(CASE WHEN share = 0 OR any_isolated THEN lowest WHEN more_due THEN greatest(lowest, least(last_due, begun - slack))
             ELSE greatest(lowest, begun - slack) END, '-infinity');
         leased_from := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;

@@ -1,4 +1,4 @@
--- Asks for a probe now, also before a time that the destination named. False: nothing is failing or in backoff, and nothing was
+-- Asks for a probe now, also before a time that the destination named, and ends a pause after crashes. False: nothing is failing or in backoff, and nothing was
 -- written. Locks the breaker's row, the tenants' breakers in order, then the lanes in backoff.
 CREATE OR REPLACE FUNCTION {{p}}outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -10,6 +10,8 @@ BEGIN
         version = b.version + 1
     WHERE b.destination = d AND b.failing_since IS NOT NULL;
     failing := FOUND;
+    UPDATE {{p}}outbox_breaker b SET crash_pause_until = NULL WHERE b.destination = d AND b.crash_pause_until > clock_timestamp();
+    failing := failing OR FOUND;
     UPDATE {{p}}outbox_tenant_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, changed_at = b.changed_at + interval '1 us'
     WHERE b.destination = d AND b.tenant_id = ANY (ARRAY(SELECT o.tenant_id FROM {{p}}outbox_tenant_breaker o
         WHERE o.destination = d AND o.state <> 'passing' ORDER BY o.tenant_id FOR UPDATE));

@@ -1,4 +1,5 @@
 /* store/sqlite/outbox/claim: leases due lanes to a worker, in one write transaction. */
+#include "base/suspects.h"
 #include "store/sqlite/outbox/outbox.h"
 
 typedef struct claiming {
@@ -7,8 +8,9 @@ typedef struct claiming {
   const trilha_claim *claim;
   int64_t destination, now_us, lanes;
   trilha_claim_gate gate;
-  bool any_state;   /* some tenant has a breaker or is paused */
-  bool has_breaker; /* the tenant whose turn it is */
+  bool any_state;             /* some tenant has a breaker or is paused */
+  bool has_breaker;           /* the tenant whose turn it is */
+  trilha_suspicion suspicion; /* of the suspects among `leases` */
   trilha_arena *arena;
   trilha_lane_lease *leases;
   size_t count;
@@ -108,6 +110,15 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   return trilha_sqlite_outbox_run(k->c, put, NULL, err);
 }
 
+/* As outbox_suspects_apart on PostgreSQL: an isolated suspect is leased beside no other suspect. */
+static bool admit(claiming *k, const trilha_lane_lease *lane) {
+  const trilha_suspicion suspicion = trilha_suspicion_after(lane->expired_leases);
+  if (suspicion == TRILHA_UNSUSPECTED) return true;
+  if (k->suspicion != TRILHA_UNSUSPECTED) return k->suspicion == TRILHA_SUSPECTED && suspicion == TRILHA_SUSPECTED;
+  k->suspicion = suspicion;
+  return true;
+}
+
 /* Leases up to `share` of the lanes that `query` selects. */
 static trilha_status take(claiming *k, const char *query, trilha_text tenant, int64_t share, trilha_error *err) {
   size_t first = k->count;
@@ -121,7 +132,8 @@ static trilha_status take(claiming *k, const char *query, trilha_text tenant, in
   if (sqlite3_bind_parameter_count(due) >= 6) trilha_sqlite_bind(due, 6, k->claim->owner);
   status = trilha_sqlite_step(k->c, due, &row, err);
   while (status == TRILHA_OK && row) {
-    status = read_due(k, due, &k->leases[k->count++], err);
+    status = read_due(k, due, &k->leases[k->count], err);
+    if (status == TRILHA_OK && admit(k, &k->leases[k->count])) k->count++;
     if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, due, &row, err);
   }
   /* Only now: the scan's own index is what changes. */
@@ -209,12 +221,13 @@ static trilha_status read_gate(claiming *k, trilha_error *err) {
   sqlite3_bind_int64(gate, 1, k->destination);
   status = trilha_sqlite_step(k->c, gate, &row, err);
   if (status != TRILHA_OK || !row) return status;
-  enum { STOPPED, FAILING_SINCE, OPENED, PROBE, RETRY, PROBED, ANY_STATE };
+  enum { STOPPED, FAILING_SINCE, OPENED, PROBE, RETRY, PROBED, ANY_STATE, CRASH_PAUSE };
   const bool held = sqlite3_column_type(gate, PROBED) != SQLITE_NULL;
   const bool just_started = sqlite3_column_int64(gate, PROBED) < k->claim->started_us;
   const int64_t probe_us = sqlite3_column_int64(gate, just_started ? RETRY : PROBE);
   const int64_t since_us = sqlite3_column_int64(gate, FAILING_SINCE);
-  k->gate.shut = sqlite3_column_int64(gate, STOPPED) != 0 || (held && probe_us > k->now_us);
+  const bool crashing = sqlite3_column_int64(gate, CRASH_PAUSE) > k->now_us;
+  k->gate.shut = sqlite3_column_int64(gate, STOPPED) != 0 || crashing || (held && probe_us > k->now_us);
   k->gate.probe = held && !k->gate.shut;
   k->gate.failing = since_us != 0;
   k->gate.outage_since_us = sqlite3_column_int64(gate, OPENED) != 0 ? since_us : 0;
