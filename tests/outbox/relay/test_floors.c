@@ -241,12 +241,13 @@ static void settle(model *m) {
     fail_msg("%s: %s", err.code, err.text);
 }
 
-/* A worker is gone, and its leases run out: far before any floor. */
+/* A worker is gone, and its leases run out: far before any floor. Each counts as a first crash, because a claim
+ * rightly skips suspects after a second. */
 static void lose_leases(model *m) {
   trilha_producer_run(
       &m->p,
-      "UPDATE {p}outbox_lane SET due_at = clock_timestamp() - interval '30 s' * random() WHERE state = 'L' "
-      "AND random() < 0.5");
+      "UPDATE {p}outbox_lane SET expired_leases = 0, due_at = clock_timestamp() - interval '30 s' * random() "
+      "WHERE state = 'L' AND random() < 0.5");
 }
 
 static void step(model *m) {
@@ -291,7 +292,8 @@ static void drain_all(model *m) {
     for (int w = 0; w < WORKERS; w++) claim(m, w);
     if (m->held_count == 0) {
       trilha_clock_sleep_ms(2);
-      trilha_producer_run(&m->p, "UPDATE {p}outbox_lane SET due_at = clock_timestamp() WHERE state = 'L'");
+      trilha_producer_run(&m->p,
+                          "UPDATE {p}outbox_lane SET expired_leases = 0, due_at = clock_timestamp() WHERE state = 'L'");
     }
     while (m->held_count > 0) settle(m);
   }
