@@ -43,6 +43,8 @@ rooms_of_library = [
   lib_view,
   lib_doctor,
   lib_typefile,
+  lib_exchange,
+  lib_routes,
   lib_jobs,
 ]
 

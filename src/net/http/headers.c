@@ -1,28 +1,8 @@
 /* http: the headers of a request, judged before its body is read. The library takes more than is safe behind a proxy:
  * what both might cut differently is refused here. */
-#include <strings.h>
-
 #include "http/http_internal.h"
 
 enum { BAD_REQUEST = 400, TOO_LARGE = 413, HEADERS_TOO_LARGE = 431, VERSION_UNSUPPORTED = 505 };
-
-static bool name_is(trilha_text text, const char *name) {
-  return text.size == strlen(name) && strncasecmp(text.data, name, text.size) == 0;
-}
-
-trilha_text trilha_http_header_value(const trilha_http_request *request, const char *name) {
-  for (size_t i = 0; i < request->header_count; i++)
-    if (name_is(request->headers[i].name, name)) return request->headers[i].value;
-  return (trilha_text){NULL, 0};
-}
-
-size_t trilha_http_header_values(const trilha_http_request *request, const char *name,
-                                 trilha_text ret_values[TRILHA_HTTP_HEADERS_MAX]) {
-  size_t count = 0;
-  for (size_t i = 0; i < request->header_count; i++)
-    if (name_is(request->headers[i].name, name)) ret_values[count++] = request->headers[i].value;
-  return count;
-}
 
 typedef struct gathering {
   trilha_http_request *request;
@@ -84,7 +64,8 @@ static bool framing_is_clear(const trilha_http_request *request, bool is_1_1) {
   size_t lengths = count_of(request, "Content-Length"), codings = count_of(request, "Transfer-Encoding");
   if (lengths > 1 || codings > 1 || lengths + codings > 1) return false;
   if (lengths == 1 && !is_number(trilha_http_header_value(request, "Content-Length"))) return false;
-  return codings == 0 || (is_1_1 && name_is(trilha_http_header_value(request, "Transfer-Encoding"), "chunked"));
+  return codings == 0 ||
+         (is_1_1 && trilha_http_equal_ignoring_case(trilha_http_header_value(request, "Transfer-Encoding"), "chunked"));
 }
 
 static bool is_longer_than(trilha_text digits, size_t most) {

@@ -11,16 +11,6 @@
 
 enum { TOO_LARGE = 413, UNAVAILABLE = 503, POOL_EXTRA = 8192, SPARE_CONNECTIONS = 64, POLL_MS = 10 };
 
-void trilha_http_answer_header_add(trilha_http_answer *answer, const char *name, const char *format, ...) {
-  if (answer->header_count == TRILHA_HTTP_ANSWER_HEADERS_MAX) return;
-  trilha_http_answer_header *header = &answer->headers[answer->header_count++];
-  header->name = name;
-  va_list arguments;
-  va_start(arguments, format);
-  vsnprintf(header->value, sizeof header->value, format, arguments);
-  va_end(arguments);
-}
-
 /* --- connections ---------------------------------------------------------------------------------------------------
  */
 

@@ -1,11 +1,8 @@
 /* console/pages: the console's paths: embedded files, login and logout. */
 #include "console/console_internal.h"
-#include "console_assets.h"
+#include "routes/files.h"
 
 #define PREFIX "/console/"
-#define POLICY                                                                                                     \
-  "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " \
-  "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 bool trilha_console_owns(trilha_text path) {
   return trilha_text_is(path, "/") || trilha_text_is(path, "/console") ||
@@ -44,40 +41,6 @@ bool trilha_console_parameter(const trilha_http_request *request, const char *na
   return false;
 }
 
-static void say(trilha_http_answer *answer, unsigned status, const char *text) {
-  answer->status = status;
-  answer->content_type = "text/plain; charset=utf-8";
-  trilha_buffer_add_format(&answer->body, "%s\n", text);
-}
-
-static const char *type_of(const char *name) {
-  static const char *const types[][2] = {{".html", "text/html; charset=utf-8"},
-                                         {".js", "text/javascript; charset=utf-8"},
-                                         {".css", "text/css; charset=utf-8"},
-                                         {".svg", "image/svg+xml"}};
-  const char *extension = strrchr(name, '.');
-  for (size_t i = 0; extension != NULL && i < sizeof types / sizeof types[0]; i++)
-    if (strcmp(extension, types[i][0]) == 0) return types[i][1];
-  return "text/plain; charset=utf-8";
-}
-
-static void answer_file(const trilha_http_request *request, trilha_text name, trilha_http_answer *answer) {
-  const trilha_embedded_file *file = trilha_console_files, *end = file + TRILHA_CONSOLE_FILE_COUNT;
-  unsigned char digest[TRILHA_SHA256_SIZE];
-  char tag[TRILHA_CONSOLE_SECRET_SIZE + 2] = "\"";
-  while (file < end && !trilha_text_is(name.size == 0 ? TRILHA_TEXT("index.html") : name, file->name)) file++;
-  if (file == end) {
-    say(answer, 404, "The console has no such file.");
-    return;
-  }
-  trilha_sha256((trilha_text){file->data, file->size}, digest);
-  tag[1 + trilha_base64url(digest, sizeof digest, tag + 1)] = '"';
-  trilha_http_answer_header_add(answer, "ETag", "%s", tag);
-  answer->status = trilha_text_is(trilha_http_header_value(request, "If-None-Match"), tag) ? 304 : 200;
-  answer->content_type = type_of(file->name);
-  if (answer->status == 200) trilha_buffer_append(&answer->body, file->data, file->size);
-}
-
 /* Whoever has a session may open the used link again. */
 static void login_with_code(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer) {
   TRILHA_BUFFER_SCOPED code;
@@ -101,13 +64,14 @@ static void route(trilha_console *console, const trilha_http_request *request, t
   bool get = trilha_text_is(request->method, "GET"), logout = trilha_text_is(path, PREFIX "logout");
   bool head = trilha_text_is(request->method, "HEAD") && !trilha_console_is_login(path);
   if (!trilha_console_host_fits(console, request))
-    say(answer, 403,
+    trilha_answer_text(
+        answer, 403,
         "The Host header does not name this console. Use the address in console.url; a proxy must pass Host on with "
         "its port (nginx: $http_host).");
   else if (logout ? !trilha_text_is(request->method, "POST") : !get && !head)
-    say(answer, 405, "This method is not allowed here.");
+    trilha_answer_text(answer, 405, "This method is not allowed here.");
   else if (logout && !trilha_console_is_same_origin(console, request))
-    say(answer, 403, "This request came from another site.");
+    trilha_answer_text(answer, 403, "This request came from another site.");
   else if (logout)
     trilha_console_logout(console, request, answer);
   else if (path.size < strlen(PREFIX))
@@ -115,18 +79,14 @@ static void route(trilha_console *console, const trilha_http_request *request, t
   else if (trilha_text_is(path, PREFIX "login"))
     (console->local ? login_with_code : trilha_console_oidc_begin)(console, request, answer);
   else if (trilha_text_is(path, PREFIX "login-method"))
-    say(answer, 200, console->local ? "link" : "oidc");
+    trilha_answer_text(answer, 200, console->local ? "link" : "oidc");
   else if (trilha_text_is(path, PREFIX "callback") && !console->local)
     trilha_console_oidc_finish(console, request, answer);
   else
-    answer_file(request, (trilha_text){path.data + strlen(PREFIX), path.size - strlen(PREFIX)}, answer);
+    trilha_answer_file(request, (trilha_text){path.data + strlen(PREFIX), path.size - strlen(PREFIX)}, answer);
 }
 
 void trilha_console_answer(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer) {
-  trilha_http_answer_header_add(answer, "Content-Security-Policy", POLICY);
-  trilha_http_answer_header_add(answer, "X-Content-Type-Options", "nosniff");
-  trilha_http_answer_header_add(answer, "Referrer-Policy", "same-origin");
-  trilha_http_answer_header_add(answer, "Cache-Control",
-                                trilha_console_is_login(request->path) ? "no-store" : "no-cache");
+  trilha_answer_as_page(answer, trilha_console_is_login(request->path) ? "no-store" : "no-cache");
   route(console, request, answer);
 }

@@ -1,4 +1,4 @@
-/* serve/archive: the log's size, partitions and archive in the metrics and the API. */
+/* serve/archive: the log's size, partitions and archive in the metrics. */
 #ifndef TRILHA_SERVE_ARCHIVE_H
 #define TRILHA_SERVE_ARCHIVE_H
 

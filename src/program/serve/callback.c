@@ -122,7 +122,7 @@ static bool check(trilha_gate *gate, trilha_call *call, trilha_refusal *ret_refu
 }
 
 bool trilha_callback_check(trilha_call *call, trilha_buffer *memory, trilha_refusal *ret_refusal) {
-  trilha_gate *gate = &call->serve->gate;
+  trilha_gate *gate = &trilha_serve_of(call)->gate;
   call->caller = (trilha_caller){.retry_s = 1};
   if (!trilha_text_is(call->request->method, "POST") || !trilha_path_fits(PATH, call->request->path, call->operands) ||
       !trilha_operands_decode(call->operands, memory))

@@ -9,13 +9,6 @@ static void add_finding(void *user, const trilha_finding *finding) {
   TRILHA_VIEW_OBJECT(&call->answer->body, trilha_doctor_view_finding, finding, trilha_api_finding_style(call));
 }
 
-trilha_finding_style trilha_api_finding_style(const trilha_call *call) {
-  const trilha_text language = trilha_http_header_value(call->request, "Accept-Language");
-  return (trilha_finding_style){.causes = TRILHA_CAUSES_REMOTE,
-                                .portuguese = language.size >= 2 && memcmp(language.data, "pt", 2) == 0,
-                                .without_actions = call->caller.identity.read_only};
-}
-
 static void note_outbox(void *found, const trilha_doctor_outbox *outbox) {
   *(bool *)found = true;
 }
@@ -23,7 +16,7 @@ static void note_outbox(void *found, const trilha_doctor_outbox *outbox) {
 static void run_doctor(trilha_call *call) {
   trilha_round round;
   trilha_error error = {0};
-  if (trilha_round_init(&round, call->serve->monitor, &error) == TRILHA_OK) {
+  if (trilha_round_init(&round, trilha_serve_of(call)->monitor, &error) == TRILHA_OK) {
     round.options->without_databases = false;
     round.options->without_outboxes = !call->caller.identity.lists_sources;
     round.options->visit = add_finding;
@@ -44,11 +37,11 @@ static void run_doctor(trilha_call *call) {
 
 void trilha_api_findings(trilha_call *call) {
   if (!trilha_api_no_parameters(call)) return;
-  if (atomic_fetch_add(&call->serve->findings_running, 1) < FINDINGS_AT_ONCE) {
+  if (atomic_fetch_add(&trilha_serve_of(call)->findings_running, 1) < FINDINGS_AT_ONCE) {
     run_doctor(call);
   } else {
     trilha_answer_problem(call->answer, 429, NULL, NULL);
     trilha_http_answer_header_add(call->answer, "Retry-After", "1");
   }
-  atomic_fetch_sub(&call->serve->findings_running, 1);
+  atomic_fetch_sub(&trilha_serve_of(call)->findings_running, 1);
 }

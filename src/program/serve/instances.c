@@ -2,14 +2,14 @@
  * database, so any instance can take it for any other. */
 #include "trilha/instances.h"
 #include "base/error.h"
-#include "serve/console_routes.h"
+#include "serve/serve_internal.h"
 
 enum { PART_CHARS = 255 };
 
 static trilha_status check_part(trilha_call *call, trilha_text name, trilha_error *error) {
   trilha_instances *all = NULL;
   bool known = true; /* the request reports an unknown instance */
-  const trilha_status status = trilha_instances_read(call->serve->handle, NULL, &all, error);
+  const trilha_status status = trilha_instances_read(call->log, NULL, &all, error);
   for (size_t i = 0; status == TRILHA_OK && i < all->count; i++) {
     if (!trilha_text_is(call->operands[0], all->items[i]->name)) continue;
     known = false;
@@ -32,14 +32,13 @@ static void request(trilha_call *call, trilha_member *members, size_t count) {
     trilha_status status = trilha_buffer_check(&text, &error);
     if (status == TRILHA_OK && count > 1) status = check_part(call, members[1].text, &error);
     if (status == TRILHA_OK)
-      status = trilha_instance_request(call->serve->handle, call->operands[0], trilha_buffer_text(&text),
+      status = trilha_instance_request(call->log, call->operands[0], trilha_buffer_text(&text),
                                        trilha_text_of(call->caller.identity.subject), members[0].text, &error);
     if (status == TRILHA_OK) {
       TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_bool, "requested", true);
       trilha_answer_json(call);
     } else {
-      trilha_sample_heard(&call->serve->sample, &error);
-      trilha_answer_error(call, &error);
+      trilha_api_write_failed(call, TRILHA_API_LOG, &error);
     }
   }
   trilha_json_document_free(document);

@@ -2,7 +2,7 @@
 #include "trilha/logins.h"
 
 #include "base/error.h"
-#include "serve/console_routes.h"
+#include "serve/serve_internal.h"
 
 /* The overview must answer during an outage, so no request waits for a database that is known to be down. */
 static trilha_status check_up(trilha_serve *serve, trilha_error *err) {

@@ -1,41 +1,8 @@
 /* serve/overview: the routes that answer from the server's memory, and so also while a database is unreachable. */
 #include "base/clock.h"
 #include "base/diagnostics.h"
-#include "serve/console_routes.h"
+#include "serve/serve_internal.h"
 #include "view/object.h"
-
-static void write_caller(trilha_buffer *out, const trilha_token_identity *identity, trilha_sources *sources) {
-  trilha_view_string(out, "subject", identity->subject);
-  trilha_view_string(out, "role", identity->read_only ? "viewer" : "operator");
-  trilha_view_bool(out, "all_tenants", identity->all_tenants);
-  trilha_view_open_array(out, "tenants");
-  const char *tenant = identity->tenants;
-  for (size_t i = 0; !identity->all_tenants && i < identity->tenant_count; i++, tenant += strlen(tenant) + 1)
-    trilha_view_item(out, trilha_text_of(tenant));
-  trilha_view_close_array(out);
-  trilha_view_bool(out, "lists_sources", identity->lists_sources);
-  trilha_view_open_array(out, "sources");
-  const trilha_config_source *source;
-  for (size_t i = 0; (source = trilha_sources_at(sources, i)) != NULL; i++) trilha_view_item(out, source->name);
-  trilha_view_close_array(out);
-  trilha_view_string(out, "version", trilha_version());
-}
-
-void trilha_api_me(trilha_call *call) {
-  if (!trilha_api_no_parameters(call)) return;
-  TRILHA_VIEW_OBJECT(&call->answer->body, write_caller, &call->caller.identity, call->serve->sources);
-  trilha_answer_json(call);
-}
-
-/* Returns 0 after answering 400. */
-static size_t points_of(trilha_call *call) {
-  enum { POINTS_DEFAULT = 120 };
-  trilha_parameter points = {.name = "points", .is_number = true, .least = 1};
-  TRILHA_BUFFER_SCOPED memory;
-  trilha_buffer_init(&memory, 0);
-  if (!trilha_api_parameters(call, &points, 1, &memory)) return 0;
-  return points.given ? (size_t)points.number : POINTS_DEFAULT;
-}
 
 static void write_log_gauges(trilha_buffer *out, trilha_serve *serve, size_t points) {
   trilha_sample *sample = &serve->sample;
@@ -53,16 +20,16 @@ static void write_log_gauges(trilha_buffer *out, trilha_serve *serve, size_t poi
 }
 
 void trilha_api_gauges(trilha_call *call) {
-  const size_t points = points_of(call);
+  const size_t points = trilha_api_points(call);
   if (points == 0) return;
-  TRILHA_VIEW_OBJECT(&call->answer->body, write_log_gauges, call->serve, points);
+  TRILHA_VIEW_OBJECT(&call->answer->body, write_log_gauges, trilha_serve_of(call), points);
   trilha_answer_json(call);
 }
 
 void trilha_api_outbox_gauges(trilha_call *call) {
-  const size_t points = points_of(call);
+  const size_t points = trilha_api_points(call);
   if (points == 0 || !trilha_api_all_tenants(call)) return;
-  if (trilha_outboxes_write_history(call->serve->outboxes, call->operands[0], points, &call->answer->body))
+  if (trilha_outboxes_write_history(trilha_serve_of(call)->outboxes, call->operands[0], points, &call->answer->body))
     trilha_answer_json(call);
   else
     trilha_answer_problem(call->answer, 404, "SOURCE_NOT_FOUND", "no outbox is registered by this name");
@@ -70,42 +37,21 @@ void trilha_api_outbox_gauges(trilha_call *call) {
 
 /* --- the overview --------------------------------------------------------------------------------------------- */
 
-/* The monitor does not keep findings by tenant, so this is the one case in which a database is asked. */
-static void check_tenants(trilha_call *call, const trilha_config_source *source, trilha_picture *picture) {
-  const trilha_token_identity *identity = &call->caller.identity;
-  const trilha_doctor_options options = {.visit = trilha_picture_add, .user = picture};
-  const trilha_doctor_outbox where = {.name = source->name.data, .is_declared = true};
-  trilha_sources *sources = call->serve->sources;
-  trilha_outbox *outbox = NULL;
-  if (trilha_sources_take(sources, source->name, &outbox, NULL) != TRILHA_OK) {
-    trilha_doctor_run_failure(&options, &where, NULL);
-    return;
-  }
-  const char *tenant = identity->tenants;
-  for (size_t i = 0; i < identity->tenant_count; i++, tenant += strlen(tenant) + 1)
-    trilha_doctor_run_tenant(&options, &where, outbox, trilha_text_of(tenant));
-  trilha_sources_give(sources, source->name, outbox);
+static void add_log_findings(trilha_call *call, trilha_picture *picture) {
+  trilha_monitor_log_picture(trilha_serve_of(call)->monitor, picture);
 }
 
-/* Also adds the source's findings to `whole`. */
-static void write_source(trilha_buffer *out, trilha_call *call, const trilha_config_source *source,
-                         trilha_picture *whole) {
-  const bool all_tenants = call->caller.identity.all_tenants;
-  trilha_picture full = {0}, narrow = {0};
-  trilha_outboxes_picture(call->serve->outboxes, source->name, &full);
-  if (!all_tenants && trilha_picture_narrow(&narrow, &full)) check_tenants(call, source, &narrow);
-  const trilha_picture *shown = all_tenants ? &full : &narrow;
-  trilha_view_text(out, "source", source->name);
-  trilha_tally_view(out, &shown->tally);
-  if (all_tenants) trilha_outboxes_write_destinations(call->serve->outboxes, source->name, out);
-  trilha_picture_merge(whole, shown);
-  trilha_picture_done(&full);
-  trilha_picture_done(&narrow);
+static void add_source_findings(trilha_call *call, trilha_text source, trilha_picture *picture) {
+  trilha_outboxes_picture(trilha_serve_of(call)->outboxes, source, picture);
+}
+
+static void write_destinations(trilha_call *call, trilha_text source, trilha_buffer *out) {
+  trilha_outboxes_write_destinations(trilha_serve_of(call)->outboxes, source, out);
 }
 
 static void warn_of_no_tenant(trilha_call *call) {
   enum { AGAIN_S = 60 };
-  trilha_serve *serve = call->serve;
+  trilha_serve *serve = trilha_serve_of(call);
   const int64_t now_ns = trilha_clock_monotonic_ns(), last_ns = serve->no_tenant_logged_ns;
   if (last_ns != 0 && now_ns - last_ns < AGAIN_S * INT64_C(1000000000)) return;
   serve->no_tenant_logged_ns = now_ns;
@@ -117,36 +63,26 @@ static void warn_of_no_tenant(trilha_call *call) {
 
 static void write_overview(trilha_buffer *out, trilha_call *call, const trilha_instances *instances, size_t points) {
   const trilha_token_identity *identity = &call->caller.identity;
-  const bool has_tenants = identity->all_tenants || identity->tenant_count > 0;
+  const trilha_api_health health = {add_log_findings, add_source_findings, write_destinations};
   const trilha_finding_style style = trilha_api_finding_style(call);
-  const trilha_sources *sources = call->serve->sources;
-  const trilha_config_source *source;
-  trilha_picture picture = {0};
-  if (identity->all_tenants) trilha_monitor_log_picture(call->serve->monitor, &picture);
-  if (!has_tenants) trilha_picture_without_tenants(&picture);
-  if (!has_tenants) warn_of_no_tenant(call);
-  trilha_view_open_array(out, "sources");
-  for (size_t i = 0; has_tenants && (source = trilha_sources_at(sources, i)) != NULL; i++)
-    TRILHA_VIEW_OBJECT(out, write_source, call, source, &picture);
-  trilha_view_close_array(out);
-  trilha_picture_view(out, &picture, style);
+  if (!identity->all_tenants && identity->tenant_count == 0) warn_of_no_tenant(call);
+  trilha_api_write_health(out, call, &health);
   trilha_view_name(out, "instances");
   trilha_instances_view(out, identity->all_tenants ? instances : NULL, style.causes);
   trilha_view_name(out, "log");
-  if (identity->all_tenants)
-    TRILHA_VIEW_OBJECT(out, write_log_gauges, call->serve, points);
+  if (identity->all_tenants && call->log != NULL)
+    TRILHA_VIEW_OBJECT(out, write_log_gauges, trilha_serve_of(call), points);
   else
     trilha_buffer_add_string(out, "null");
-  trilha_picture_done(&picture);
 }
 
 void trilha_api_overview(trilha_call *call) {
-  const size_t points = points_of(call);
+  const size_t points = trilha_api_points(call);
   trilha_instances *instances = NULL;
   trilha_error error = {0};
   if (points == 0) return;
-  trilha_monitor_await(call->serve->monitor);
-  if (trilha_monitor_instances(call->serve->monitor, &instances, &error) == TRILHA_OK) {
+  trilha_monitor_await(trilha_serve_of(call)->monitor);
+  if (trilha_monitor_instances(trilha_serve_of(call)->monitor, &instances, &error) == TRILHA_OK) {
     TRILHA_VIEW_OBJECT(&call->answer->body, write_overview, call, instances, points);
     trilha_answer_json(call);
   } else {

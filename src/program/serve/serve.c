@@ -7,7 +7,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "config/node.h"
-#include "serve/console_routes.h"
+#include "serve/serve_internal.h"
 #include "trilha/archive.h"
 #include "trilha/audit.h"
 

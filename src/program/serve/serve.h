@@ -14,7 +14,6 @@ enum {
   TRILHA_SERVE_COLONIES_MAX = 1000,   /* colonies whose gauge goes on at 0 after their dead letters are gone */
   TRILHA_SERVE_OUTBOXES_IDLE_MAX = 4, /* open outboxes of one source that wait for a request */
   TRILHA_SERVE_PROBE_MS = 60000,      /* between two rows that ask whether a source's full disk is ours */
-  TRILHA_SERVE_TEXT_CHARS_MAX = 2000  /* a reason, a note or the like in a body */
 };
 
 typedef struct trilha_serve trilha_serve;

@@ -13,6 +13,7 @@
 #include "console/console.h"
 #include "http/http.h"
 #include "json/json.h"
+#include "routes/routes.h"
 #include "serve/archive.h"
 #include "serve/history.h"
 #include "serve/jwks.h"
@@ -67,13 +68,6 @@ typedef enum trilha_refusal {
   TRILHA_REFUSAL_SESSION = 7,   /* a console session that cannot be verified now */
   TRILHA_REFUSAL_COUNT
 } trilha_refusal;
-
-typedef struct trilha_caller {
-  trilha_address client;          /* the address behind proxies, for the log */
-  trilha_token_identity identity; /* of a caller let in */
-  trilha_token_verdict verdict;
-  int64_t retry_s;
-} trilha_caller;
 
 /* In this order: address, rate, token, role. */
 trilha_refusal trilha_gate_check(trilha_gate *gate, const trilha_http_request *request, trilha_caller *ret_caller);
@@ -201,89 +195,8 @@ void trilha_sources_give(trilha_sources *sources, trilha_text name, trilha_outbo
 trilha_status trilha_sources_check(trilha_sources *sources, trilha_text name, trilha_source_finding tell, void *user,
                                    trilha_error *err) TRILHA_MUST_USE;
 
-/* Whether there is one of this name. */
-bool trilha_sources_know(trilha_sources *sources, trilha_text name);
-int64_t trilha_sources_retry_ms(trilha_sources *all, trilha_text name);
-
 /* --- counters (metrics.c) ---------------------------------------------------------------------------------------- */
 
-typedef enum trilha_route {
-  TRILHA_ROUTE_NONE = 0, /* refused before, or nothing there */
-  TRILHA_ROUTE_EVENTS,
-  TRILHA_ROUTE_EVENT,
-  TRILHA_ROUTE_TRACE,
-  TRILHA_ROUTE_REPROCESS,
-  TRILHA_ROUTE_TYPES,
-  TRILHA_ROUTE_LETTERS,
-  TRILHA_ROUTE_LETTER,
-  TRILHA_ROUTE_LETTER_STATS,
-  TRILHA_ROUTE_CONSUMERS,
-  TRILHA_ROUTE_AUDIT,
-  TRILHA_ROUTE_ERROR_CODES,
-  TRILHA_ROUTE_FINDINGS,
-  TRILHA_ROUTE_LOG,
-  TRILHA_ROUTE_OUTBOX_SOURCES,
-  TRILHA_ROUTE_OUTBOX_CHECK,
-  TRILHA_ROUTE_OUTBOX_STATUS,
-  TRILHA_ROUTE_OUTBOX_LANES,
-  TRILHA_ROUTE_OUTBOX_RETRY_MANY,
-  TRILHA_ROUTE_OUTBOX_DISCARD_MANY,
-  TRILHA_ROUTE_OUTBOX_INBOX,
-  TRILHA_ROUTE_OUTBOX_CONFLICTS,
-  TRILHA_ROUTE_OUTBOX_WORKERS,
-  TRILHA_ROUTE_OUTBOX_DRAIN,
-  TRILHA_ROUTE_OUTBOX_BREAKERS,
-  TRILHA_ROUTE_OUTBOX_PROBE,
-  TRILHA_ROUTE_OUTBOX_MESSAGE,
-  TRILHA_ROUTE_OUTBOX_REVISIONS,
-  TRILHA_ROUTE_OUTBOX_RECEIPTS,
-  TRILHA_ROUTE_OUTBOX_RECORD,
-  TRILHA_ROUTE_OUTBOX_REVEAL,
-  TRILHA_ROUTE_OUTBOX_RETRY,
-  TRILHA_ROUTE_OUTBOX_DISCARD,
-  TRILHA_ROUTE_OUTBOX_CORRECT,
-  TRILHA_ROUTE_OUTBOX_CALLBACK,
-  TRILHA_ROUTE_ME,
-  TRILHA_ROUTE_GAUGES,
-  TRILHA_ROUTE_OVERVIEW,
-  TRILHA_ROUTE_INSTANCE_START,
-  TRILHA_ROUTE_INSTANCE_RELOAD,
-  TRILHA_ROUTE_EVENTS_SEARCH,
-  TRILHA_ROUTE_PAYLOAD_SEARCH,
-  TRILHA_ROUTE_SUBJECT_REPORT,
-  TRILHA_ROUTE_SUBJECT_EXPORT,
-  TRILHA_ROUTE_SUBJECT_ERASE,
-  TRILHA_ROUTE_HANDLERS,
-  TRILHA_ROUTE_AUDIT_SEARCH,
-  TRILHA_ROUTE_LETTERS_SEARCH,
-  TRILHA_ROUTE_LETTER_GROUPS,
-  TRILHA_ROUTE_LETTERS_RETRY,
-  TRILHA_ROUTE_LETTER_RETRY,
-  TRILHA_ROUTE_LETTERS_DISMISS,
-  TRILHA_ROUTE_LETTER_DISMISS,
-  TRILHA_ROUTE_CONSUMER_RETIRE,
-  TRILHA_ROUTE_OUTBOX_RESEND,
-  TRILHA_ROUTE_OUTBOX_ATTEMPTS_REVEAL,
-  TRILHA_ROUTE_CONSUMER_PAUSE,
-  TRILHA_ROUTE_CONSUMER_RESUME,
-  TRILHA_ROUTE_CONSUMER_CURSOR,
-  TRILHA_ROUTE_OUTBOX_GAUGES,
-  TRILHA_ROUTE_OUTBOX_ROUTES,
-  TRILHA_ROUTE_OUTBOX_DESTINATIONS,
-  TRILHA_ROUTE_OUTBOX_PAUSE,
-  TRILHA_ROUTE_OUTBOX_RESUME,
-  TRILHA_ROUTE_OUTBOX_BLOCKED,
-  TRILHA_ROUTE_OUTBOX_DELAYED,
-  TRILHA_ROUTE_OUTBOX_CANCEL,
-  TRILHA_ROUTE_OUTBOX_LANE,
-  TRILHA_ROUTE_OUTBOX_TENANTS,
-  TRILHA_ROUTE_OUTBOX_OPERATIONS,
-  TRILHA_ROUTE_OUTBOX_FIND,
-  TRILHA_ROUTE_OUTBOX_MESSAGES,
-  TRILHA_ROUTE_OUTBOX_ATTEMPTS,
-  TRILHA_ROUTE_OUTBOX_MESSAGE_OPERATIONS,
-  TRILHA_ROUTE_COUNT
-} trilha_route;
 const char *trilha_route_name(trilha_route route);
 
 enum { TRILHA_SERVE_STATUSES = 16, TRILHA_SERVE_BUCKETS = 10 };
@@ -327,21 +240,16 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out);
 /* The handler of the second listener (status.c). */
 void trilha_serve_status_handle(void *serve, const trilha_http_request *request, trilha_http_answer *answer);
 
-/* --- the API (api.c, query.c, events.c, operate.c) ------------------------------------------------------------------
+/* --- the API (api.c, host.c) ---------------------------------------------------------------------------------------
  */
 
-enum { TRILHA_OPERANDS_MAX = 2 /* parts of a path that are no fixed words */, TRILHA_CALL_IDS_MAX = 4 };
-
-typedef struct trilha_call {
+/* A call's host_state. */
+typedef struct trilha_serve_request {
   trilha_serve *serve;
-  const trilha_http_request *request;
-  trilha_http_answer *answer;
-  trilha_caller caller;
-  trilha_text operands[TRILHA_OPERANDS_MAX];            /* decoded parts of the path, where the route has some */
-  const char *pattern;                                  /* the route's path; NULL for a callback */
-  char ids[TRILHA_CALL_IDS_MAX][TRILHA_UUID_TEXT_SIZE]; /* the whole ids of the request's abbreviations */
-  size_t id_count;
-} trilha_call;
+  trilha_sources *sources; /* as they were when the request began */
+} trilha_serve_request;
+extern const trilha_api_host trilha_serve_host;
+trilha_serve *trilha_serve_of(const trilha_call *call);
 
 /* --- callbacks of destinations (callback.c) -------------------------------------------------------------------------
  */
@@ -356,123 +264,23 @@ void trilha_callbacks_free(trilha_callbacks *callbacks);
 bool trilha_callback_check(trilha_call *call, trilha_buffer *memory, trilha_refusal *ret_refusal);
 void trilha_api_outbox_callback(trilha_call *call);
 
-/* Whether the path, still encoded, is of the pattern, where '*' is one part. */
-bool trilha_path_fits(const char *pattern, trilha_text path, trilha_text operands[TRILHA_OPERANDS_MAX]);
-/* In place; they then live in `memory`. False: not percent-encoded UTF-8. */
-bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_buffer *memory);
-
 void trilha_serve_api_handle(void *serve, const trilha_http_request *request, trilha_http_answer *answer);
-void trilha_api_events(trilha_call *call);
-void trilha_api_event(trilha_call *call);
-void trilha_api_trace(trilha_call *call);
+
+/* The routes that only the service has. */
 void trilha_api_reprocess(trilha_call *call);
-void trilha_api_types(trilha_call *call);
-void trilha_api_letters(trilha_call *call);
-void trilha_api_letter(trilha_call *call);
-void trilha_api_letter_stats(trilha_call *call);
-void trilha_api_consumers(trilha_call *call);
-void trilha_api_audit(trilha_call *call);
-void trilha_api_error_codes(trilha_call *call);
+void trilha_api_gauges(trilha_call *call);
+void trilha_api_overview(trilha_call *call);
+void trilha_api_instance_start(trilha_call *call);
+void trilha_api_instance_reload(trilha_call *call);
+void trilha_api_subject_report(trilha_call *call);
+void trilha_api_subject_export(trilha_call *call);
+void trilha_api_subject_erase(trilha_call *call);
 void trilha_api_findings(trilha_call *call);
-/* How findings are written for this caller. */
-trilha_finding_style trilha_api_finding_style(const trilha_call *call);
-void trilha_api_log(trilha_call *call);
-/* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_sources(trilha_call *call);
 void trilha_api_outbox_check(trilha_call *call);
-void trilha_api_outbox_status(trilha_call *call);
-void trilha_api_outbox_lanes(trilha_call *call);
-void trilha_api_outbox_inbox(trilha_call *call);
-void trilha_api_outbox_conflicts(trilha_call *call);
-void trilha_api_outbox_workers(trilha_call *call);
-void trilha_api_outbox_message(trilha_call *call);
-void trilha_api_outbox_revisions(trilha_call *call);
-void trilha_api_outbox_receipts(trilha_call *call);
-void trilha_api_outbox_record(trilha_call *call);
-void trilha_api_outbox_reveal(trilha_call *call);
-void trilha_api_outbox_retry(trilha_call *call);
-void trilha_api_outbox_discard(trilha_call *call);
-void trilha_api_outbox_correct(trilha_call *call);
-void trilha_api_outbox_retry_many(trilha_call *call);
-void trilha_api_outbox_discard_many(trilha_call *call);
-void trilha_api_outbox_drain(trilha_call *call);
-void trilha_api_outbox_breakers(trilha_call *call);
-void trilha_api_outbox_probe(trilha_call *call);
+void trilha_api_outbox_gauges(trilha_call *call);
 
-/* Does something with the outbox that the path names, and answers: what `work` wrote, or its error. */
-typedef trilha_status (*trilha_outbox_work)(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error);
-void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *user);
-
-/* Whose messages the caller may see (scope.c). False: an answer was given. */
-bool trilha_api_all_tenants(trilha_call *call);
-bool trilha_api_lists_sources(trilha_call *call);
-/* *tenant: what the request names, absent: none; the only one of a token for one. Without any, of all tenants at once:
- * `action` (NULL: nothing is shown) is written to the audit trail first. */
-bool trilha_api_tenant(trilha_call *call, trilha_text *tenant, const char *action);
-/* NOT_FOUND (MESSAGE_NOT_FOUND) for the path's message when it is another tenant's. */
-trilha_status trilha_api_check_message(trilha_call *call, trilha_outbox *outbox, trilha_error *error) TRILHA_MUST_USE;
-
-/* One parameter that a route knows. Values are decoded, live in the call's `memory`, and are absent when not given. */
-typedef struct trilha_parameter {
-  const char *name;
-  bool is_number;
-  int64_t least;
-  trilha_text text;
-  int64_t number;
-  bool given;
-} trilha_parameter;
-/* False: a 400 was answered (an unknown name, a name twice, a broken escape, a number that is none). */
-/* The same for a route that knows none. */
-bool trilha_api_no_parameters(trilha_call *call);
-bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory);
-
-/* One member of a body that a route knows. Texts live as long as the document. */
-typedef enum trilha_member_kind {
-  TRILHA_MEMBER_TEXT,
-  TRILHA_MEMBER_NUMBER,
-  TRILHA_MEMBER_BOOLEAN,
-  TRILHA_MEMBER_LIST
-} trilha_member_kind;
-typedef struct trilha_member {
-  const char *name;
-  trilha_member_kind kind;
-  bool needed;
-  size_t chars_max; /* of a text; 0: TRILHA_SERVE_TEXT_CHARS_MAX */
-  bool given;
-  trilha_text text;
-  int64_t number; /* at least 1 */
-  bool truth;
-  const trilha_json_value *list;
-} trilha_member;
-/* Reads a body that is one JSON object with these members and no other (body.c). False: a 400 or 415 was answered. The
- * document is the caller's in either case. */
-bool trilha_api_body(trilha_call *call, trilha_member *members, size_t count, trilha_json_document **ret_document);
-
-/* --- answers (answer.c)
- * ------------------------------------------------------------------------------------------------ */
-
-/* The headers of every answer: it is data, whatever somebody wrote into it, and nobody keeps it (field report B32). */
-void trilha_answer_as_data(trilha_http_answer *answer);
-/* application/problem+json (RFC 9457); code and detail may be NULL. */
-void trilha_answer_problem(trilha_http_answer *answer, unsigned status, const char *code, const char *detail);
-/* More members ("\"name\":value", JSON) of the problem that the answer is. */
-void trilha_answer_problem_extend(trilha_http_answer *answer, trilha_text members);
-/* Adds localized_detail to a problem, if Accept-Language asks for another language than its detail has. */
-void trilha_answer_localize(const trilha_http_request *request, trilha_http_answer *answer);
-/* An error of the library: what the caller did wrong is told, what is wrong here is only named by its code. */
-void trilha_answer_error(trilha_call *call, const trilha_error *error);
-/* 200 with what the body holds and a line feed. */
-void trilha_answer_json(trilha_call *call);
-/* The body after TRILHA_OK, and otherwise the error. */
-void trilha_answer_result(trilha_call *call, trilha_status status, const trilha_error *error);
-
-/* --- CloudEvents (cloudevents.c)
- * ------------------------------------------------------------------------------------------ */
-
-/* Whether the Accept headers name application/cloudevents+json. */
-bool trilha_wants_cloudevents(const trilha_http_request *request);
-/* Accept names the batch format and not the single one: one event is then a batch of one. */
-bool trilha_wants_only_batches(const trilha_http_request *request);
-void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event);
+/* logins.c */
+trilha_console_logins trilha_serve_logins(trilha_serve *serve);
 
 #endif

@@ -124,15 +124,6 @@ static served *find(trilha_sources *all, trilha_text name) {
   return NULL;
 }
 
-int64_t trilha_sources_retry_ms(trilha_sources *all, trilha_text name) {
-  const served *found = find(all, name);
-  return trilha_config_retry_ms(found == NULL ? NULL : &found->source);
-}
-
-bool trilha_sources_know(trilha_sources *all, trilha_text name) {
-  return find(all, name) != NULL;
-}
-
 /* False: too many are taken. *ret_outbox stays NULL when none is idle. */
 static bool reserve(trilha_sources *all, served *s, trilha_outbox **ret_outbox) {
   pthread_mutex_lock(&all->mutex);
@@ -200,21 +191,4 @@ trilha_status trilha_sources_check(trilha_sources *all, trilha_text name, trilha
       .source = &find(all, name)->source, .tell = tell, .user = user, .lock_timeout_ms = WAIT_MS});
   trilha_sources_give(all, name, idle);
   return TRILHA_OK;
-}
-
-void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *user) {
-  trilha_sources *sources = call->serve->sources;
-  trilha_outbox *outbox = NULL;
-  trilha_error error = {0};
-  trilha_status status = trilha_sources_take(sources, call->operands[0], &outbox, &error);
-  if (status == TRILHA_OK) {
-    status = work(call, outbox, user, &error);
-    trilha_sources_give(sources, call->operands[0], outbox);
-  }
-  if (status == TRILHA_OK) {
-    trilha_answer_json(call);
-    return;
-  }
-  trilha_sample_heard_of_source(&call->serve->sample, &error);
-  trilha_answer_error(call, &error);
 }

@@ -1,7 +1,7 @@
 /* serve/subjects: report, export and erase a person's data. Each is a POST, so that no URL names the person. */
 #include "base/error.h"
 #include "config/node.h"
-#include "serve/console_routes.h"
+#include "serve/serve_internal.h"
 #include "sources/archive_settings.h"
 #include "sources/subject_sources.h"
 #include "view/subject.h"
@@ -17,7 +17,7 @@ static trilha_status open_log(const trilha_call *call, const trilha_config *conf
                               trilha_error *error) {
   const trilha_options options = {.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data,
                                   .keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data,
-                                  .diagnostics = call->serve->diagnostics};
+                                  .diagnostics = call->diagnostics};
   const trilha_sealing_options sealing = {
       .size = sizeof sealing,
       .key_database = trilha_config_text(config, TRILHA_SETTING_KEY_DATABASE).data,
@@ -29,7 +29,7 @@ static trilha_status open_log(const trilha_call *call, const trilha_config *conf
 
 static trilha_status run(trilha_call *call, trilha_view_subject_call work, bool erase_mentions, trilha_buffer *out,
                          trilha_error *error) {
-  trilha_gate *gate = &call->serve->gate;
+  trilha_gate *gate = &trilha_serve_of(call)->gate;
   trilha_subject_sources sources;
   pthread_rwlock_rdlock(&gate->lock);
   trilha_config *config = trilha_config_retain(gate->rules->config);
@@ -70,7 +70,7 @@ static void answer_error(trilha_call *call, const trilha_error *error, const tri
 /* Each request reads the whole log, so only some of the server's threads may do it at once. */
 static void answer(trilha_call *call, operation what, const trilha_member *m) {
   TRILHA_BUFFER_SCOPED result = {0};
-  trilha_serve *serve = call->serve;
+  trilha_serve *serve = trilha_serve_of(call);
   trilha_error error = {0};
   const trilha_view_subject_call work = {.request = {.size = sizeof work.request,
                                                      .subject = m[SUBJECT].text,

@@ -154,11 +154,11 @@ def test_generated_requests_get_documented_answers():
 
 def test_the_document_and_the_routes_name_each_other():
     api = document()
-    source = (program.ROOT / "src/program/serve/api.c").read_text(encoding="utf-8")
+    source = "".join((program.ROOT / name).read_text(encoding="utf-8") for name in ("src/api/routes/table.c", "src/program/serve/host.c"))
     text_of = {}
     for name, base, text in re.findall(r'#define (\w+) +(\w+ )?"([^"]*)"', source):
         text_of[name] = text_of.get(base.strip(), "") + text
-    table = source[source.index("ROUTES[] = {"):source.index("};", source.index("ROUTES[] = {"))]
+    table = "".join(re.findall(r"ROUTES\[\] = \{.*?\};", source, re.S))
     routes = {(text_of.get(macro.strip(), "") + text, method)
               for macro, text, method in re.findall(r'\{(\w* ?)(?:"([^"]*)")?, "([A-Z]+)", TRILHA_ROUTE', table)}
     told = {(re.sub(r"\{\w+\}", "*", path), method) for path, method, _ in operations(api)}

@@ -1,0 +1,36 @@
+console_assets = custom_target('console_assets', output : ['console_assets.c', 'console_assets.h'], input : console_files,
+  command : [tool_embed_file, 'trilha_console', '@OUTPUT0@', '@OUTPUT1@', '--root', console_root, '@INPUT@'])
+
+routes_modules = [dep_base, dep_json, dep_access, dep_exchange, dep_cloudevent, dep_view, dep_doctor]
+lib_routes = static_library('trilha_routes',
+  files(
+    'aliases.c',
+    'answer.c',
+    'body.c',
+    'cloudevents.c',
+    'error_codes.c',
+    'events.c',
+    'files.c',
+    'find.c',
+    'health.c',
+    'log_act.c',
+    'log_browse.c',
+    'me.c',
+    'operate.c',
+    'outbox_act.c',
+    'outbox_breakers.c',
+    'outbox_browse.c',
+    'outbox_delayed.c',
+    'outbox_look.c',
+    'query.c',
+    'repair.c',
+    'scope.c',
+    'search.c',
+    'sources.c',
+    'storage.c',
+    'table.c',
+    'trail.c',
+  ), console_assets,
+  include_directories : [include_public, include_modules], dependencies : routes_modules)
+dep_routes = declare_dependency(link_with : lib_routes, include_directories : [include_public, include_modules],
+  dependencies : routes_modules)

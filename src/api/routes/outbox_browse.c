@@ -1,0 +1,322 @@
+/* routes/outbox_browse: what is stuck in a registered outbox and why, and pausing its destinations. Never a payload. */
+#include <stdio.h>
+
+#include "base/error.h"
+#include "routes/routes_internal.h"
+#include "view/operator.h"
+#include "view/outbox.h"
+
+#define LIMIT_PARAMETER \
+  { .name = "limite", .is_number = true, .least = 1 }
+
+static trilha_buffer *begin_rows(trilha_call *call) {
+  return trilha_view_open_list(&call->answer->body);
+}
+
+static trilha_status end_rows(trilha_call *call, trilha_status status) {
+  trilha_view_close_list(&call->answer->body);
+  return status;
+}
+
+static trilha_status end_page(trilha_call *call, trilha_status status, const char *next) {
+  trilha_view_close_array(&call->answer->body);
+  trilha_view_string(&call->answer->body, "proximo", next[0] == '\0' ? NULL : next);
+  trilha_view_close(&call->answer->body);
+  return status;
+}
+
+/* --- routes and destinations -------------------------------------------------------------------------------------- */
+
+static trilha_status add_route(void *user, trilha_text type_pattern, trilha_text destination) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_route, type_pattern, destination);
+  return TRILHA_OK;
+}
+
+static trilha_status list_routes(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  return end_rows(call, trilha_outbox_routes(outbox, add_route, begin_rows(call), error));
+}
+
+void trilha_api_outbox_routes(trilha_call *call) {
+  if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, list_routes, NULL);
+}
+
+static trilha_status add_destination(void *user, const trilha_outbox_destination *destination) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_destination, destination);
+  return TRILHA_OK;
+}
+
+static trilha_status list_destinations(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  return end_rows(call, trilha_outbox_destinations(outbox, add_destination, begin_rows(call), error));
+}
+
+void trilha_api_outbox_destinations(trilha_call *call) {
+  if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call))
+    trilha_api_with_outbox(call, list_destinations, NULL);
+}
+
+typedef struct pause_request {
+  trilha_member reason;
+  bool paused;
+} pause_request;
+
+static trilha_status set_paused(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const pause_request *request = user;
+  bool changed = false;
+  trilha_status status =
+      trilha_outbox_set_paused(outbox, call->operands[1], request->paused,
+                               trilha_text_of(call->caller.identity.subject), request->reason.text, &changed, error);
+  if (status == TRILHA_OK)
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[1], request->paused, changed);
+  return status;
+}
+
+static void change_pause(trilha_call *call, bool paused) {
+  pause_request request = {.reason = {.name = "reason", .needed = true}, .paused = paused};
+  trilha_json_document *document = NULL;
+  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  if (trilha_api_body(call, &request.reason, 1, &document)) trilha_api_with_outbox(call, set_paused, &request);
+  trilha_json_document_free(document);
+}
+
+void trilha_api_outbox_pause(trilha_call *call) {
+  change_pause(call, true);
+}
+
+void trilha_api_outbox_resume(trilha_call *call) {
+  change_pause(call, false);
+}
+
+typedef struct tenant_pause_request {
+  trilha_member members[3]; /* tenant, destination, reason */
+  bool paused;
+} tenant_pause_request;
+
+static trilha_status set_tenant_paused(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const tenant_pause_request *request = user;
+  const trilha_member *m = request->members;
+  bool changed = false, known = false;
+  trilha_status status = trilha_outbox_set_tenant_paused(outbox, m[0].text, m[1].text, request->paused,
+                                                         trilha_text_of(call->caller.identity.subject), m[2].text,
+                                                         &changed, &known, error);
+  if (status == TRILHA_OK)
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_tenant_pause_change, m[0].text, request->paused, changed,
+                       known);
+  return status;
+}
+
+/* A tenant's own token could otherwise end an operator's pause. */
+static void change_tenant_pause(trilha_call *call, bool paused) {
+  enum { NAME_CHARS = 255 };
+  tenant_pause_request request = {{{.name = "tenant", .needed = true, .chars_max = NAME_CHARS},
+                                   {.name = "destination", .chars_max = NAME_CHARS},
+                                   {.name = "reason", .needed = true}},
+                                  paused};
+  trilha_json_document *document = NULL;
+  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  if (trilha_api_body(call, request.members, 3, &document)) trilha_api_with_outbox(call, set_tenant_paused, &request);
+  trilha_json_document_free(document);
+}
+
+void trilha_api_tenant_pause(trilha_call *call) {
+  change_tenant_pause(call, true);
+}
+
+void trilha_api_tenant_resume(trilha_call *call) {
+  change_tenant_pause(call, false);
+}
+
+/* --- lanes -------------------------------------------------------------------------------------------------------- */
+
+/* Runs `work` on the parameters, of which the first is the tenant. `action` is audited for a view of all tenants. */
+static void for_tenant(trilha_call *call, trilha_parameter *p, size_t count, const char *action,
+                       trilha_outbox_work work) {
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer_init(&memory, 0);
+  if (trilha_api_parameters(call, p, count, &memory) && trilha_api_tenant(call, &p[0].text, action))
+    trilha_api_with_outbox(call, work, p);
+}
+
+static trilha_status add_group(void *user, const trilha_outbox_blocked_group *group) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_blocked_group, group);
+  return TRILHA_OK;
+}
+
+static trilha_status list_blocked(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_parameter *tenant = user;
+  return end_rows(call, trilha_outbox_blocked(outbox, tenant->text, add_group, begin_rows(call), error));
+}
+
+/* Like the status, the groups name no tenant and no message, and are not audited. */
+void trilha_api_outbox_blocked(trilha_call *call) {
+  trilha_parameter tenant = {.name = "tenant"};
+  for_tenant(call, &tenant, 1, NULL, list_blocked);
+}
+
+static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_lane, lane);
+  return TRILHA_OK;
+}
+
+static trilha_status show_lane(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_parameter *p = user;
+  if (p[0].text.data == NULL || !p[1].given || !p[2].given)
+    return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID",
+                            "tenant, aggregate_type and aggregate_key are required");
+  return end_page(
+      call, trilha_outbox_lanes_of(outbox, p[0].text, p[1].text, p[2].text, add_lane, begin_rows(call), error), "");
+}
+
+void trilha_api_outbox_lane(trilha_call *call) {
+  trilha_parameter p[] = {{.name = "tenant"}, {.name = "aggregate_type"}, {.name = "aggregate_key"}};
+  for_tenant(call, p, sizeof p / sizeof p[0], NULL, show_lane);
+}
+
+typedef struct tenant_list {
+  trilha_buffer *out;
+  struct {
+    char destination[64];
+    int64_t quota;
+  } quotas[TRILHA_OUTBOX_DESTINATIONS_MAX];
+  size_t count;
+} tenant_list;
+
+static trilha_status keep_quota(void *user, const trilha_outbox_quota *quota) {
+  tenant_list *list = user;
+  if (quota->tenant_id.data != NULL || list->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
+  snprintf(list->quotas[list->count].destination, sizeof list->quotas[0].destination, "%.*s",
+           (int)quota->destination.size, quota->destination.data);
+  list->quotas[list->count++].quota = quota->quota;
+  return TRILHA_OK;
+}
+
+static trilha_status add_tenant(void *user, const trilha_outbox_tenant *tenant) {
+  const tenant_list *list = user;
+  int64_t quota = -1;
+  for (size_t i = 0; i < list->count; i++)
+    if (trilha_text_is(tenant->destination, list->quotas[i].destination)) quota = list->quotas[i].quota;
+  TRILHA_VIEW_OBJECT(list->out, trilha_view_tenant, tenant, quota);
+  return TRILHA_OK;
+}
+
+static trilha_status list_tenants(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_parameter *p = user;
+  tenant_list list = {.out = begin_rows(call)};
+  trilha_status status = trilha_outbox_quotas(outbox, keep_quota, &list, error);
+  if (status == TRILHA_OK) status = trilha_outbox_tenants(outbox, p[0].text, p[1].number, add_tenant, &list, error);
+  return end_rows(call, status);
+}
+
+void trilha_api_outbox_tenants(trilha_call *call) {
+  trilha_parameter p[] = {{.name = "tenant"}, LIMIT_PARAMETER};
+  for_tenant(call, p, sizeof p / sizeof p[0], "trilha.outbox-lane.viewed", list_tenants);
+}
+
+/* --- messages ----------------------------------------------------------------------------------------------------- */
+
+enum {
+  TENANT,
+  AGGREGATE_TYPE,
+  AGGREGATE_KEY,
+  MESSAGE_TYPE,
+  CORRELATION,
+  DESTINATION,
+  ID_PREFIX,
+  STATUS,
+  FROM,
+  TO,
+  LIMIT,
+  AFTER,
+  COUNT
+};
+
+static trilha_status add_message(void *user, const trilha_outbox_message_summary *message) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_message_summary, message);
+  return TRILHA_OK;
+}
+
+static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_parameter *p = user;
+  const trilha_outbox_messages_filter filter = {.size = sizeof filter,
+                                                .tenant_id = p[TENANT].text,
+                                                .aggregate_type = p[AGGREGATE_TYPE].text,
+                                                .aggregate_key = p[AGGREGATE_KEY].text,
+                                                .message_type = p[MESSAGE_TYPE].text,
+                                                .correlation_id = p[CORRELATION].text,
+                                                .destination = p[DESTINATION].text,
+                                                .id_prefix = p[ID_PREFIX].text,
+                                                .after = p[AFTER].text,
+                                                .limit = p[LIMIT].number,
+                                                .status = p[STATUS].text,
+                                                .from = p[FROM].text,
+                                                .to = p[TO].text};
+  char next[TRILHA_OUTBOX_CURSOR_SIZE] = "";
+  return end_page(call, trilha_outbox_messages(outbox, &filter, add_message, begin_rows(call), next, error), next);
+}
+
+void trilha_api_outbox_messages(trilha_call *call) {
+  trilha_parameter p[COUNT] = {[TENANT] = {.name = "tenant"},
+                               [AGGREGATE_TYPE] = {.name = "aggregate_type"},
+                               [AGGREGATE_KEY] = {.name = "aggregate_key"},
+                               [MESSAGE_TYPE] = {.name = "message_type"},
+                               [CORRELATION] = {.name = "correlation_id"},
+                               [DESTINATION] = {.name = "destination"},
+                               [ID_PREFIX] = {.name = "id_prefix"},
+                               [STATUS] = {.name = "status"},
+                               [FROM] = {.name = "from"},
+                               [TO] = {.name = "to"},
+                               [LIMIT] = LIMIT_PARAMETER,
+                               [AFTER] = {.name = "apos"}};
+  for_tenant(call, p, COUNT, "trilha.outbox-message.viewed", search_messages);
+}
+
+static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_attempt, attempt);
+  return TRILHA_OK;
+}
+
+static trilha_status list_attempts(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status != TRILHA_OK) return status;
+  return end_rows(call, trilha_outbox_attempts(outbox, call->operands[1], add_attempt, begin_rows(call), error));
+}
+
+void trilha_api_outbox_attempts(trilha_call *call) {
+  if (trilha_api_no_parameters(call)) trilha_api_with_outbox(call, list_attempts, NULL);
+}
+
+/* --- the trail ---------------------------------------------------------------------------------------------------- */
+
+typedef struct trail_request {
+  trilha_parameter page[2]; /* limite, apos */
+  trilha_text message_id;   /* absent: the whole outbox */
+} trail_request;
+
+static trilha_status add_entry(void *user, const trilha_outbox_trail_entry *entry) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_trail_entry, entry);
+  return TRILHA_OK;
+}
+
+static trilha_status list_trail(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trail_request *r = user;
+  char next[TRILHA_OUTBOX_CURSOR_SIZE] = "";
+  trilha_status status = r->message_id.data == NULL ? TRILHA_OK : trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_trail(outbox, r->message_id, r->page[1].text, r->page[0].number, add_entry, begin_rows(call),
+                                 next, error);
+  return end_page(call, status, next);
+}
+
+static void answer_trail(trilha_call *call, trilha_text message_id) {
+  trail_request request = {{LIMIT_PARAMETER, {.name = "apos"}}, message_id};
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer_init(&memory, 0);
+  if (trilha_api_parameters(call, request.page, 2, &memory)) trilha_api_with_outbox(call, list_trail, &request);
+}
+
+void trilha_api_outbox_operations(trilha_call *call) {
+  if (trilha_api_all_tenants(call)) answer_trail(call, (trilha_text){0});
+}
+
+void trilha_api_outbox_message_operations(trilha_call *call) {
+  answer_trail(call, call->operands[1]);
+}

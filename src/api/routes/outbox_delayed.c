@@ -1,0 +1,79 @@
+/* routes/outbox_delayed: listing and cancelling the delayed messages of a registered outbox. Never a payload. */
+#include "base/error.h"
+#include "routes/routes_internal.h"
+#include "view/delayed.h"
+
+enum { TENANT, KEY, MESSAGE_TYPE, AGGREGATE_KEY, MESSAGE_ID, OVERDUE, LIMIT, AFTER, COUNT };
+
+static trilha_status add_message(void *user, const trilha_delayed_message *message) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_delayed, message);
+  return TRILHA_OK;
+}
+
+/* The counts are of the whole outbox, so a request for one tenant gets none. */
+static trilha_status add_counts(trilha_buffer *out, trilha_outbox *outbox, trilha_text tenant, trilha_error *error) {
+  trilha_delayed_counts counts = {.size = sizeof counts};
+  if (tenant.data != NULL) return TRILHA_OK;
+  const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
+  trilha_view_name(out, "counts");
+  TRILHA_VIEW_OBJECT(out, trilha_view_delayed_counts, &counts);
+  return status;
+}
+
+static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_parameter *p = user;
+  const trilha_delayed_filter filter = {.size = sizeof filter,
+                                        .tenant_id = p[TENANT].text,
+                                        .key = p[KEY].text,
+                                        .message_type = p[MESSAGE_TYPE].text,
+                                        .aggregate_key = p[AGGREGATE_KEY].text,
+                                        .message_id = p[MESSAGE_ID].text,
+                                        .overdue = trilha_text_is(p[OVERDUE].text, "true"),
+                                        .after = p[AFTER].text,
+                                        .limit = p[LIMIT].number};
+  if (p[OVERDUE].given && !filter.overdue && !trilha_text_is(p[OVERDUE].text, "false"))
+    return trilha_error_set(error, TRILHA_USAGE, "PARAMETER_INVALID", "overdue must be true or false");
+  trilha_buffer *out = &call->answer->body;
+  char next[TRILHA_DELAYED_CURSOR_SIZE] = "";
+  trilha_view_open_list(out);
+  trilha_status status = trilha_outbox_delayed_list(outbox, &filter, add_message, out, next, error);
+  trilha_view_close_array(out);
+  trilha_view_string(out, "proximo", next[0] == '\0' ? NULL : next);
+  if (status == TRILHA_OK) status = add_counts(out, outbox, filter.tenant_id, error);
+  trilha_view_close(out);
+  return status;
+}
+
+void trilha_api_outbox_delayed(trilha_call *call) {
+  trilha_parameter p[COUNT] = {[TENANT] = {.name = "tenant"},
+                               [KEY] = {.name = "key"},
+                               [MESSAGE_TYPE] = {.name = "message_type"},
+                               [AGGREGATE_KEY] = {.name = "aggregate_key"},
+                               [MESSAGE_ID] = {.name = "message_id"},
+                               [OVERDUE] = {.name = "overdue"},
+                               [LIMIT] = {.name = "limite", .is_number = true, .least = 1},
+                               [AFTER] = {.name = "apos"}};
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer_init(&memory, 0);
+  if (trilha_api_parameters(call, p, COUNT, &memory) &&
+      trilha_api_tenant(call, &p[TENANT].text, "trilha.outbox-message.viewed"))
+    trilha_api_with_outbox(call, list, p);
+}
+
+static trilha_status cancel(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_member *reason = user;
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_delayed_cancel(outbox, call->operands[1], trilha_text_of(call->caller.identity.subject),
+                                          reason->text, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_delayed_cancelled, call->operands[1]);
+  return status;
+}
+
+void trilha_api_outbox_cancel(trilha_call *call) {
+  trilha_member reason = {.name = "reason", .needed = true};
+  trilha_json_document *document = NULL;
+  if (!trilha_api_no_parameters(call)) return;
+  if (trilha_api_body(call, &reason, 1, &document)) trilha_api_with_outbox(call, cancel, &reason);
+  trilha_json_document_free(document);
+}

@@ -1,0 +1,268 @@
+/* routes: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
+#include "routes/routes_internal.h"
+#include "view/outbox.h"
+#include "view/quota_holders.h"
+
+/* The rows of an answer, and where a next page goes on. */
+typedef struct rows {
+  trilha_buffer *out;
+  int64_t count, last;
+  trilha_buffer *place; /* of the last row, where it is a text */
+} rows;
+
+static rows rows_begin(trilha_call *call) {
+  return (rows){.out = trilha_view_open_list(&call->answer->body)};
+}
+
+/* --- how it stands ----------------------------------------------------------------------------------------------- */
+
+typedef struct standings {
+  rows rows;
+  trilha_quota_holders holders;
+} standings;
+
+static trilha_status add_standing(void *user, const trilha_outbox_standing *s) {
+  standings *all = user;
+  TRILHA_VIEW_OBJECT(all->rows.out, trilha_view_standing, s, &all->holders);
+  return TRILHA_OK;
+}
+
+static trilha_status standing(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  standings all = {.rows = rows_begin(call)};
+  (void)user;
+  trilha_status status = trilha_quota_holders_read(outbox, &all.holders, error);
+  if (status == TRILHA_OK) status = trilha_outbox_status(outbox, add_standing, &all, error);
+  trilha_view_close_list(all.rows.out);
+  trilha_quota_holders_done(&all.holders);
+  return status;
+}
+
+void trilha_api_outbox_status(trilha_call *call) {
+  if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, standing, NULL);
+}
+
+/* --- lanes ------------------------------------------------------------------------------------------------------- */
+
+static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
+  rows *r = user;
+  r->count++;
+  r->last = lane->place;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane, lane);
+  return TRILHA_OK;
+}
+
+/* A page that was full has a next one, which may be empty. */
+static trilha_status lanes(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_outbox_lanes_filter *filter = user;
+  rows r = rows_begin(call);
+  trilha_status status = trilha_outbox_lanes(outbox, filter, add_lane, &r, error);
+  trilha_view_close_array(r.out);
+  trilha_view_next(r.out, filter->by_place && r.count == filter->limit ? r.last : 0);
+  trilha_view_close(r.out);
+  return status;
+}
+
+/* The default and the most of the library. */
+static int64_t limit_of(const trilha_parameter *parameter, int64_t most) {
+  enum { ROWS_DEFAULT = 100 };
+  if (!parameter->given) return ROWS_DEFAULT;
+  return parameter->number > most ? most : parameter->number;
+}
+
+void trilha_api_outbox_lanes(trilha_call *call) {
+  enum { TENANT, DESTINATION, STATUS, CODE, LIMITE, APOS, COUNT };
+  trilha_parameter p[COUNT] = {
+      [TENANT] = {.name = "tenant"},
+      [DESTINATION] = {.name = "destination"},
+      [STATUS] = {.name = "status"},
+      [CODE] = {.name = "code"},
+      [LIMITE] = {.name = "limite", .is_number = true, .least = 1},
+      [APOS] = {.name = "apos", .is_number = true},
+  };
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer_init(&memory, 0);
+  if (!trilha_api_parameters(call, p, COUNT, &memory) ||
+      !trilha_api_tenant(call, &p[TENANT].text, "trilha.outbox-lane.viewed"))
+    return;
+  trilha_outbox_lanes_filter filter = {.tenant_id = p[TENANT].text,
+                                       .destination = p[DESTINATION].text,
+                                       .status = p[STATUS].text,
+                                       .error_code = p[CODE].text,
+                                       .limit = limit_of(&p[LIMITE], TRILHA_OUTBOX_LANES_MAX),
+                                       .by_place = p[APOS].given,
+                                       .after_place = p[APOS].number};
+  trilha_api_with_outbox(call, lanes, &filter);
+}
+
+/* --- one message ---------------------------------------------------------------------------------------------------
+ */
+
+static trilha_status add_entry(void *user, const trilha_outbox_entry *e) {
+  rows *r = user;
+  if (r->count++ == 0) {
+    trilha_view_open(r->out);
+    trilha_view_message(r->out, e);
+    trilha_view_open_array(r->out, "deliveries");
+  }
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_delivery, e);
+  return TRILHA_OK;
+}
+
+static trilha_status message(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  rows r = {.out = &call->answer->body};
+  (void)user;
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK) status = trilha_outbox_message(outbox, call->operands[1], add_entry, &r, error);
+  trilha_view_close_list(r.out);
+  return status;
+}
+
+void trilha_api_outbox_message(trilha_call *call) {
+  if (trilha_api_no_parameters(call)) trilha_api_with_outbox(call, message, NULL);
+}
+
+static trilha_status add_revision(void *user, const trilha_outbox_revision *v) {
+  rows *r = user;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_revision, v);
+  return TRILHA_OK;
+}
+
+static trilha_status revisions(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  rows r = rows_begin(call);
+  (void)user;
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK) status = trilha_outbox_revisions(outbox, call->operands[1], add_revision, &r, error);
+  trilha_view_close_list(r.out);
+  return status;
+}
+
+void trilha_api_outbox_revisions(trilha_call *call) {
+  if (trilha_api_no_parameters(call)) trilha_api_with_outbox(call, revisions, NULL);
+}
+
+static trilha_status add_receipt(void *user, const trilha_outbox_receipt *v) {
+  rows *r = user;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_receipt, v);
+  return TRILHA_OK;
+}
+
+/* The receipts of an unknown message are none to the library; here it is 404, as everywhere. */
+static trilha_status ignore_entry(void *user, const trilha_outbox_entry *entry) {
+  (void)user;
+  (void)entry;
+  return TRILHA_OK;
+}
+
+static trilha_status receipts(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  rows r = rows_begin(call);
+  (void)user;
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK) status = trilha_outbox_message(outbox, call->operands[1], ignore_entry, NULL, error);
+  if (status == TRILHA_OK) status = trilha_outbox_receipts(outbox, call->operands[1], add_receipt, &r, error);
+  trilha_view_close_list(r.out);
+  return status;
+}
+
+void trilha_api_outbox_receipts(trilha_call *call) {
+  if (trilha_api_no_parameters(call)) trilha_api_with_outbox(call, receipts, NULL);
+}
+
+/* --- inbox ------------------------------------------------------------------------------------------------------- */
+
+static void keep_place(rows *r, trilha_text place) {
+  trilha_buffer_clear(r->place);
+  trilha_buffer_add_text(r->place, place);
+}
+
+static trilha_status add_accepted(void *user, const trilha_inbox_entry *e) {
+  rows *r = user;
+  r->count++;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_entry, e);
+  keep_place(r, e->place);
+  return TRILHA_OK;
+}
+
+static trilha_status add_conflict(void *user, const trilha_inbox_conflict *c) {
+  rows *r = user;
+  r->count++;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_conflict, c);
+  keep_place(r, c->place);
+  return TRILHA_OK;
+}
+
+/* A page that was full has a next one, which may be empty. */
+static void end_inbox(const rows *r, int64_t limit) {
+  trilha_view_close_array(r->out);
+  trilha_view_text(r->out, "proximo", r->count == limit ? trilha_buffer_text(r->place) : (trilha_text){0});
+  trilha_buffer_add_char(r->out, '}');
+}
+
+static trilha_status inbox(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED place;
+  trilha_buffer_init(&place, 0);
+  const trilha_inbox_filter *filter = user;
+  rows r = rows_begin(call);
+  r.place = &place;
+  trilha_status status = trilha_inbox_list(outbox, filter, add_accepted, &r, error);
+  end_inbox(&r, filter->limit);
+  return status;
+}
+
+static trilha_status conflicts(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED place;
+  trilha_buffer_init(&place, 0);
+  const trilha_inbox_filter *filter = user;
+  rows r = rows_begin(call);
+  r.place = &place;
+  trilha_status status = trilha_inbox_conflicts(outbox, filter, add_conflict, &r, error);
+  end_inbox(&r, filter->limit);
+  return status;
+}
+
+static void look_into_inbox(trilha_call *call, trilha_outbox_work work, const char *action) {
+  enum { TENANT, CONSUMER, MESSAGE_ID, LIMITE, APOS, COUNT };
+  trilha_parameter p[COUNT] = {
+      [TENANT] = {.name = "tenant"},
+      [CONSUMER] = {.name = "consumer"},
+      [MESSAGE_ID] = {.name = "message_id"},
+      [LIMITE] = {.name = "limite", .is_number = true, .least = 1},
+      [APOS] = {.name = "apos"},
+  };
+  TRILHA_BUFFER_SCOPED memory;
+  trilha_buffer_init(&memory, 0);
+  if (!trilha_api_parameters(call, p, COUNT, &memory) || !trilha_api_tenant(call, &p[TENANT].text, action)) return;
+  trilha_inbox_filter filter = {.tenant_id = p[TENANT].text,
+                                .consumer = p[CONSUMER].text,
+                                .message_id = p[MESSAGE_ID].text,
+                                .after = p[APOS].text,
+                                .limit = limit_of(&p[LIMITE], TRILHA_INBOX_ROWS_MAX)};
+  trilha_api_with_outbox(call, work, &filter);
+}
+
+void trilha_api_outbox_inbox(trilha_call *call) {
+  look_into_inbox(call, inbox, "trilha.inbox-message.viewed");
+}
+
+void trilha_api_outbox_conflicts(trilha_call *call) {
+  look_into_inbox(call, conflicts, "trilha.inbox-conflict.viewed");
+}
+
+/* --- workers ----------------------------------------------------------------------------------------------------- */
+
+static trilha_status add_worker(void *user, const trilha_outbox_worker *w) {
+  rows *r = user;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_worker, w);
+  return TRILHA_OK;
+}
+
+static trilha_status workers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  rows r = rows_begin(call);
+  (void)user;
+  trilha_status status = trilha_outbox_workers(outbox, add_worker, &r, error);
+  trilha_view_close_list(r.out);
+  return status;
+}
+
+void trilha_api_outbox_workers(trilha_call *call) {
+  if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, workers, NULL);
+}

@@ -1,0 +1,191 @@
+/* routes/repair: dismissing dead letters, retiring consumers, sending delivered messages again, and revealing answers.
+ * The library writes each audit row in the transaction of its change. */
+#include "view/repair.h"
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/moment.h"
+#include "routes/routes_internal.h"
+#include "view/operator.h"
+#include "view/resend.h"
+
+enum { COLONY_CHARS = 100, NAME_CHARS = 300, GROUP_ERROR_CHARS = 200, SHORT_CHARS = 64 };
+
+#define REASON \
+  { .name = "reason", .needed = true }
+#define DRY_RUN \
+  { .name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN }
+
+static trilha_text subject_of(const trilha_call *call) {
+  return trilha_text_of(call->caller.identity.subject);
+}
+
+/* --- dead letters ------------------------------------------------------------------------------------------------- */
+
+enum { DISMISS_REASON, DISMISS_DRY_RUN, DISMISS_COLONY, DISMISS_ERROR, DISMISS_NEWEST, DISMISS_MEMBERS };
+
+static trilha_status dismiss(trilha_call *call, trilha_dismiss_options options, trilha_error *error) {
+  trilha_dismiss_counts counts = {.size = sizeof counts};
+  options.size = sizeof options;
+  options.user = subject_of(call);
+  trilha_status status = trilha_dead_letters_dismiss(call->log, &options, &counts, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dismissed, &counts, options.dry_run);
+  return status;
+}
+
+static trilha_status dismiss_many(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  trilha_dismiss_options options = {.colonia = m[DISMISS_COLONY].text,
+                                    .error = m[DISMISS_ERROR].text,
+                                    .reason = m[DISMISS_REASON].text,
+                                    .dry_run = trilha_api_is_dry_run(&m[DISMISS_DRY_RUN])};
+  if (m[DISMISS_NEWEST].given &&
+      (!trilha_api_read_digits(m[DISMISS_NEWEST].text, &options.newest_id) || options.newest_id == 0))
+    return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
+                            "newest_id must be a dead letter's id in a string");
+  return dismiss(call, options, error);
+}
+
+void trilha_api_letters_dismiss(trilha_call *call) {
+  trilha_member m[DISMISS_MEMBERS] = {[DISMISS_REASON] = REASON,
+                                      [DISMISS_DRY_RUN] = DRY_RUN,
+                                      [DISMISS_COLONY] = {.name = "colonia", .needed = true, .chars_max = COLONY_CHARS},
+                                      [DISMISS_ERROR] = {.name = "error", .chars_max = GROUP_ERROR_CHARS},
+                                      [DISMISS_NEWEST] = {.name = "newest_id", .chars_max = SHORT_CHARS}};
+  trilha_api_act_on_log(call, m, DISMISS_MEMBERS, dismiss_many);
+}
+
+static trilha_status dismiss_one(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  trilha_dismiss_options options = {.reason = m[DISMISS_REASON].text, .dry_run = m[DISMISS_DRY_RUN].truth};
+  if (!trilha_api_read_digits(call->operands[0], &options.id) || options.id == 0)
+    return trilha_error_set(error, TRILHA_INVALID, "ID_INVALID", "a dead letter's id is a number from 1");
+  return dismiss(call, options, error);
+}
+
+void trilha_api_letter_dismiss(trilha_call *call) {
+  trilha_member m[] = {[DISMISS_REASON] = REASON, [DISMISS_DRY_RUN] = DRY_RUN};
+  trilha_api_act_on_log(call, m, sizeof m / sizeof m[0], dismiss_one);
+}
+
+/* --- consumers ---------------------------------------------------------------------------------------------------- */
+
+enum { RETIRE_REASON, RETIRE_DRY_RUN, RETIRE_GROUP, RETIRE_TYPE, RETIRE_MEMBERS };
+
+static trilha_status retire(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  const trilha_retire_options options = {.size = sizeof options,
+                                         .colonia = call->operands[0],
+                                         .grupo = m[RETIRE_GROUP].text,
+                                         .tipo = m[RETIRE_TYPE].text,
+                                         .user = subject_of(call),
+                                         .reason = m[RETIRE_REASON].text,
+                                         .dry_run = trilha_api_is_dry_run(&m[RETIRE_DRY_RUN])};
+  trilha_retire_counts counts = {.size = sizeof counts};
+  trilha_status status = trilha_consumer_retire(call->log, &options, &counts, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retired, &options, &counts);
+  return status;
+}
+
+void trilha_api_consumer_retire(trilha_call *call) {
+  trilha_member m[RETIRE_MEMBERS] = {[RETIRE_REASON] = REASON,
+                                     [RETIRE_DRY_RUN] = DRY_RUN,
+                                     [RETIRE_GROUP] = {.name = "grupo", .chars_max = COLONY_CHARS},
+                                     [RETIRE_TYPE] = {.name = "tipo", .chars_max = NAME_CHARS}};
+  trilha_api_act_on_log(call, m, RETIRE_MEMBERS, retire);
+}
+
+/* --- messages ----------------------------------------------------------------------------------------------------- */
+
+enum {
+  RESEND_REASON,
+  RESEND_DRY_RUN,
+  RESEND_MESSAGE,
+  RESEND_SINCE,
+  RESEND_LOST,
+  RESEND_TENANT,
+  RESEND_ABANDON,
+  RESEND_ALLOW_OLD,
+  RESEND_MEMBERS
+};
+
+static trilha_status resend(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_member *m = user;
+  char since[TRILHA_TIMESTAMP_SIZE];
+  int64_t since_us = 0;
+  if (m[RESEND_SINCE].given && !trilha_moment_parse(m[RESEND_SINCE].text, trilha_clock_wall_us(), &since_us))
+    return trilha_error_set(error, TRILHA_USAGE, "RESEND_OPTIONS", "since must be %s",
+                            trilha_moment_expected(m[RESEND_SINCE].text));
+  trilha_timestamp_format(since_us < 0 ? 0 : since_us, since);
+  const trilha_outbox_resend_options options = {.size = sizeof options,
+                                                .destination = call->operands[1],
+                                                .message_id = m[RESEND_MESSAGE].text,
+                                                .since = trilha_text_of(m[RESEND_SINCE].given ? since : NULL),
+                                                .lost = m[RESEND_LOST].truth,
+                                                .tenant_id = m[RESEND_TENANT].text,
+                                                .abandon_purged = m[RESEND_ABANDON].truth,
+                                                .retry_ms = trilha_api_source_named(call, call->operands[0]).retry_ms,
+                                                .allow_old = m[RESEND_ALLOW_OLD].truth,
+                                                .dry_run = trilha_api_is_dry_run(&m[RESEND_DRY_RUN]),
+                                                .user = subject_of(call),
+                                                .reason = m[RESEND_REASON].text};
+  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_resend, &options, &counts);
+  return status;
+}
+
+void trilha_api_outbox_resend(trilha_call *call) {
+  trilha_member m[RESEND_MEMBERS] = {[RESEND_REASON] = REASON,
+                                     [RESEND_DRY_RUN] = DRY_RUN,
+                                     [RESEND_MESSAGE] = {.name = "message_id", .chars_max = SHORT_CHARS},
+                                     [RESEND_SINCE] = {.name = "since", .chars_max = SHORT_CHARS},
+                                     [RESEND_LOST] = {.name = "lost", .kind = TRILHA_MEMBER_BOOLEAN},
+                                     [RESEND_TENANT] = {.name = "tenant", .chars_max = NAME_CHARS},
+                                     [RESEND_ALLOW_OLD] = {.name = "allow_old", .kind = TRILHA_MEMBER_BOOLEAN},
+                                     [RESEND_ABANDON] = {.name = "abandon_purged", .kind = TRILHA_MEMBER_BOOLEAN}};
+  trilha_json_document *document = NULL;
+  if (trilha_api_no_parameters(call) && trilha_api_body(call, m, RESEND_MEMBERS, &document) &&
+      trilha_api_tenant(call, &m[RESEND_TENANT].text, NULL))
+    trilha_api_with_outbox(call, resend, m);
+  trilha_json_document_free(document);
+}
+
+typedef struct revealed {
+  trilha_buffer *attempts;
+  trilha_buffer answers;
+} revealed;
+
+static trilha_status add_attempt(void *user, const trilha_outbox_attempt *attempt) {
+  TRILHA_VIEW_OBJECT(((revealed *)user)->attempts, trilha_view_attempt, attempt);
+  return TRILHA_OK;
+}
+
+static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
+  TRILHA_VIEW_OBJECT(&((revealed *)user)->answers, trilha_view_answer, answer);
+  return TRILHA_OK;
+}
+
+static trilha_status reveal(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_member *reason = user;
+  revealed r = {.attempts = &call->answer->body};
+  trilha_buffer_init(&r.answers, 0);
+  trilha_view_open(r.attempts);
+  trilha_view_open_array(r.attempts, "attempts");
+  trilha_view_close_array(&r.answers);
+  trilha_view_open_array(&r.answers, "answers");
+  trilha_status status = trilha_api_check_message(call, outbox, error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_reveal_attempts(outbox, call->operands[1], subject_of(call), reason->text, add_attempt,
+                                           add_answer, &r, error);
+  if (status == TRILHA_OK) status = trilha_buffer_check(&r.answers, error);
+  trilha_buffer_add_text(r.attempts, trilha_buffer_text(&r.answers));
+  trilha_view_close_list(r.attempts);
+  trilha_buffer_done(&r.answers);
+  return status;
+}
+
+void trilha_api_outbox_attempts_reveal(trilha_call *call) {
+  trilha_member reason = REASON;
+  trilha_json_document *document = NULL;
+  if (trilha_api_no_parameters(call) && trilha_api_body(call, &reason, 1, &document))
+    trilha_api_with_outbox(call, reveal, &reason);
+  trilha_json_document_free(document);
+}

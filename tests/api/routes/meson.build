@@ -1,0 +1,1 @@
+# tests/program/serve tests the routes over HTTP.
