@@ -115,8 +115,8 @@ static void choose_layout(trilha_records *r) {
   while (r->start < r->text.size && is_blank(r->text.data[r->start])) r->scan_line += r->text.data[r->start++] == '\n';
   if (r->scanned < r->start) r->scanned = r->start;
   if (r->start == r->text.size) return;
-  /* An array of objects is recognised before its line ends, because that line may be the whole file. So a stray "[{"
-   * before NDJSON makes it one array, whose errors are reported. */
+  /* An array of objects is recognised before its line ends, because that line may be the whole file. After a stray "[{"
+   * the lines of NDJSON are its items, which need no commas. */
   const trilha_text inside =
       without_leading_blanks((trilha_text){r->text.data + r->start + 1, r->text.size - r->start - 1});
   if (r->only_objects && r->text.data[r->start] == '[' && inside.size > 0 &&
@@ -129,7 +129,11 @@ static void choose_layout(trilha_records *r) {
     else if (whole)
       r->layout = layout_of((trilha_text){r->text.data + r->start, r->scanned - r->start});
   }
-  if (r->layout == TRILHA_RECORDS_ARRAY) r->start++;
+  if (r->layout == TRILHA_RECORDS_ARRAY) {
+    r->start++;
+    r->array_line = r->scan_line;
+    r->array_has_commas = false;
+  }
   if (r->layout == TRILHA_RECORDS_ARRAY || r->layout == TRILHA_RECORDS_OBJECTS) r->scanned = r->start;
 }
 
@@ -150,6 +154,7 @@ static bool begin_value(trilha_records *r) {
   for (; r->scanned < r->text.size; r->scanned++) {
     char c = r->text.data[r->scanned];
     r->scan_line += c == '\n';
+    r->array_has_commas |= c == ',' && r->scan_line > r->array_line;
     if (is_blank(c) || c == ',') continue;
     if (c == ']' && r->layout == TRILHA_RECORDS_ARRAY) {
       r->layout = TRILHA_RECORDS_UNKNOWN;
@@ -158,6 +163,7 @@ static bool begin_value(trilha_records *r) {
       r->in_record = true;
       r->line = r->scan_line;
       r->nesting = (trilha_records_nesting){0};
+      r->inner.state = TRILHA_INNER_NONE;
     }
     break;
   }
@@ -175,10 +181,39 @@ static bool ends_before(const trilha_records *r, char c) {
   return (n->objects & 1) != 0 ? n->previous != ':' : n->previous != '[' && n->previous != ',';
 }
 
+/* Follows the inner line up to `c`, and returns whether it has turned out to be a record of its own: in JSON, only a
+ * comma or a closing bracket can follow a nested object. */
+static bool inner_line_is_record(trilha_records *r, char c) {
+  const trilha_records_nesting *n = &r->nesting;
+  trilha_records_inner_line *inner = &r->inner;
+  if (r->skipping) return false; /* the line's text is gone */
+  switch (inner->state) {
+    case TRILHA_INNER_NONE:
+      if (c == '{' && n->at_line_start)
+        *inner = (trilha_records_inner_line){TRILHA_INNER_SCANNING, r->scanned - r->start, n->depth, r->scan_line};
+      return false;
+    case TRILHA_INNER_SCANNING:
+      if (c == '\n')
+        inner->state = n->depth == inner->depth && n->previous == '}' ? TRILHA_INNER_WHOLE_OBJECT : TRILHA_INNER_NONE;
+      return false;
+    case TRILHA_INNER_WHOLE_OBJECT:
+      if (c == ',' || c == ']' || c == '}') inner->state = TRILHA_INNER_NONE;
+      return inner->state != TRILHA_INNER_NONE && !is_blank(c);
+  }
+  return false;
+}
+
+static bool end_before_inner_line(trilha_records *r) {
+  r->scanned = r->start + r->inner.offset;
+  r->scan_line = r->inner.line;
+  return true;
+}
+
 static bool scan_value(trilha_records *r) {
   if (!r->in_record && !begin_value(r)) return false;
   while (r->scanned < r->text.size) {
     char c = r->text.data[r->scanned];
+    if (inner_line_is_record(r, c)) return end_before_inner_line(r);
     if (ends_before(r, c)) return true;
     bool nested = r->nesting.depth > 0;
     advance(&r->nesting, c);
@@ -186,6 +221,8 @@ static bool scan_value(trilha_records *r) {
     r->scan_line += c == '\n';
     if (nested && r->nesting.depth == 0) return true;
   }
+  /* The stream's end counts as a line's end, and then as something that cannot follow. */
+  if (r->ended && (inner_line_is_record(r, '\n') || inner_line_is_record(r, '\0'))) return end_before_inner_line(r);
   return false;
 }
 
@@ -202,6 +239,12 @@ static trilha_text current_record(const trilha_records *r) {
 static trilha_status finish(trilha_records *r, trilha_error *err) {
   if (!r->ended || r->layout != TRILHA_RECORDS_ARRAY) return TRILHA_OK;
   r->layout = TRILHA_RECORDS_UNKNOWN;
+  if (!r->array_has_commas) {
+    r->line = r->array_line;
+    return trilha_error_set(err, TRILHA_INVALID, "JSON_SYNTAX",
+                            "the array that begins on this line has no closing bracket; the bracket is a stray one, or "
+                            "the file may be cut short");
+  }
   r->line = r->scan_line;
   return trilha_error_set(err, TRILHA_INVALID, "JSON_SYNTAX",
                           "the array has no closing bracket; the file may be cut short");

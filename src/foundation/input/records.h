@@ -23,6 +23,13 @@ typedef struct trilha_records_nesting {
   bool at_line_start;
 } trilha_records_nesting;
 
+/* A line inside a record that begins with a brace. It is a member of that record, or the line after a malformed one. */
+typedef struct trilha_records_inner_line {
+  enum { TRILHA_INNER_NONE, TRILHA_INNER_SCANNING, TRILHA_INNER_WHOLE_OBJECT } state;
+  size_t offset, depth; /* from the record's start; before the brace */
+  int64_t line;
+} trilha_records_inner_line;
+
 typedef struct trilha_records {
   size_t record_max;
   bool only_objects;
@@ -31,6 +38,9 @@ typedef struct trilha_records {
   size_t start, scanned; /* in text: the current record's first byte, and the first byte not yet examined */
   trilha_records_layout layout;
   trilha_records_nesting nesting;
+  trilha_records_inner_line inner;
+  int64_t array_line;    /* where the open array begins */
+  bool array_has_commas; /* between its items, below its first line */
   bool in_record, skipping, ended;
   bool after_close, after_cr; /* the text so far ends with } or ], and then with blanks among which is a CR */
   int64_t line;               /* where the record returned last begins, from 1 */

@@ -69,6 +69,21 @@ static void malformed_line_of_ndjson_costs_no_other_line(void **state) {
   expect(TRILHA_TEXT("{\"a\":\"x,\n{}\n"), true, "1:{\"a\":\"x,|2:{}|");
 }
 
+static void stray_bracket_before_ndjson_is_reported_on_its_own_line(void **state) {
+  expect(TRILHA_TEXT("[{\n{}\n{}"), true, "1:{|2:{}|3:{}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[\n{}\n{}\n"), true, "2:{}|3:{}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[{},\n{}\n{}"), true, "1:{}|2:{}|3:{}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[{\"a\":\n{}\n\n{}\n"), true, "1:{\"a\":|2:{}|4:{}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[{\"a\":[1,\r\n{\"b\":{}}"), true, "1:{\"a\":[1,\r|2:{\"b\":{}}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[{\n{\"a\":\n{}\nx\n{}"), true, "1:{|2:{\"a\":|3:{}|4:x|5:{}|1:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[] done\n{}\n{}"), true, "1:done|2:{}|3:{}|");
+  expect(TRILHA_TEXT("[]\n{}\n{}"), true, "2:{}|3:{}|");
+}
+
+static void nested_object_on_a_line_of_its_own_stays_in_its_record(void **state) {
+  expect(TRILHA_TEXT("[{\"a\":\n{}\n,\"b\":[\n{},\n{}\n]}]"), true, "1:{\"a\":\n{}\n,\"b\":[\n{},\n{}\n]}|");
+}
+
 static void indented_objects_and_arrays_are_split_outside_strings(void **state) {
   expect(TRILHA_TEXT("{\n\"a\": \"}\\\"\\\\\"\n}\n{\n\"b\":\n{}\n}"), true,
          "1:{\n\"a\": \"}\\\"\\\\\"\n}|4:{\n\"b\":\n{}\n}|");
@@ -109,6 +124,8 @@ int main(void) {
       cmocka_unit_test(every_encoding_gives_the_same_utf8),
       cmocka_unit_test(damaged_utf16_is_refused_after_the_records_before_it),
       cmocka_unit_test(malformed_line_of_ndjson_costs_no_other_line),
+      cmocka_unit_test(stray_bracket_before_ndjson_is_reported_on_its_own_line),
+      cmocka_unit_test(nested_object_on_a_line_of_its_own_stays_in_its_record),
       cmocka_unit_test(indented_objects_and_arrays_are_split_outside_strings),
       cmocka_unit_test(array_on_one_line_is_one_record_where_arrays_are_values),
       cmocka_unit_test(array_that_is_cut_short_is_an_error),
