@@ -243,10 +243,13 @@ FROM pg_catalog.inet_server_addr() a (address);
 -- name: place
 -- statement: reads
 -- params: inode int
--- row: first_event_id text, first_sequence int, location text, kinship text, token text
+-- row: first_event_id text, first_sequence int, location text, kinship text, token text, installed_at time, first_stored_at time
 -- $1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded location, and this database's kinship
--- with the archive's owner; then the last claim's token. No locks. Index: both tables' primary keys.
-SELECT f.event_id::text, f.sequence_number, c.location, core.archive_kinship(), c.token
+-- with the archive's owner; then the last claim's token, when the log was installed, and when its first event was stored, unless that is archived.
+-- No locks. Index: the tables' primary keys.
+SELECT f.event_id::text, f.sequence_number, c.location, core.archive_kinship(), c.token,
+    (SELECT m.applied_at FROM core.trilha_migration m ORDER BY m.name LIMIT 1),
+    (SELECT e.criado_em FROM core.event_log e WHERE e.sequence_number = f.sequence_number)
 FROM (SELECT $1::int8) one LEFT JOIN (SELECT e.event_id, e.sequence_number FROM core.event_position e ORDER BY e.sequence_number LIMIT 1) f ON true
 LEFT JOIN (SELECT k.location, k.token FROM core.archive_claim k WHERE k.confirmed IS NOT NULL ORDER BY k.confirmed DESC LIMIT 1) c ON true;
 

@@ -221,12 +221,15 @@ SELECT file, -1 FROM pragma_database_list WHERE name = 'main';
 -- name: place
 -- ?1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded location, and this database's kinship
 -- with the archive's owner. same: the very file. successor: it was renamed, or replaced under its name. copy: another file, or one that
--- `trilha backup` made. detached: made a copy on purpose. Then the last claim's token. Index: the tables themselves.
+-- `trilha backup` made. detached: made a copy on purpose. Then the last claim's token, when the log was installed, and when its first event
+-- was stored, unless that is archived. Index: the tables themselves.
 SELECT f.event_id, f.sequence_number, c.location,
     CASE WHEN EXISTS (SELECT 1 FROM core_copy_detached WHERE archive_claim >= coalesce(c.confirmed, 0)) THEN 'detached'
         WHEN EXISTS (SELECT 1 FROM core_restore_step WHERE action = 'copied' AND id > coalesce(c.restore_step, 0)) THEN 'copy'
         ELSE CASE (c.inode = ?1) + (c.file = (SELECT file FROM pragma_database_list WHERE name = 'main'))
-            WHEN 2 THEN 'same' WHEN 0 THEN 'copy' ELSE 'successor' END END, c.token
+            WHEN 2 THEN 'same' WHEN 0 THEN 'copy' ELSE 'successor' END END, c.token,
+    (SELECT applied_at FROM core_trilha_migration ORDER BY name LIMIT 1),
+    (SELECT criado_em FROM core_event_log WHERE sequence_number = f.sequence_number)
 FROM (SELECT 1) LEFT JOIN (SELECT event_id, sequence_number FROM core_event_position ORDER BY sequence_number LIMIT 1) f ON 1
 LEFT JOIN (SELECT * FROM core_archive_claim WHERE confirmed IS NOT NULL ORDER BY confirmed DESC LIMIT 1) c ON 1;
 

@@ -91,7 +91,7 @@ static bool is_same_folder(const char *one, const char *other) {
 
 trilha_status trilha_archive_adopt_place(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                          trilha_error *err) {
-  trilha_archive_place p = {0};
+  trilha_archive_place p = {.restoring = job->take_over};
   trilha_status status = trilha_archive_read_record(a, &p, err);
   if (status == TRILHA_OK && *p.location == '\0') return trilha_archive_refuse_no_location("--to", err);
   if (status == TRILHA_OK) status = trilha_archive_refuse_slip(&p, err);

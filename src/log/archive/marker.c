@@ -31,6 +31,8 @@ static trilha_status keep_place(void *user, const trilha_sql_archive_place_row *
   (void)err;
   COPY(p->log, row->first_event_id);
   p->log_first = row->first_sequence;
+  COPY(p->installed_at, row->installed_at);
+  COPY(p->first_stored_at, row->first_stored_at);
   COPY(p->recorded, row->location);
   COPY(p->token, row->token);
   p->claimed = *p->recorded != '\0';
@@ -69,6 +71,16 @@ static trilha_status keep_claim(void *user, const trilha_sql_archive_find_claim_
   return TRILHA_OK;
 }
 
+/* A backup of an empty log gets another first event after its restore. It is the same installation, and has nothing
+ * from before the marker. A new clone of the owner's template looks the same, so only an operator can decide. */
+static bool was_empty_at(const trilha_archive_place *p, const trilha_json_document *marker) {
+  int64_t written_us = 0, first_us = 0;
+  return p->newest.last == 0 && *p->installed_at != '\0' &&
+         trilha_text_is(trilha_json_member_string(marker->values, "installed_at"), p->installed_at) &&
+         trilha_timestamp_parse(trilha_json_member_string(marker->values, "written_at"), &written_us) &&
+         trilha_timestamp_parse(trilha_text_of(p->first_stored_at), &first_us) && written_us <= first_us;
+}
+
 static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha_text text, trilha_error *err) {
   trilha_json_document *document = NULL;
   unsigned char id[16];
@@ -80,9 +92,11 @@ static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha
   const trilha_statement_call find = trilha_sql_archive_find_claim(&token, keep_claim, p);
   if (log.data != NULL && trilha_uuid_parse(token.token, id)) {
     /* A marker that was written while the log was empty names no log. */
-    const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
+    const bool names_other = log.size > 0 && !trilha_text_is(log, p->log);
+    p->was_empty = names_other && was_empty_at(p, document);
+    const bool foreign = names_other && !(p->was_empty && p->restoring);
     p->marker = foreign ? TRILHA_ARCHIVE_MARKER_FOREIGN : TRILHA_ARCHIVE_MARKER_AHEAD;
-    if (!foreign) status = trilha_archive_sql(a, find, trilha_archive_soon(), err);
+    if (!names_other) status = trilha_archive_sql(a, find, trilha_archive_soon(), err);
   }
   trilha_json_document_free(document);
   return status;
@@ -121,7 +135,7 @@ static trilha_status read_provisional(trilha_archive *a, trilha_archive_place *p
 
 trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
   p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
-  p->provisional = false;
+  p->provisional = p->was_empty = false;
   snprintf(p->marker_file, sizeof p->marker_file, "%s", marker_name);
   trilha_status status = read_one(a, p, err);
   if (status == TRILHA_OK && p->marker == TRILHA_ARCHIVE_MARKER_ABSENT && p->claimed && p->newest.last == 0)
@@ -141,8 +155,9 @@ static trilha_status write_marker(trilha_archive *a, const trilha_archive_place 
   trilha_archive_object object = {p->location, p->marker_file, .deadline = trilha_archive_soon(), .if_absent = absent};
   if (provisional) object = provisional_marker(p, token, file);
   trilha_timestamp_format(trilha_clock_wall_us(), now);
-  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"}\n", p->log, token,
-           now);
+  snprintf(text, sizeof text,
+           "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\",\"installed_at\":\"%s\"}\n", p->log,
+           token, now, p->installed_at);
   trilha_error cause = {0};
   trilha_status status = trilha_archive_put(a, &object, trilha_text_of(text), &cause);
   if (status != TRILHA_OK && status != TRILHA_CONFLICT) return trilha_error_copy(err, &cause);

@@ -43,6 +43,13 @@ trilha_status trilha_archive_require_owner(const trilha_archive_place *p, trilha
 }
 
 trilha_status trilha_archive_refuse_foreign(const trilha_archive_place *p, trilha_error *err) {
+  if (p->was_empty)
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "ARCHIVE_FOREIGN",
+        "%s is the archive of a log that began as the same empty database. If this one is its restored backup, run "
+        "`trilha archive recover --yes` and then `trilha archive adopt --take-over --yes` with that location. If it is "
+        "another clone of a template, give it a folder or prefix of its own",
+        p->location);
   return trilha_error_set(
       err, TRILHA_CONFLICT, "ARCHIVE_FOREIGN",
       "%s is the archive of another log; check the store, or give this log a folder or prefix of its own", p->location);

@@ -24,21 +24,25 @@ typedef enum trilha_archive_marker {
   TRILHA_ARCHIVE_MARKER_KNOWN
 } trilha_archive_marker;
 
-/* Zero-initialised, or with `location` set. */
+/* Zero-initialised, or with `location` or `restoring` set. */
 typedef struct trilha_archive_place {
   /* What the settings and the database say. */
   char location[TRILHA_ARCHIVE_LOCATION_MAX]; /* the configured one, or else the recorded one */
   char recorded[TRILHA_ARCHIVE_LOCATION_MAX]; /* of the last claim, or else of the newest part */
   const char *slip;
+  bool restoring; /* an operator recovers or takes over, and so says that this database replaces the owner */
   bool claimed;
   char token[TRILHA_UUID_TEXT_SIZE]; /* of the last claim */
   char log[TRILHA_UUID_TEXT_SIZE];   /* "": the log is empty */
   int64_t log_first, inode, device;
+  char installed_at[TRILHA_TIMESTAMP_SIZE];    /* the same in every backup, also one without events */
+  char first_stored_at[TRILHA_TIMESTAMP_SIZE]; /* of the first event; "": there is none, or it is archived */
   trilha_archive_kinship kinship;
   trilha_archive_record newest; /* `last` is 0 when no part has a file */
 
   /* What the location says. */
   trilha_archive_marker marker;
+  bool was_empty;   /* the marker names another first event, but this may be its log, restored from an empty backup */
   bool provisional; /* the last claim left a provisional marker here, which proves the volume and names no owner */
   char marker_file[TRILHA_ARCHIVE_FILE_MAX];
   char claim_location[TRILHA_ARCHIVE_LOCATION_MAX]; /* of a known marker; "": its claim was interrupted */

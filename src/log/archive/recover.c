@@ -130,7 +130,7 @@ static void attribute(survey *s) {
     stray *f = &s->files[i];
     f->ours = f->lacking < f->part.events;
     proven |= f->ours;
-    shared |= !f->ours && f->part.first <= p->log_first;
+    shared |= !f->ours && f->part.first <= p->log_first && !(p->was_empty && p->restoring);
   }
   for (size_t i = 0; i < s->count; i++) {
     stray *f = &s->files[i];
@@ -332,7 +332,7 @@ static trilha_status require_archive(const survey *s, trilha_error *err) {
 
 trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                             trilha_error *err) {
-  trilha_archive_place p = {0};
+  trilha_archive_place p = {.restoring = !job->quick};
   survey s = {.archive = a, .place = &p, .job = job};
   trilha_status status = trilha_archive_read_record(a, &p, err);
   if (status == TRILHA_OK && *p.location == '\0')

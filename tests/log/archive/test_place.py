@@ -236,6 +236,30 @@ def test_a_detached_copy_neither_takes_the_archive_over_nor_takes_its_newer_even
         assert "events archived: 2" in copy.archive(*ALL, to="own").out
 
 
+def test_a_backup_of_the_empty_log_recovers_its_archive_after_it_has_published():
+    with Scene((), today=0) as s:
+        restored, clone, stranger = s.copy("restored"), s.copy("clone"), s.database("stranger")
+        stranger.run("init")  # install_log() would clone a template
+        stranger.run("registry", "apply", "order.json")
+        clone.publish(1)
+        s.log.publish(5)
+        s.log.archive(*ALL)
+        stranger.publish(1)
+        for other in (clone, stranger):
+            assert "ARCHIVE_FOREIGN" in other.run("archive", "recover", "--from", "cold", "--yes", status=1).err
+
+        restored.publish(2)
+        expected = ids(restored) + ids(s.log)[:4]
+        assert "If this one is its restored backup" in refused(restored, "ARCHIVE_FOREIGN")
+        assert "ARCHIVE_AHEAD" in restored.run("archive", "adopt", "--to", "cold", "--take-over", "--yes", status=1).err
+        for _ in range(2):
+            restored.run("archive", "recover", "--from", "cold", "--yes")
+        restored.run("archive", "adopt", "--to", "cold", "--take-over", "--yes")
+        assert "events archived: 5" in restored.archive(*ALL).out
+        assert ids(restored) == expected and finding(restored)["level"] == "ok"
+        refused(s.log, "ARCHIVE_FOREIGN")
+
+
 def test_another_log_is_refused_unless_it_has_always_shared_the_location():
     with Scene((4, 4)) as s:
         other, cold = s.database("other"), s.folder.path / "cold"

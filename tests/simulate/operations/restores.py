@@ -251,9 +251,14 @@ def check_purged_lines(world, outbox, lines):
     world.run("outbox", "resend", "--source", outbox, "--destination", LOG, "--lost", "--abandon-purged", "--yes", *REASON)
 
 
+def may_seem_foreign(world):
+    """Only a marker of 0.6.0 or later recognises a log that was empty at its backup."""
+    return world.state["the log was empty"] and world.began_before("0.6.0")
+
+
 def adopt(world, recovered_late):
     """A log that was empty at its backup has another first event if `restore begin` has repeated an erasure before the recovery."""
-    may_fail = recovered_late and world.state["the log was empty"] and bool(world.model.erasures)
+    may_fail = recovered_late and may_seem_foreign(world) and bool(world.model.erasures)
     result = world.run("archive", "adopt", "--take-over", "--yes", may_fail=may_fail)
     if result.returncode:
         require(result.code == "ARCHIVE_FOREIGN", 0, f"`trilha archive adopt` failed with {result.code}", result.text)
@@ -270,10 +275,10 @@ def take_the_archive_back(world):
     model = world.model
     with services_stopped(world):
         before = {row["event_id"] for row in world.read("events", "replay")}
-        result = world.run("archive", "recover", "--yes", may_fail=has_no_owner or world.state["the log was empty"] or owner.ATTACHED in world.causes)
+        result = world.run("archive", "recover", "--yes", may_fail=has_no_owner or may_seem_foreign(world) or owner.ATTACHED in world.causes)
         if has_no_owner:
             require("nothing to recover" in result.text, 7, "`trilha archive recover` does not explain an archive without events", result.text)
-        elif result.returncode and result.code == "ARCHIVE_FOREIGN" and world.state["the log was empty"]:
+        elif result.returncode and result.code == "ARCHIVE_FOREIGN" and may_seem_foreign(world):
             archive.create(world, archive.Volume(world))
         elif result.returncode:
             owner.detach_objects(world)
