@@ -6,9 +6,9 @@ import { inbox, relay } from './drains.mjs';
 import { live, notified, polled } from './messages.mjs';
 import { report } from './report.mjs';
 import { COMMIT_MS, ROUND_TRIP_MS, install } from './server.mjs';
-import { standby } from './standby.mjs';
+import { backlog, standby } from './standby.mjs';
 
-const PARTS = { idle, others, handler, notified, polled, inbox, relay, live, standby };
+const PARTS = { idle, others, handler, notified, polled, inbox, relay, live, standby, backlog };
 const { values, positionals } = parseArgs({
   options: { stretch: { type: 'string', default: '1' }, rounds: { type: 'string', default: '3' }, seconds: { type: 'string', default: '2' } },
   allowPositionals: true,

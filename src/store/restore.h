@@ -52,9 +52,10 @@ typedef struct trilha_restore_operations {
   trilha_status (*unsettled)(trilha_outbox_store *outbox, trilha_text destination, trilha_unsettled_message after,
                              trilha_unsettled_message *page, size_t room, size_t *ret_count, trilha_error *err);
   /* Whether the log lacks this event, and another one of its origin has its aggregate and aggregate sequence. With an
-   * outbox_id, only if that outbox has got as far before; the store learns that here or when it appends the event. */
-  trilha_status (*aggregate_sequence_taken)(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
-                                            trilha_error *err);
+   * outbox_id, only if that outbox has got as far before; the store learns that here or when it appends the event.
+   * It answers for each of `count` events, which have one outbox_id and different aggregates. */
+  trilha_status (*aggregate_sequence_taken)(trilha_store *log, const trilha_event_row *events, size_t count,
+                                            bool *ret_taken, trilha_error *err);
   /* Both are NULL in a store that never fails over. get_jump fills a zeroed struct. */
   trilha_status (*get_jump)(trilha_restore_target target, trilha_restore_jump *jump, trilha_error *err);
   trilha_status (*set_jump)(trilha_restore_target target, const trilha_jump_change *change, trilha_error *err);

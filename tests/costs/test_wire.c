@@ -370,6 +370,75 @@ static void grants_are_one_round_trip_for_all_messages_that_begin_together(void 
   trilha_producer_close(&p);
 }
 
+static void run_once(const trilha_fixture *f, const trilha_transport *transports, size_t count, unsigned lanes) {
+  const trilha_relay_options options = {.outbox = trilha_producer_options(f),
+                                        .transports = transports,
+                                        .transport_count = count,
+                                        .lanes = lanes,
+                                        .tenant_quota = lanes,
+                                        .timeout_ms = PATIENCE_MS,
+                                        .lease_ms = 2 * PATIENCE_MS,
+                                        .once = true};
+  trilha_relay *relay = NULL;
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  for (int k = 0; k < KINDS; k++) atomic_store(&of_kind[k], 0);
+  CHECKED(trilha_relay_run(relay, error));
+  trilha_relay_free(relay);
+}
+
+/* The worker calls it itself, so nothing is sent meanwhile. */
+static void note_trips_so_far(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  *(int *)user = atomic_load(&of_kind[CLAIM]) + atomic_load(&of_kind[FETCH]);
+  trilha_sending_done(sending, &(trilha_send_result){0});
+}
+
+static void a_destination_starts_before_the_next_one_claims(void **state) {
+  enum { DESTINATIONS = 5 };
+  static const char *const names[DESTINATIONS] = {"everything", "b", "c", "d", "e"};
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox *outbox = trilha_producer_outbox(p.f);
+  trilha_transport transports[DESTINATIONS];
+  int trips_before[DESTINATIONS] = {0};
+  for (int i = 0; i < DESTINATIONS; i++) {
+    if (i > 0) CHECKED(trilha_outbox_route_add(outbox, TRILHA_TEXT("*"), trilha_text_of(names[i]), error));
+    transports[i] = (trilha_transport){.destination = trilha_text_of(names[i]),
+                                       .begin = note_trips_so_far,
+                                       .user = &trips_before[i],
+                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
+  }
+  enqueue_lanes(&p, 1, 1);
+  run_once(p.f, transports, DESTINATIONS, 0);
+  for (int i = 0; i < DESTINATIONS; i++) assert_int_equal(trips_before[i], 2 * (i + 1));
+  trilha_outbox_close(outbox);
+  trilha_producer_close(&p);
+}
+
+static void a_backlog_of_many_tenants_shares_the_logs_commits_and_round_trips(void **state) {
+  enum { BACKLOG = 512, TENANTS = 64, WINDOW = 128 };
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_fixture_register(p.f->handle, "nota.emitida", "1.0.0", schema);
+  begin(&p);
+  for (int i = 0; i < BACKLOG; i++) {
+    char tenant[16], key[16];
+    trilha_enqueued enqueued;
+    snprintf(tenant, sizeof tenant, "t%d", i % TENANTS);
+    snprintf(key, sizeof key, "%d", i);
+    const trilha_message message = trilha_producer_message(tenant, key);
+    CHECKED(trilha_producer_enqueue(&p, &message, &enqueued, error));
+  }
+  trilha_producer_run(&p, "COMMIT");
+  /* On the worker's own thread, the batches do not depend on the scheduler. */
+  const trilha_transport transport = {TRILHA_TEXT("everything"), trilha_send_to_bus, p.f->handle, .at_once = 1,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  run_once(p.f, &transport, 1, WINDOW);
+  int all_trips = 0;
+  for (int k = 0; k < KINDS; k++) all_trips += atomic_load(&of_kind[k]);
+  assert_in_range(all_trips, 1, BACKLOG / 4);
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM core.event_log"), BACKLOG);
+  assert_in_range(trilha_producer_count(&p, "SELECT count(DISTINCT xmin::text) FROM core.event_log"), 1, BACKLOG / 32);
+  trilha_producer_close(&p);
+}
+
 static trilha_status no_effects(void *user, const trilha_envelope *e, size_t count, trilha_reaction_call *call,
                                 trilha_error *error) {
   return TRILHA_OK;
@@ -417,6 +486,8 @@ int main(void) {
       ON_STORE(what_is_written_with_each_message_has_no_check),
       ON_STORE(a_batch_is_three_round_trips_however_many_messages_it_holds),
       ON_STORE(grants_are_one_round_trip_for_all_messages_that_begin_together),
+      ON_STORE(a_destination_starts_before_the_next_one_claims),
+      ON_STORE(a_backlog_of_many_tenants_shares_the_logs_commits_and_round_trips),
       ON_STORE(a_reaction_is_three_round_trips_for_one_message_and_for_a_thousand),
   };
   if (trilha_fixture_skips()) return 0;

@@ -153,6 +153,15 @@ trilha_status trilha_inbox_finish_sqlite(struct sqlite3 *connection, const char 
 /* --- the relay ------------------------------------------------------------------------------------------------------
  */
 
+static trilha_status send_heads_to_bus(void *user, const trilha_envelope *envelopes, size_t count, bool *ret_accepted,
+                                       trilha_error *err) {
+  trilha *handle = user;
+  const trilha_status status = trilha_handle_check(handle, err);
+  if (status != TRILHA_OK) return status;
+  const int64_t outbox_id = trilha_relay_outbox_of(envelopes->message_id);
+  return trilha_log_transport_send_heads(handle->bus, handle->store, envelopes, count, outbox_id, ret_accepted, err);
+}
+
 trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay **ret_relay, trilha_error *error) {
   if (options == NULL || ret_relay == NULL || (options->transports == NULL && options->transport_count != 0))
     return trilha_outbox_missing(error, "options, their transports and the output pointer");
@@ -160,9 +169,11 @@ trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay
   const trilha_status status = trilha_relay_make(
       options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay, error);
   for (size_t i = 0; status == TRILHA_OK && i < options->transport_count; i++) {
+    if (options->transports[i].send != trilha_send_to_bus) continue;
     const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = options->transports[i].user};
     /* It fails only without a handle, which each send reports. */
-    if (options->transports[i].send == trilha_send_to_bus) (void)!trilha_relay_use_ledger(*ret_relay, &ledger, NULL);
+    (void)!trilha_relay_use_ledger(*ret_relay, &ledger, NULL);
+    if (options->transports[i].send_batch == NULL) trilha_relay_batch_heads(*ret_relay, i, send_heads_to_bus);
   }
   return status;
 }

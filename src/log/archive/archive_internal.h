@@ -300,8 +300,8 @@ trilha_status trilha_archive_read_by_id(trilha_archive_reader r, const unsigned 
 trilha_status trilha_archive_append(trilha_store *store, const trilha_event_row *rows, size_t count,
                                     trilha_deadline deadline, trilha_arena *arena, trilha_append_result *results,
                                     int64_t *ret_registry_revision, trilha_error *err);
-trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_event_row *event, bool *ret_taken,
-                                            trilha_error *err);
+trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_event_row *events, size_t count,
+                                            bool *ret_taken, trilha_error *err);
 
 /* --- browse.c ----------------------------------------------------------------------------------------------------- */
 

@@ -131,17 +131,17 @@ static trilha_status taken_in_files(trilha_archive *a, const trilha_event_row *e
   return status;
 }
 
-/* For an outbox that has passed the number, the database answers true also if only the files can decide. */
-trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_event_row *event, bool *ret_taken,
-                                            trilha_error *err) {
+/* Corrects the database's answer in *ret_taken. For an outbox that has passed the number, the database answers true
+ * also if only the files can decide. */
+static trilha_status decide_taken(trilha_store *store, const trilha_event_row *event, bool *ret_taken,
+                                  trilha_error *err) {
+  if (event->outbox_id != 0 && !*ret_taken) return TRILHA_OK;
   trilha_archive *a = trilha_archive_of(store);
   trilha_event_row any_outbox = *event;
   any_outbox.outbox_id = 0;
-  trilha_status status = a->database->restore->aggregate_sequence_taken(store, event, ret_taken, err);
-  if (status == TRILHA_OK && *ret_taken && event->outbox_id != 0)
-    status = a->database->restore->aggregate_sequence_taken(store, &any_outbox, ret_taken, err);
-  else if (event->outbox_id != 0)
-    return status;
+  trilha_status status = TRILHA_OK;
+  if (event->outbox_id != 0)
+    status = a->database->restore->aggregate_sequence_taken(store, &any_outbox, 1, ret_taken, err);
   if (status == TRILHA_OK && !*ret_taken) status = trilha_archive_refresh(a, trilha_archive_soon(), err);
   if (status != TRILHA_OK || *ret_taken) return status;
   status = taken_in_files(a, event, ret_taken, err);
@@ -150,4 +150,13 @@ trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_ev
   status = store->op->event_by_id(store, event->event_id, trilha_archive_soon(), NULL, NULL, &own);
   *ret_taken = status == TRILHA_NOT_FOUND;
   return status == TRILHA_OK || *ret_taken ? TRILHA_OK : trilha_error_copy(err, &own);
+}
+
+trilha_status trilha_archive_sequence_taken(trilha_store *store, const trilha_event_row *events, size_t count,
+                                            bool *ret_taken, trilha_error *err) {
+  const trilha_restore_operations *database = trilha_archive_of(store)->database->restore;
+  trilha_status status = database->aggregate_sequence_taken(store, events, count, ret_taken, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    status = decide_taken(store, &events[i], &ret_taken[i], err);
+  return status;
 }

@@ -42,10 +42,10 @@ typedef struct trilha_bus_enqueued {
   int64_t at_us;     /* the status of the message's version is checked as of then; 0: as of now */
   int64_t outbox_id; /* 0: unknown */
 } trilha_bus_enqueued;
-/* For a message of an outbox. */
-trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publication,
-                                          trilha_bus_enqueued enqueued, trilha_publish_result *ret_result,
-                                          trilha_error *err) TRILHA_MUST_USE;
+/* For messages of an outbox. The three arrays have `count` items. */
+trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publications,
+                                          const trilha_bus_enqueued *enqueued, size_t count,
+                                          trilha_publish_result *ret_results, trilha_error *err) TRILHA_MUST_USE;
 /* As trilha_publish_check(). */
 trilha_status trilha_bus_check(trilha_bus *bus, const trilha_publication *publication,
                                trilha_publish_result *ret_result, trilha_error *err) TRILHA_MUST_USE;

@@ -195,7 +195,7 @@ typedef struct chunk_room {
   trilha_append_item one_item;
   trilha_live_owner one_owner;
   struct trilha_delivery *turn; /* of a single event whose deliveries are over when this publish returns; or NULL */
-  trilha_bus_enqueued enqueued;
+  const trilha_bus_enqueued *enqueued; /* of the next publication to stage; NULL: they are not from an outbox */
 } chunk_room;
 
 static trilha_status chunk_room_init(chunk_room *room, size_t places, trilha_error *err) {
@@ -221,10 +221,11 @@ static void chunk_room_done(chunk_room *room) {
 static inline bool stage(trilha_bus *bus, trilha_workbench *bench, const trilha_publication *publication,
                          trilha_publish_result *result, chunk_room *room, size_t n, trilha_ticket *ticket,
                          const trilha_nesting *nesting) {
+  const trilha_bus_enqueued enqueued = room->enqueued == NULL ? (trilha_bus_enqueued){0} : *room->enqueued++;
   room->items[n] = (trilha_append_item){0};
   trilha_live_owner_init(&room->owners[n], ticket, nesting->depth, publication, &room->waiting[n].origin, room->turn);
   room->waiting[n] = (trilha_preparation){.publication = publication,
-                                          .enqueued_at_us = room->enqueued.at_us,
+                                          .enqueued_at_us = enqueued.at_us,
                                           .began_ns = trilha_clock_monotonic_ns(),
                                           .result = result,
                                           .item = &room->items[n]};
@@ -233,7 +234,7 @@ static inline bool stage(trilha_bus *bus, trilha_workbench *bench, const trilha_
     end_span(bus, &room->waiting[n], TRILHA_PUBLISH_REFUSED);
     return false;
   }
-  room->items[n].row.outbox_id = room->enqueued.outbox_id;
+  room->items[n].row.outbox_id = enqueued.outbox_id;
   store_context(&room->waiting[n]);
   return true;
 }
@@ -271,7 +272,8 @@ trilha_status trilha_bus_check_depth(unsigned depth, trilha_error *err) {
 }
 
 static trilha_status publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
-                             trilha_bus_enqueued enqueued, trilha_publish_result *ret_results, trilha_error *err) {
+                             const trilha_bus_enqueued *enqueued, trilha_publish_result *ret_results,
+                             trilha_error *err) {
   trilha_error own = {0};
   chunk_room room;
   struct trilha_delivery turn;
@@ -305,13 +307,13 @@ static trilha_status publish(trilha_bus *bus, const trilha_publication *publicat
 
 trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
                                  trilha_publish_result *ret_results, trilha_error *err) {
-  return publish(bus, publications, count, (trilha_bus_enqueued){0}, ret_results, err);
+  return publish(bus, publications, count, NULL, ret_results, err);
 }
 
-trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publication,
-                                          trilha_bus_enqueued enqueued, trilha_publish_result *ret_result,
-                                          trilha_error *err) {
-  return publish(bus, publication, 1, enqueued, ret_result, err);
+trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publications,
+                                          const trilha_bus_enqueued *enqueued, size_t count,
+                                          trilha_publish_result *ret_results, trilha_error *err) {
+  return publish(bus, publications, count, enqueued, ret_results, err);
 }
 
 /* What the row to append would be read as. */

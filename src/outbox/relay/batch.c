@@ -1,9 +1,17 @@
 /* relay/batch: messages of one scope that wait at the same time go to the transport in one call, which takes all of
  * them or none (docs/adr/0031-batches.md). Only success is shared: whatever fails or is refused does so by itself, in
- * send.c. */
+ * send.c. The log cannot take several messages atomically, so its batches hold one of each lane, of any scope. */
 #include <stdlib.h>
 
 #include "relay/relay_internal.h"
+
+void trilha_relay_batch_heads(trilha_relay *relay, size_t transport, trilha_relay_send_heads send) {
+  relay->send_heads[transport] = send;
+}
+
+bool trilha_relay_batches(const trilha_relay_round *round) {
+  return round->transport->send_batch != NULL || round->send_heads != NULL;
+}
 
 static bool is_same(trilha_text a, trilha_text b) {
   return (a.data == NULL) == (b.data == NULL) && trilha_text_compare(a, b) == 0;
@@ -11,6 +19,7 @@ static bool is_same(trilha_text a, trilha_text b) {
 
 static bool share_a_scope(const trilha_sending *a, const trilha_sending *b) {
   const trilha_outbox_row *of_a = &a->messages[a->at], *of_b = &b->messages[b->at];
+  if (a->round->send_heads != NULL) return of_a->outbox_id == of_b->outbox_id && !trilha_relay_is_held(b);
   return is_same(a->lease->tenant_id, b->lease->tenant_id) && is_same(of_a->company_id, of_b->company_id) &&
          of_a->guarded == of_b->guarded;
 }
@@ -28,6 +37,7 @@ bool trilha_relay_may_follow(const trilha_sending *lane, size_t at) {
 static size_t share_of(const trilha_sending *lane, size_t room) {
   size_t count = 0;
   if (lane->alone || lane->lease->attempts > 0) return 0;
+  if (lane->round->send_heads != NULL) room = 1;
   while (count < room && lane->at + count < lane->count && trilha_relay_may_follow(lane, lane->at + count)) count++;
   return count;
 }
@@ -66,8 +76,11 @@ static trilha_relay_batch *new_batch(const trilha_sending *first, size_t others)
   const trilha_sending *lane = first->round->waiting.head;
   for (size_t i = 0; i < others; i++, lane = lane->next) room += lane->together;
   if (room < 2) return NULL;
-  trilha_relay_batch *batch = calloc(1, sizeof *batch + room * (sizeof *batch->envelopes + sizeof *batch->occurred_at));
-  if (batch != NULL) batch->occurred_at = (void *)(batch->envelopes + room);
+  trilha_relay_batch *batch = calloc(
+      1, sizeof *batch + room * (sizeof *batch->envelopes + sizeof *batch->occurred_at + sizeof *batch->accepted));
+  if (batch == NULL) return NULL;
+  batch->occurred_at = (void *)(batch->envelopes + room);
+  batch->accepted = (void *)(batch->occurred_at + room);
   return batch;
 }
 
@@ -108,18 +121,20 @@ static void learn_pace(trilha_relay_round *round, const trilha_relay_batch *batc
 }
 
 void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status) {
-  trilha_relay_queue others = first->batch->others;
+  trilha_relay_batch *batch = first->batch;
+  const bool is_atomic = first->round->send_heads == NULL;
   if (status != TRILHA_OK) tell_split(first);
-  learn_pace(first->round, first->batch, status == TRILHA_OK);
-  free(first->batch);
+  learn_pace(first->round, batch, status == TRILHA_OK);
   first->batch = NULL;
-  for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&others)) {
+  size_t index = 0;
+  for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&batch->others), index++) {
     if (lane != first) trilha_relay_set_state(lane, TRILHA_LANE_RETURNED);
     lane->begun_ns = first->begun_ns;
-    lane->alone = status != TRILHA_OK;
+    lane->alone = status != TRILHA_OK || !(is_atomic || batch->accepted[index]);
     if (lane->alone)
       trilha_relay_await_turn(lane);
     else
       trilha_relay_accepted(lane, lane->together);
   }
+  free(batch);
 }

@@ -23,6 +23,14 @@ void trilha_relay_release(trilha_relay *take_relay);
  * waits for a destination's first route while it serves the others. With `restarts`, no error ends it. */
 void trilha_relay_host(trilha_relay *relay, bool restarts);
 
+/* Sends the next message of several lanes of one outbox, whatever their tenants. Unlike trilha_send_batch it need not
+ * be atomic, since no message follows another. On TRILHA_OK, ret_accepted says which of them the destination has. Each
+ * of the others then goes to the transport's `send`, which decides on its failure. */
+typedef trilha_status (*trilha_relay_send_heads)(void *user, const trilha_envelope *envelopes, size_t count,
+                                                 bool *ret_accepted, trilha_error *err);
+/* Before it runs, for the transport at that index, which has `send` and no `send_batch`. */
+void trilha_relay_batch_heads(trilha_relay *relay, size_t transport, trilha_relay_send_heads send);
+
 /* Applies the erasure ledger to the outbox. After an error the relay claims nothing, and calls it again. */
 typedef trilha_status (*trilha_relay_eraser)(const trilha_relay_ledger *ledger, const trilha_outbox_options *outbox,
                                              trilha_error *err);

@@ -125,12 +125,13 @@ typedef struct trilha_relay_prefetch { /* prefetch.c */
   bool held;      /* one of them has asked for a pause */
 } trilha_relay_prefetch;
 
-/* One call of send_batch. Its first lane goes to the transport and arrives; the others stay here meanwhile. */
+/* One call of send_batch or send_heads. Its first lane goes to the transport and arrives; the others stay here. */
 struct trilha_relay_batch {
   trilha_relay_queue others;
   int64_t begun_ns;
   size_t count;
   char (*occurred_at)[TRILHA_TIMESTAMP_SIZE]; /* of each envelope, behind them in the same block */
+  bool *accepted;                             /* of each envelope, in that block too; only send_heads sets it */
   trilha_envelope envelopes[];
 };
 
@@ -222,19 +223,20 @@ struct trilha_relay_round {
   int64_t unhandled_ns,
       unhandled_us; /* when a message last had no handler, by our clock and the database's; 0: never */
   trilha_watch watch;
-  int64_t busy_ns;        /* when something was last due */
-  int64_t gap_ns;         /* from the time before that */
-  bool barren;            /* the last claims gave nothing … */
-  bool floored;           /* … and looked at one tenant at least from behind its floor */
-  bool wrapped;           /* … and came by the end of the list */
-  char barren_from[1024]; /* … beginning behind this tenant */
-  int64_t barren_ns;      /* … at this time */
-  bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
-  trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
-  bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
-  bool in_process;        /* the transport is a hosted relay's handlers */
-  bool extends;           /* the transport takes several messages of a lane in one sending */
-  unsigned max_in_flight; /* of all workers; 0: no limit */
+  int64_t busy_ns;                    /* when something was last due */
+  int64_t gap_ns;                     /* from the time before that */
+  bool barren;                        /* the last claims gave nothing … */
+  bool floored;                       /* … and looked at one tenant at least from behind its floor */
+  bool wrapped;                       /* … and came by the end of the list */
+  char barren_from[1024];             /* … beginning behind this tenant */
+  int64_t barren_ns;                  /* … at this time */
+  bool dry;                           /* a whole round of tenants gave nothing, each looked at from its first lane */
+  trilha_claim_gate gate;             /* as last known; while it is shut, only a probe is sent */
+  bool wide;                          /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
+  bool in_process;                    /* the transport is a hosted relay's handlers */
+  bool extends;                       /* the transport takes several messages of a lane in one sending */
+  unsigned max_in_flight;             /* of all workers; 0: no limit */
+  trilha_relay_send_heads send_heads; /* may be NULL */
   trilha_budget budget;
   trilha_tenant_share *shares;  /* of the claim under way */
   trilha_deadline throttled_by; /* the next claim for throttled tenants */
@@ -300,6 +302,7 @@ struct trilha_relay {
   trilha_policy policy;
   int64_t poll_ms;                                        /* the interval of its destinations' watches */
   unsigned max_in_flight[TRILHA_OUTBOX_DESTINATIONS_MAX]; /* of each transport; 0: no limit */
+  trilha_relay_send_heads send_heads[TRILHA_OUTBOX_DESTINATIONS_MAX];
   trilha_relay_opener open;
   trilha_transport *transports;
   char *url, *schema, *credential;
@@ -484,6 +487,9 @@ void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes);
 /* batch.c */
 /* Whether the lane's message `at` may be sent together with its next one. */
 bool trilha_relay_may_follow(const trilha_sending *lane, size_t at);
+bool trilha_relay_batches(const trilha_relay_round *round);
+/* Whether a breaker, a throttle or a full transport keeps the lane from sending now. */
+bool trilha_relay_is_held(const trilha_sending *lane);
 /* Brings the lanes that may share a call with the first that waits right behind it. Returns how many lanes that makes.
  */
 size_t trilha_relay_gather(trilha_relay_round *round);

@@ -144,10 +144,14 @@ void trilha_relay_give_back(trilha_relay_round *round) {
 void trilha_relay_send_now(trilha_sending *lane) {
   const trilha_transport *transport = lane->round->transport;
   trilha_send_result result = {0};
-  if (lane->batch != NULL)
-    result.status = transport->send_batch(transport->user, lane->batch->envelopes, lane->batch->count, &result.error);
-  else
+  const trilha_relay_batch *batch = lane->batch;
+  if (batch == NULL)
     result.status = transport->send(transport->user, &lane->envelope, &result.error);
+  else if (lane->round->send_heads != NULL)
+    result.status =
+        lane->round->send_heads(transport->user, batch->envelopes, batch->count, batch->accepted, &result.error);
+  else
+    result.status = transport->send_batch(transport->user, batch->envelopes, batch->count, &result.error);
   trilha_sending_done(lane, &result);
 }
 
@@ -160,7 +164,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   lane->deferred = lane->unreachable = lane->holds_only_tenant = lane->unhandled = false;
   lane->begun_ns = trilha_clock_monotonic_ns();
   if (lane->answer != NULL) trilha_relay_drop_answer(lane);
-  if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
+  if (trilha_relay_batches(round)) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
   add_call(round, lane);
   trilha_relay_add_in_flight(lane);
@@ -188,7 +192,7 @@ static size_t room_in(const trilha_relay_round *round) {
   return room < round->waiting.count ? room : round->waiting.count;
 }
 
-static bool is_held(const trilha_sending *lane) {
+bool trilha_relay_is_held(const trilha_sending *lane) {
   const trilha_relay_round *round = lane->round;
   int64_t again_ms = 0;
   if (round->gate.shut && !lane->probe) return true;
@@ -253,7 +257,7 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   const trilha_relay_options *o = &round->worker->relay->options;
   int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
-  if (trilha_relay_stops(round->worker->relay) || is_held(lane))
+  if (trilha_relay_stops(round->worker->relay) || trilha_relay_is_held(lane))
     give_back(lane);
   else if (lane->messages[lane->at].held_by.data != NULL)
     put_aside(lane);
@@ -281,7 +285,7 @@ static bool dispatch_batch(trilha_relay_round *round) {
 void trilha_relay_dispatch(trilha_relay_round *round) {
   bool more = true;
   for (size_t wave = room_in(round); more && wave > 0; wave = room_in(round)) {
-    if (round->transport->send_batch != NULL) {
+    if (trilha_relay_batches(round)) {
       more = dispatch_batch(round);
       continue;
     }

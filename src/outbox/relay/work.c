@@ -68,6 +68,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_dispatch(round);
   if (is_time_to_settle(round)) status = settle(round, err);
   if (status == TRILHA_OK && trilha_relay_takes_more(relay) && !round->worker->erasures.due) status = claim(round, err);
+  if (status == TRILHA_OK) trilha_relay_dispatch(round); /* before the next destination waits for the database */
   return status;
 }
 
@@ -337,6 +338,7 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
     *round = (trilha_relay_round){.worker = w,
                                   .transport = &w->relay->transports[i],
                                   .max_in_flight = w->relay->max_in_flight[i],
+                                  .send_heads = w->relay->send_heads[i],
                                   .budget.run_ms = w->relay->options.once ? 2 * (int64_t)w->relay->options.lease_ms : 0,
                                   .batch_size = TRILHA_RELAY_BATCH_FIRST,
                                   .busy_ns = trilha_clock_monotonic_ns()};

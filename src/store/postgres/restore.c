@@ -186,23 +186,37 @@ static trilha_status write_on_log(trilha_store *log, trilha_pg_step step, PGresu
   return status;
 }
 
-static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
-                                              trilha_error *err) {
+/* The events as six arrays. */
+static void add_aggregates(trilha_pg_parameters *p, const trilha_event_row *events, size_t count) {
+#define ADD_ARRAY(type, add_element, member)                           \
+  trilha_pg_array_begin(p, type, count);                               \
+  for (size_t i = 0; i < count; i++) add_element(p, events[i].member); \
+  trilha_pg_array_end(p)
+  ADD_ARRAY(TRILHA_PG_UUID, trilha_pg_element_uuid, event_id);
+  ADD_ARRAY(TRILHA_PG_TEXT, trilha_pg_element_text, origem);
+  ADD_ARRAY(TRILHA_PG_TEXT, trilha_pg_element_text, tenant_id);
+  ADD_ARRAY(TRILHA_PG_TEXT, trilha_pg_element_text, aggregate_type);
+  ADD_ARRAY(TRILHA_PG_TEXT, trilha_pg_element_text, aggregate_key);
+  ADD_ARRAY(TRILHA_PG_INT8, trilha_pg_element_i64, aggregate_sequence);
+#undef ADD_ARRAY
+}
+
+static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *events, size_t count,
+                                              bool *ret_taken, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   TRILHA_PG_PARAMETERS_SCOPED p;
+  const int64_t outbox_id = events->outbox_id;
   trilha_pg_parameters_init(&p);
-  trilha_pg_add_uuid(&p, event->event_id);
-  trilha_pg_add_text(&p, event->origem);
-  trilha_pg_add_text(&p, event->tenant_id);
-  trilha_pg_add_text(&p, event->aggregate_type);
-  trilha_pg_add_text(&p, event->aggregate_key);
-  trilha_pg_add_i64(&p, event->aggregate_sequence);
-  if (event->outbox_id != 0) trilha_pg_add_i64(&p, event->outbox_id);
-  const trilha_pg_step step = {.sql = event->outbox_id != 0 ? trilha_sql_postgres_outbox_sequence_reused
-                                                            : trilha_sql_postgres_aggregate_sequence_taken,
-                               .parameters = &p};
-  trilha_status status = event->outbox_id != 0 ? write_on_log(log, step, &r, err) : run_on_log(log, &step, 1, &r, err);
-  if (status == TRILHA_OK) *ret_taken = trilha_pg_get_bool(r, 0, 0);
+  add_aggregates(&p, events, count);
+  if (outbox_id != 0) trilha_pg_add_i64(&p, outbox_id);
+  const trilha_pg_step step = {
+      .sql = outbox_id != 0 ? trilha_sql_postgres_outbox_sequence_reused : trilha_sql_postgres_aggregate_sequence_taken,
+      .parameters = &p};
+  trilha_status status = outbox_id != 0 ? write_on_log(log, step, &r, err) : run_on_log(log, &step, 1, &r, err);
+  for (int row = 0; status == TRILHA_OK && row < PQntuples(r); row++) {
+    const size_t index = (size_t)trilha_pg_get_i64(r, row, 0) - 1;
+    if (index < count) ret_taken[index] = trilha_pg_get_bool(r, row, 1);
+  }
   return status;
 }
 

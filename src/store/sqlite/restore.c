@@ -247,13 +247,13 @@ static trilha_status find_number(trilha_sqlite_connection *c, const trilha_event
   return trilha_sqlite_value(c, find, &one, ret_taken, err);
 }
 
-static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
-                                              trilha_error *err) {
+static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *events, size_t count,
+                                              bool *ret_taken, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(log);
   trilha_sqlite_connection *c = NULL;
   trilha_status status = begin_reading(s, &c, err);
   if (status != TRILHA_OK) return status;
-  status = find_number(c, event, ret_taken, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = find_number(c, &events[i], &ret_taken[i], err);
   trilha_sqlite_read_end(s, c);
   return status;
 }

@@ -10,4 +10,10 @@
 trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
                                         trilha_error *error) TRILHA_MUST_USE;
 
+/* Sends messages of different aggregates of one outbox with one check and one append. It accepts only plain successes:
+ * the others are for trilha_log_transport_send(), which names the cause. After an error none counts as accepted. */
+trilha_status trilha_log_transport_send_heads(trilha_bus *bus, trilha_store *log, const trilha_envelope *envelopes,
+                                              size_t count, int64_t outbox_id, bool *ret_accepted,
+                                              trilha_error *error) TRILHA_MUST_USE;
+
 #endif

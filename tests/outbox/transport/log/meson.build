@@ -1,4 +1,4 @@
-foreach name : ['bus', 'wrapped']
+foreach name : ['bus', 'wrapped', 'heads']
   built = executable('test_transport_' + name, 'test_' + name + '.c', dependencies : [dep_transport, dep_relay_destination])
   foreach store : stores_of_tests
     test('transport-' + name + '-' + store, built, protocol : 'tap', suite : ['transport', 'threads'], timeout : 300,
