@@ -30,9 +30,17 @@ def trilha(*words: str, status: int = 0, given: str = "", **variables: str) -> s
 
 
 def test_arguments_arrive_unchanged() -> None:
-    assert trilha("--help").stdout.startswith("usage: trilha")
+    assert trilha("--help").stdout.startswith("usage: dotnet trilha")
     for word in ('a "b" $c \\', "ação *"):
         assert word in trilha(word, status=2).stderr.replace("\\\\", "\\")
+
+
+def test_a_printed_command_runs_as_printed() -> None:
+    lanes = ("outbox", "lanes", "--store", "Data Source=my shop.db;Default Timeout=5")
+    advised = trilha(*lanes, "--schema", "outbox_shop", status=1).stderr.split("`")[1]
+    assert advised.startswith("dotnet trilha outbox install"), advised
+    shell(advised, SCRATCH.name)
+    assert "only outbox, outbox_shop" in trilha(*lanes).stderr
 
 
 def test_standard_input_and_the_exit_status_pass_through() -> None:

@@ -120,7 +120,8 @@ def test_doctor_advises_a_command_that_runs_for_a_stopped_consumer() -> None:
     run("node", "-e", script, cwd=project())
     findings = map(json.loads, run(*NPX, "trilha", "doctor", "--json", cwd=project(), TRILHA_STORE="sqlite:stopped.db").splitlines())
     (fix,) = (each["fix"] for each in findings if "no process consumes" in each["text"])
-    assert "billing" in run(*NPX, *fix.split(), cwd=project(), TRILHA_STORE="sqlite:stopped.db")
+    assert fix.startswith("npx trilha ")
+    assert "billing" in run(*NPX, *fix.split()[1:], cwd=project(), TRILHA_STORE="sqlite:stopped.db")
 
 
 def test_on_linux_the_command_of_this_package_becomes_the_program() -> None:

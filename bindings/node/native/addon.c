@@ -37,6 +37,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "receipt", .method = node_receipt},
       {.utf8name = "setTimeout", .method = node_set_timeout},
       {.utf8name = "setPassword", .method = node_set_password},
+      {.utf8name = "completeAdvice", .method = node_complete_advice},
       {.utf8name = "counts", .method = node_counts},
       {.utf8name = "endRetries", .method = node_end_retries},
       {.utf8name = "noteCrash", .method = node_note_crash},

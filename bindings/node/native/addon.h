@@ -117,6 +117,7 @@ typedef enum node_message_kind { NODE_RESULT, NODE_FAILURE, NODE_PART, NODE_PASS
 bool node_message_send(node_session *session, node_message_kind kind, uint64_t token, trilha_text json);
 void node_messages_discard(node_session *session);
 napi_value node_start(napi_env env, napi_callback_info info);
+napi_value node_complete_advice(napi_env env, napi_callback_info info);
 napi_value node_take_messages(napi_env env, napi_callback_info info);
 
 /* --- open.c ------------------------------------------------------------------------------------------------------ */

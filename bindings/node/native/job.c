@@ -184,3 +184,20 @@ napi_value node_take_messages(napi_env env, napi_callback_info info) {
   if (session != NULL && !session->released) node_session_wake(session); /* more may wait */
   return NULL;
 }
+
+/* completeAdvice(json): the one job that never blocks, and so needs no thread. Returns undefined if it fails. */
+napi_value node_complete_advice(napi_env env, napi_callback_info info) {
+  napi_value argument, result = NULL;
+  size_t count = 1;
+  node_bytes bytes = {0};
+  trilha_text arguments = {0};
+  trilha_error error = {0};
+  char *json = NULL;
+  if (napi_get_cb_info(env, info, &count, &argument, NULL, NULL) == napi_ok &&
+      node_copy_texts(env, &argument, 1, &bytes, &arguments, &error) == TRILHA_OK &&
+      trilha_async_call(NULL, "completeAdvice", arguments.data, NULL, NULL, &json, &error) == TRILHA_OK)
+    result = node_text_value(env, trilha_text_of(json));
+  trilha_free(json);
+  node_bytes_done(&bytes);
+  return result;
+}

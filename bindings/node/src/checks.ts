@@ -1,5 +1,6 @@
 // The checks of `trilha status` on a bus's log and outboxes, for health().
 import type { Health } from './bus.js';
+import { completeAdvice } from './native.js';
 import { now, within } from './timers.js';
 import type { Session } from './session.js';
 
@@ -35,7 +36,7 @@ const describe = ({ check, kind, code, text, subject }: Finding): HealthWarning 
   check,
   kind,
   code,
-  text,
+  text: completeAdvice(text),
   subject,
 });
 

@@ -1,7 +1,7 @@
 // Lists and retries the outbox messages that have used up their attempts.
 import type { Audited } from './bus.js';
 import { TrilhaError, invalidArgument } from './errors.js';
-import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { type OptionNames, completeAdvice, refuseUnknownOptions } from './native.js';
 import { outboxUrl } from './relay.js';
 import type { KnownOutbox, Session } from './session.js';
 import { refuseDeadlock, sqliteFileOf } from './sqlite-lock.js';
@@ -81,6 +81,11 @@ export function locate(session: Session, which: WhichOutbox): KnownOutbox {
   return known[0] ?? { url: outboxUrl(session, which), schema: which.schema };
 }
 
+/** @internal A hidden error then names the method that reveals it. */
+export function withAdvice<T extends { error_text: string | null }>(row: T): T {
+  return row.error_text ? { ...row, error_text: completeAdvice(row.error_text) } : row;
+}
+
 /** @internal */
 export async function listDeadMessages(session: Session, filter: DeadMessageFilter): Promise<DeadMessage[]> {
   refuseUnknownOptions('listDeadMessages', filter, FILTERS);
@@ -89,7 +94,7 @@ export async function listDeadMessages(session: Session, filter: DeadMessageFilt
   if (limit < 1 || limit > LIMIT_MAX) throw invalidArgument(`limit must be from 1 to ${LIMIT_MAX}`);
   const outbox = locate(session, filter);
   const rows = (await session.job('listDeadMessages', { ...filter, ...outbox })) as DeadMessage[];
-  return rows.map((row) => ({ ...row, schema: outbox.schema }));
+  return rows.map((row) => ({ ...withAdvice(row), schema: outbox.schema }));
 }
 
 /** @internal */

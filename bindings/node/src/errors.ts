@@ -56,11 +56,6 @@ export class TrilhaError extends Error {
 TrilhaError.prototype.name = 'TrilhaError';
 
 /** @internal */
-export function parseError(json: string): TrilhaError {
-  return new TrilhaError(JSON.parse(json) as ErrorDetails);
-}
-
-/** @internal */
 export function invalidArgument(message: string): TrilhaError {
   return new TrilhaError({ code: 'ARGUMENT_INVALID', kind: 'usage', message });
 }

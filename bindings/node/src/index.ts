@@ -87,5 +87,6 @@ export type {
   PurgedRows,
   ReceiptFact,
   ResentMessages,
+  RevealedErrors,
 } from './outbox-records.js';
 export type { RetentionOptions, RetentionPeriods } from './retention.js';

@@ -1,6 +1,5 @@
 // Calls that block in C. Each runs on a thread of its own, so their number is limited here.
-import { parseError } from './errors.js';
-import { type Addon, type Handle, MessageKind, check, toArguments, toJobJson } from './native.js';
+import { type Addon, type Handle, MessageKind, check, parseError, toArguments, toJobJson } from './native.js';
 
 /** Lets a number of holders in at once, in order of arrival. */
 class Semaphore {
@@ -78,7 +77,7 @@ export class Jobs {
       const [kind, json] = await new Promise<[MessageKind, string]>((resolve) => {
         this.#running.set(token, { job, done: (...result) => resolve(result), onPart });
       });
-      if (kind === MessageKind.Failure) throw parseError(json);
+      if (kind === MessageKind.Failure) throw parseError(json, (options as { schema?: string }).schema);
       return JSON.parse(json);
     } finally {
       threads.release();

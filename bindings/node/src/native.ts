@@ -1,7 +1,7 @@
 // Loads the addon and declares its functions. A function that can fail returns the JSON of its error as a string.
 import { existsSync } from 'node:fs';
 import { resolve, toNamespacedPath } from 'node:path';
-import { TrilhaError, invalidArgument, parseError } from './errors.js';
+import { type ErrorDetails, TrilhaError, invalidArgument } from './errors.js';
 import { WINDOWS_ADVICE, prebuilt } from './platform.js';
 
 export type Handle = { readonly session: unique symbol };
@@ -82,10 +82,22 @@ export interface Addon {
   withdraw(handle: Handle, delivery: number): void;
   ack(handle: Handle, delivery: number, failure?: Arguments): boolean;
   receipt(handle: Handle, delivery: number): [sql: string, parameter: string] | Failure;
+  completeAdvice(json: string): string | undefined;
   counts(handle: Handle): Counts | Failure;
   endRetries(handle: Handle): void;
   noteCrash(handle: Handle): void;
   shutdown(handle: Handle, timeoutMs: number): void;
+}
+
+/** Makes a text's commands run under npx, and gives its options this package's names. */
+export function completeAdvice(text: string, schema?: string | null): string {
+  const json = loadAddon().completeAdvice(JSON.stringify({ text, schema, host: 'node' }));
+  return json === undefined ? text : (JSON.parse(json) as { text: string }).text;
+}
+
+export function parseError(json: string, schema?: string): TrilhaError {
+  const details = JSON.parse(json) as ErrorDetails;
+  return new TrilhaError({ ...details, message: completeAdvice(details.message, schema) });
 }
 
 export function check<T>(result: T | Failure): T {

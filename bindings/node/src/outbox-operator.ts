@@ -6,6 +6,7 @@ import {
   type WhichOutbox,
   locate,
   retryDeadMessage,
+  withAdvice,
 } from './dead-messages.js';
 import type { Payload } from './dto.js';
 import { invalidArgument } from './errors.js';
@@ -19,6 +20,7 @@ import type {
   PurgedRows,
   ReceiptFact,
   ResentMessages,
+  RevealedErrors,
 } from './outbox-records.js';
 import { snapshotPayload } from './payload.js';
 import { type RetentionPeriods, daysToMs, retentionArgument } from './retention.js';
@@ -93,6 +95,8 @@ export interface OutboxOperator {
   /** Returns a message's history, without its payload. */
   inspect(messageId: string): Promise<InspectedMessage>;
   reveal(messageId: string, options: Audited & { revision?: number }): Promise<{ revision: number; payload: Payload }>;
+  /** Returns the error texts that lanes() and inspect() hide. */
+  revealErrors(messageId: string, options: Audited): Promise<RevealedErrors>;
   /** Makes a dead message due again, or ends the backoff of a failed one. */
   retry(message: MessageAtDestination, options: RetryDeadMessageOptions): Promise<void>;
   /** Replaces the whole payload. The message keeps its id and its order, and is due at once. */
@@ -132,12 +136,16 @@ export function outboxOperator(session: Session, which: WhichOutbox, wakeRelays:
   const warn = (message: string): void => session.warnOnce('payload.value_lost', message);
   return {
     metrics: (options) => read('outboxMetrics', options),
-    lanes: (filter) => read('listLanes', filter),
-    inspect: (message_id) => read('inspectMessage', { message_id }),
+    lanes: async (filter) => (await read<OutboxLane[]>('listLanes', filter)).map(withAdvice),
+    async inspect(message_id) {
+      const message = await read<InspectedMessage>('inspectMessage', { message_id });
+      return { ...message, attempts: message.attempts.map(withAdvice) };
+    },
     async reveal(message_id, options) {
       const stored = await change<{ revision: number; payload: string }>('revealMessage', options, { message_id });
       return { ...stored, payload: JSON.parse(stored.payload) as Payload };
     },
+    revealErrors: (message_id, options) => change('revealErrors', options, { message_id }),
     async retry(message, options) {
       refuseUnknownOptions('retry', options, RETRY_OPTIONS);
       await retryDeadMessage(session, { ...idOf(message), ...which }, options);

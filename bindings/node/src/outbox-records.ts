@@ -106,6 +106,21 @@ export interface InspectedMessage {
   receipts: MessageReceipt[];
 }
 
+/** These texts can quote the payload. */
+export interface RevealedErrors {
+  /** The failed ones, oldest first, with their whole `error_text`. */
+  attempts: MessageAttempt[];
+  /** Each destination's last failed answer. `body` is the start of a webhook's response, or else the error text. */
+  answers: {
+    destination: string;
+    at: string;
+    error_code: string | null;
+    status: number | null;
+    duration_ms: number | null;
+    body: string | null;
+  }[];
+}
+
 /** `revived` counts the lanes that are due again, and `accepted` names the destinations that have an earlier revision. */
 export interface CorrectedMessage {
   revision: number;

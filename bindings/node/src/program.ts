@@ -46,6 +46,8 @@ function becomeProgram(words: string[]): void {
 
 /** Runs the program, as a child if it must, and ends as it does. */
 export function runProgram(words: string[]): void {
+  // The program begins the commands that it prints with this. Under Plug'n'Play, npx does not find the package.
+  process.env.TRILHA_COMMAND ||= 'pnp' in process.versions ? 'yarn trilha' : 'npx trilha';
   becomeProgram(words);
   const child = start(words);
   // A terminal sends SIGINT to the child too, and a second one would stop it at once.

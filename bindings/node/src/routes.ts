@@ -31,7 +31,7 @@ export async function warnOfUndeclaredRoutes(
     session.warnOnce(
       'outbox.route_undeclared',
       `the stored route from ${quoted} to ${destination} is not in this code's routes, and still applies: declare it, ` +
-        `or run npx trilha outbox route --remove ${quoted} ${destination}${schema} --store URL`,
+        `or run \`trilha outbox route --remove ${quoted} ${destination}${schema}\``,
       { pattern, destination },
     );
   }

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { type AroundDelivery, deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher } from './dispatcher.js';
 import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
-import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
+import { TrilhaError, closedError, invalidArgument } from './errors.js';
 import { type CrashWatch, watchForCrash } from './exit-watch.js';
 import { FailureReporter } from './failure-reporter.js';
 import { type HostFault, openBuses } from './host-faults.js';
@@ -23,6 +23,8 @@ import {
   check,
   loadAddon,
   toArguments,
+  completeAdvice,
+  parseError,
 } from './native.js';
 import {
   type BusOptions,
@@ -362,8 +364,9 @@ export class Session implements Acknowledger {
     return await this.#jobs.run(name, options, onPart);
   }
 
-  log(diagnostic: Diagnostic): void {
-    if (LOG_LEVELS.indexOf(diagnostic.level) < this.#logLevel) return;
+  log(written: Diagnostic): void {
+    if (LOG_LEVELS.indexOf(written.level) < this.#logLevel) return;
+    const diagnostic = { ...written, message: completeAdvice(written.message, written.fields.schema) };
     try {
       this.#logger(diagnostic);
     } catch {

@@ -6,7 +6,7 @@ import { OnOutboxMessage } from 'trilha/outbox/nestjs';
 import { waitForOutbox } from 'trilha/testing';
 import { startApplication } from './application.js';
 import { enqueue } from './enqueue.js';
-import { PATIENCE_MS, freshBus, publish, range, settled, until } from './fixture.js';
+import { PATIENCE_MS, freshBus, onPostgres, publish, range, settled, sql, until } from './fixture.js';
 
 const nameOf = (payload: Payload): string => (payload.customer as { name: string }).name;
 
@@ -108,3 +108,48 @@ test('health shows dead outbox messages and stays up, and they can be listed and
   const { warnings } = await bus.health(PATIENCE_MS);
   assert.equal(warnings?.find(({ kind }) => kind === 'no_worker')?.subject, 'outbox other');
 });
+
+test('an operator reveals the error of a failed message, with an audit row, and ends its backoff', async (t) => {
+  const { bus, store, logged } = await freshBus(t);
+  await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
+  await enqueue(store, 'k', 'a', 1);
+  let fixed = false;
+  const mail = (): void => assert.ok(fixed, 'SMTP_HOST is not set');
+  bus.startRelay({ schema: 'shop', handlers: { mail }, initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 });
+  const operator = bus.outboxOperator();
+  await until(async () => (await operator.lanes({ status: 'Failed' })).length === 1);
+  const [lane] = await operator.lanes();
+  for (const { error_text } of [lane, ...(await operator.inspect(lane.message_id)).attempts])
+    assert.match(String(error_text), /hidden: call the operator's revealErrors\(\)$/);
+  await assert.rejects(operator.revealErrors(lane.message_id, {} as never), /reason is required/);
+  const { attempts } = await operator.revealErrors(lane.message_id, { user: 'ana', reason: 'ticket 7' });
+  assert.match(String(attempts[0].error_text), /SMTP_HOST is not set/);
+  if (onPostgres)
+    assert.match(JSON.stringify(await sql(store, 'SELECT reason FROM shop.outbox_operation')), /ticket 7/);
+  assert.doesNotMatch(JSON.stringify(logged), /SMTP_HOST/);
+  fixed = true;
+  await operator.retry(lane, { reason: 'fixed' });
+  await until(async () => (await operator.lanes()).length === 0);
+});
+
+test("the library's errors and findings print commands for npx, and say what to set", async (t) => {
+  const { bus, store } = await freshBus(t);
+  await assert.rejects(bus.outboxOperator({ schema: 'shop' }).lanes(), {
+    message: /`npx trilha outbox install --schema shop --store "\$(env:)?TRILHA_STORE"` \(set TRILHA_STORE/,
+  });
+  await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
+  await enqueue(store, 'k', 'a', 1);
+  assert.match(JSON.stringify(await bus.health(PATIENCE_MS)), /`npx trilha outbox route [^`]* --schema shop --store /);
+});
+
+if (onPostgres)
+  test('each SQLSTATE of a handler is logged, without the value that the server quotes', async (t) => {
+    const { bus, store, logged } = await freshBus(t);
+    const statements = ["SELECT 'Mariana'::int", 'SELECT 1 / 0', 'SELECT * FROM absent'];
+    await bus.installOutbox({ schema: 'shop', routes: { a: 'mail' } });
+    for (const n of range(statements.length)) await enqueue(store, `k${n}`, 'a', n);
+    bus.startRelay({ schema: 'shop', handlers: { mail: ({ payload }) => sql(store, statements[Number(payload.n)]) } });
+    for (const state of ['22P02', '22012', '42P01'])
+      await until(() => logged.some(({ message }) => message.includes(`DatabaseError (SQLSTATE ${state})`)));
+    assert.doesNotMatch(JSON.stringify(logged), /Mariana/);
+  });

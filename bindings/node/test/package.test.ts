@@ -132,6 +132,15 @@ test("the package's command becomes the program, with its input and status", asy
   assert.match(running, /prebuilds\/[^/]+\/trilha$/);
 });
 
+test('a command that the program prints under npx runs as printed', () => {
+  const options = { cwd: app, env: { ...env, npm_config_offline: 'true' }, encoding: 'utf8', shell: true } as const;
+  for (const [index, launcher] of ['npx trilha', 'node node_modules/.bin/trilha'].entries()) {
+    const lanes = `${launcher} outbox lanes --store 'sqlite:my shop ${index}.db' --schema shop`;
+    const [, advised] = /`(npx trilha outbox install .*)`/.exec(spawnSync(lanes, options).stderr) ?? [];
+    assert.deepEqual([spawnSync(advised, options).status, spawnSync(lanes, options).status], [0, 0]);
+  }
+});
+
 // Without a first line that it can parse, pnpm's launcher stays as a shell that passes on no signal.
 test("the package's command names a plain interpreter, which is Node if the package is also for Windows", () => {
   const firstLine = (file: string): string | undefined =>

@@ -51,7 +51,7 @@ void trilha_doctor_clear_fix(trilha_doctor *d);
  * trilha_doctor_fix_option(), never into `subcommand`. */
 void trilha_doctor_fix(trilha_doctor *d, const char *subcommand);
 void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text value);
-/* Sets the fix to a command that takes the configuration and no store, such as `trilha serve`. */
+/* Sets the fix to a command that is about no single outbox, such as `trilha serve`. */
 void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand);
 /* Sets the fix to the command that runs this consumer. */
 void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state *consumer);

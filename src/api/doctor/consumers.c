@@ -49,9 +49,9 @@ static void begin_consume(trilha_doctor *d, const trilha_consumer_state *c) {
   if (c->grupo[0] != '\0') trilha_doctor_fix_option(d, "group", trilha_text_of(c->grupo));
 }
 
-/* Where a program cannot be a handler, only its application can start a consumer. */
+/* Where handlers are not programs, only its application can start a consumer. */
 static void end_consume(trilha_doctor *d) {
-  if (trilha_os_has.services)
+  if (trilha_os_has.services && d->options->advice.host == TRILHA_HOST_PROGRAM)
     trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
   else
     trilha_doctor_fix(d, "consumers list");

@@ -128,7 +128,7 @@ static void check_server(trilha_doctor *d, const fact *facts) {
 }
 
 static const char *hosts_of(const trilha_doctor *d, const fact *f) {
-  return d->options->may_name_places ? f->detail : "trilha doctor";
+  return d->options->may_name_places ? f->detail : "`trilha doctor`";
 }
 
 static void check_hosts(trilha_doctor *d, const fact *facts) {

@@ -85,10 +85,10 @@ static void report(trilha_doctor *d, const colony *one) {
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and run `trilha "
-                       "retry`, or give {it|them} up with `trilha dlq dismiss`",
-                       "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e execute "
-                       "`trilha retry`, ou desista {dela|delas} com `trilha dlq dismiss`",
+                       "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and retry "
+                       "{it|them}, or give {it|them} up with `trilha dlq dismiss`",
+                       "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e tente-{a|as} "
+                       "de novo, ou desista {dela|delas} com `trilha dlq dismiss`",
                        one->name, (long long)one->exhausted.count);
 }
 

@@ -7,6 +7,7 @@
 #define TRILHA_DOCTOR_DOCTOR_H
 
 #include "base/text.h"
+#include "doctor/advice.h"
 #include "trilha/archive.h"
 #include "trilha/outbox.h"
 
@@ -47,6 +48,9 @@ typedef struct trilha_finding_about {
   trilha_text code;  /* an error code */
   trilha_text cause; /* as the other side gave it; may name hosts and paths */
   trilha_text source, destination, tenant, colonia, instance, part;
+  trilha_text schema;         /* of the source */
+  bool is_declared;           /* the source is in the configuration */
+  trilha_text message_id;     /* one of the messages that failed */
   trilha_text since, next_at; /* next_at: of the next try */
   int64_t count;              /* of lanes, events or cursors; 0: none is counted */
   unsigned actions;
@@ -131,10 +135,8 @@ typedef struct trilha_doctor_options {
   const char *store_url, *keyring;
   trilha *log;                       /* open and configured, for quick checks; NULL: store_url is opened */
   const trilha_instances *instances; /* NULL: they are read from the log */
-  /* So that a fix reaches the same installation; already quoted. NULL: nothing. */
-  const char *store_flag;      /* " --store URL", after the subcommand */
-  const char *config_variable; /* "TRILHA_CONFIG=FILE ", before the command */
-  const char *only_source;     /* NULL: the log and every outbox */
+  trilha_advice advice;              /* completes the commands; each finding adds its own outbox and language */
+  const char *only_source;           /* NULL: the log and every outbox */
   bool without_outboxes;
   bool without_databases;    /* leave out what trilha_doctor_run_database() checks */
   bool without_brokers;      /* use the stored answers of Kafka, however old */

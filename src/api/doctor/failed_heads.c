@@ -36,9 +36,10 @@ static trilha_status note_attempt(void *user, const trilha_outbox_attempt *attem
   return TRILHA_OK;
 }
 
-void trilha_failed_heads_read(trilha_failed_heads *heads, trilha_outbox *outbox, trilha_arena *arena) {
+void trilha_failed_heads_read(trilha_failed_heads *heads, trilha_outbox *outbox, const char *lane_status,
+                              trilha_arena *arena) {
   *heads = (trilha_failed_heads){.arena = arena};
-  const trilha_outbox_lanes_filter failed = {.status = TRILHA_TEXT("Failed")};
+  const trilha_outbox_lanes_filter failed = {.status = trilha_text_of(lane_status)};
   trilha_status status = trilha_outbox_lanes(outbox, &failed, note_lane, heads, NULL);
   for (size_t i = 0; status == TRILHA_OK && i < heads->count; i++)
     status = trilha_outbox_attempts(outbox, heads->items[i].message_id, note_attempt, &heads->items[i], NULL);
@@ -46,7 +47,9 @@ void trilha_failed_heads_read(trilha_failed_heads *heads, trilha_outbox *outbox,
 
 void trilha_failed_heads_cite(const trilha_failed_heads *heads, trilha_doctor *d) {
   const trilha_failed_head *head = find(heads, d->about.destination, d->about.tenant, d->about.code);
-  if (head == NULL || head->failures == 0) return;
+  if (head == NULL) return;
+  d->about.message_id = head->message_id;
+  if (head->failures == 0) return;
   trilha_doctor_evidence(d, "Failed calls of the message %.*s: %lld", "Chamadas com falha da mensagem %.*s: %lld",
                          TEXT_ARGUMENTS(head->message_id), (long long)head->failures);
 }

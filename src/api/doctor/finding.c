@@ -56,6 +56,22 @@ void trilha_doctor_evidence(trilha_doctor *d, const char *en, const char *pt, ..
   va_end(arguments);
 }
 
+static trilha_advice advice_of(const trilha_doctor *d, bool portuguese) {
+  trilha_advice advice = d->options->advice;
+  advice.portuguese = portuguese;
+  advice.outboxes_elsewhere = d->options->declared.outbox_count > 0;
+  advice.source = d->where != NULL && d->where->is_declared ? d->where->name : NULL;
+  advice.schema = d->where == NULL ? NULL : d->where->schema;
+  return advice;
+}
+
+static void complete(const trilha_doctor *d, trilha_buffer *text, bool portuguese) {
+  const trilha_advice advice = advice_of(d, portuguese);
+  TRILHA_BUFFER_SCOPED written = *text;
+  *text = (trilha_buffer){0};
+  trilha_advice_add_text(text, &advice, trilha_buffer_text(&written));
+}
+
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
   TRILHA_BUFFER_SCOPED english = {0}, portuguese = {0}, headline = {0}, headline_pt = {0};
   va_list arguments;
@@ -67,16 +83,27 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
     trilha_buffer_add_string(&english, ". The command needs WSL 2 or a Linux container");
     trilha_buffer_add_string(&portuguese, ". O comando precisa do WSL 2 ou de um contêiner Linux");
   }
+  complete(d, &headline, false);
+  complete(d, &english, false);
+  complete(d, &headline_pt, true);
+  complete(d, &portuguese, true);
+  const trilha_advice advice = advice_of(d, d->options->portuguese);
+  TRILHA_BUFFER_SCOPED fix = {0};
+  trilha_advice_add_line(&fix, &advice, trilha_buffer_text(&d->fix));
   trilha_finding finding = {.level = level,
                             .check = d->check,
                             .subject = d->subject,
                             .text = trilha_buffer_text(d->options->portuguese ? &portuguese : &english).data,
-                            .fix = d->fix.size == 0 ? NULL : trilha_buffer_text(&d->fix).data,
+                            .fix = fix.size == 0 ? NULL : trilha_buffer_text(&fix).data,
                             .text_pt = trilha_buffer_text(&portuguese).data,
                             .about = d->about,
                             .headline = trilha_buffer_text(d->options->portuguese ? &headline_pt : &headline).data,
                             .headline_pt = trilha_buffer_text(&headline_pt).data};
-  if (d->where != NULL) finding.about.source = trilha_text_of(d->where->name);
+  if (d->where != NULL) {
+    finding.about.source = trilha_text_of(d->where->name);
+    finding.about.schema = trilha_text_of(d->where->schema);
+    finding.about.is_declared = d->where->is_declared;
+  }
   finding.about.is_unknown |= level == TRILHA_FINDING_SKIPPED;
   d->options->visit(d->options->user, &finding);
   d->reported++;
@@ -205,7 +232,6 @@ void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text 
 
 void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand) {
   trilha_doctor_clear_fix(d);
-  if (d->options->config_variable != NULL) trilha_buffer_add_string(&d->fix, d->options->config_variable);
   trilha_buffer_add_format(&d->fix, "trilha %s", subcommand);
   d->fix_needs_linux = !trilha_doctor_runs_here(subcommand);
 }
@@ -216,8 +242,8 @@ void trilha_doctor_fix(trilha_doctor *d, const char *subcommand) {
     trilha_doctor_fix_option(d, "source", trilha_text_of(d->where->name));
     return;
   }
-  if (d->options->store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->store_flag);
-  if (d->where != NULL && d->where->schema != NULL)
+  if (d->options->advice.store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->advice.store_flag);
+  if (d->where != NULL && d->where->schema != NULL && strcmp(subcommand, "doctor") != 0)
     trilha_doctor_fix_option(d, "schema", trilha_text_of(d->where->schema));
 }
 

@@ -84,7 +84,6 @@ static const trilha_instance_state *last_silent(const trilha_instances *instance
 
 static void fix_by_reloading(trilha_doctor *d, const trilha_instance_state *instance, unsigned action) {
   trilha_doctor_fix_configured(d, "serve --reload");
-  if (d->options->store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->store_flag);
   d->about.instance = trilha_text_of(instance->name);
   d->about.actions |= action;
 }

@@ -30,8 +30,8 @@ typedef struct survey {
   trilha_arena arena;
   destination items[TRILHA_OUTBOX_DESTINATIONS_MAX + 1]; /* the last stands for one that was added meanwhile */
   size_t count;
-  trilha_failed_heads failed;
-  bool has_lanes, has_failed, has_unhandled;
+  trilha_failed_heads failed, dead;
+  bool has_lanes, has_failed, has_dead, has_unhandled;
 } survey;
 
 static destination *find(survey *s, trilha_text name) {
@@ -49,6 +49,7 @@ static trilha_status note_standing(void *user, const trilha_outbox_standing *sta
   const int64_t sendable = standing->ready + standing->waiting + standing->leased + standing->held;
   if (sendable + standing->dead == 0 || s->count == TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
   s->has_lanes = true;
+  s->has_dead |= standing->dead > 0;
   s->has_failed |= standing->waiting > 0 || mentions(standing->held_because, "BREAKER_OPEN");
   s->items[s->count++] = (destination){.name = trilha_text_of(trilha_arena_copy(&s->arena, standing->destination)),
                                        .head_at = trilha_text_of(trilha_arena_copy(&s->arena, standing->head_at)),
@@ -69,6 +70,24 @@ static void fix_for(trilha_doctor *d, const char *subcommand) {
 static void fix_for_tenant(trilha_doctor *d, const char *subcommand) {
   fix_for(d, subcommand);
   if (d->about.tenant.data != NULL) trilha_doctor_fix_option(d, "tenant", d->about.tenant);
+}
+
+/* Replaces the fix if the finding is about one message, and names it. */
+static void fix_for_only_message(trilha_doctor *d) {
+  if (d->about.count != 1 || d->about.message_id.data == NULL) return;
+  TRILHA_BUFFER_SCOPED subcommand = {0};
+  trilha_buffer_add_string(&subcommand, "retry");
+  trilha_doctor_add_word(&subcommand, d->about.message_id);
+  trilha_buffer_add_string(&subcommand, " --reason 'cause fixed'");
+  fix_for(d, trilha_buffer_text(&subcommand).data);
+}
+
+/* A probe reaches every tenant, so one tenant's report only lists. */
+static void fix_by_ending_wait(const survey *s) {
+  if (s->tenant.data == NULL)
+    fix_for(s->d, "outbox probe");
+  else
+    fix_for_tenant(s->d, "outbox lanes");
 }
 
 /* A webhook's HTTP status, or else the error code. */
@@ -197,7 +216,7 @@ static void report_failing_tenant(const survey *s, const trilha_outbox_tenant_st
   add_waiting(d);
   add_type(d, t->message_type);
   add_tries(s);
-  fix_for_tenant(d, "outbox lanes");
+  fix_by_ending_wait(s);
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "tenant %.*s keeps failing at %.*s (%.*s). Other tenants are not held. Find out why the "
                        "receiver rejects this one: delivery resumes by itself",
@@ -240,7 +259,8 @@ static bool is_of_kafka(trilha_text code) {
   return code.size >= sizeof prefix && memcmp(code.data, prefix, sizeof prefix - 1) == 0;
 }
 
-static void report_dead(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
+static void report_dead(const survey *s, const trilha_outbox_blocked_group *group) {
+  trilha_doctor *d = s->d;
   const bool refused = mentions(group->code, "_REFUSED");
   d->about.kind = "lanes_dead";
   d->about.actions = TRILHA_ACTION_RETRY_LANES | TRILHA_ACTION_DISCARD_LANES;
@@ -249,6 +269,8 @@ static void report_dead(trilha_doctor *d, const trilha_outbox_blocked_group *gro
   add_whose(d, group);
   trilha_doctor_evidence(d, "{This dead letter blocks its lane|These dead letters block their lanes}",
                          "{Essa dead letter bloqueia sua faixa|Essas dead letters bloqueiam suas faixas}");
+  trilha_failed_heads_cite(&s->dead, d);
+  fix_for_only_message(d);
   trilha_doctor_report(
       d, TRILHA_FINDING_PROBLEM,
       refused
@@ -270,16 +292,17 @@ static void report_failing(const survey *s, const trilha_outbox_blocked_group *g
   d->about.next_at = group->next_at;
   if (group->failing_since.data != NULL) d->about.since = group->failing_since;
   if (of_topic && to->head_at.size > 0) d->about.since = to->head_at;
-  fix_for_tenant(d, "outbox lanes");
   add_whose(d, group);
   add_tries(s);
+  fix_by_ending_wait(s);
+  fix_for_only_message(d);
   trilha_doctor_report(
       d, lasts ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
       lasts ? "%lld {message keeps|messages keep} failing at %.*s (%.*s). Fix the cause: the retries go on, and "
-              "`trilha retry` or `trilha outbox probe` ends the wait"
+              "a manual retry or a probe ends the wait"
             : "%lld {message|messages} failed at %.*s (%.*s). Wait for the retry",
       lasts ? "%lld {mensagem continua|mensagens continuam} falhando em %.*s (%.*s). Corrija a causa: as tentativas "
-              "continuam, e `trilha retry` ou `trilha outbox probe` encerra a espera"
+              "continuam, e uma repetição manual ou uma sondagem encerra a espera"
             : "%lld {mensagem falhou|mensagens falharam} em %.*s (%.*s). Aguarde a nova tentativa",
       (long long)group->lanes, TEXT_ARGUMENTS(group->destination), TEXT_ARGUMENTS(brief_cause(&d->about)));
 }
@@ -339,7 +362,7 @@ static trilha_status check_group(void *user, const trilha_outbox_blocked_group *
                                     .since = group->since,
                                     .count = group->lanes};
   if (is_dead)
-    report_dead(d, group);
+    report_dead(s, group);
   else if (is_outage)
     report_outage(s, group, to);
   else if (is_held)
@@ -369,7 +392,8 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
   if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
   if (status == TRILHA_OK) trilha_doctor_delayed(d);
-  if (status == TRILHA_OK && s.has_failed) trilha_failed_heads_read(&s.failed, d->outbox, &s.arena);
+  if (status == TRILHA_OK && s.has_failed) trilha_failed_heads_read(&s.failed, d->outbox, "Failed", &s.arena);
+  if (status == TRILHA_OK && s.has_dead) trilha_failed_heads_read(&s.dead, d->outbox, "DeadLettered", &s.arena);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, note_breaker, &s, &error);
   if (status == TRILHA_OK)
     status = trilha_outbox_tenant_states(d->outbox, s.tenant, TRILHA_BROWSE_ROWS_MAX, check_tenant, &s, &error);

@@ -5,6 +5,7 @@ doctor_fixes = custom_target('doctor_fixes', output : ['doctor_fixes.c', 'doctor
 doctor_rooms = [dep_base, dep_json, dep_redaction, dep_view]
 lib_doctor = static_library('trilha_doctor',
   files(
+    'advice.c',
     'application.c',
     'archive.c', 'attachments.c',
     'consumers.c',

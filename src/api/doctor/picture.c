@@ -29,8 +29,8 @@ static bool keep_text(trilha_arena *arena, trilha_text *text) {
 static void keep(trilha_picture *picture, trilha_finding f) {
   trilha_finding_about *a = &f.about;
   const char **strings[] = {&f.check, &f.subject, &f.text, &f.text_pt, &f.fix, &f.headline, &f.headline_pt};
-  trilha_text *texts[] = {&a->code,    &a->cause,    &a->source, &a->destination, &a->tenant,
-                          &a->colonia, &a->instance, &a->part,   &a->since,       &a->next_at};
+  trilha_text *texts[] = {&a->code,     &a->cause, &a->source, &a->destination, &a->tenant,     &a->colonia,
+                          &a->instance, &a->part,  &a->since,  &a->next_at,     &a->message_id, &a->schema};
   for (size_t i = 0; i < sizeof strings / sizeof strings[0]; i++)
     if (!keep_string(&picture->arena, strings[i])) return;
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)

@@ -1,5 +1,7 @@
 /* jobs/repair: what an operator sees and repairs in an outbox. These are the calls and results of the service's routes,
  * so the database checks the same duties and writes the same audit rows. */
+#include "view/repair.h"
+#include "doctor/advice.h"
 #include "jobs/jobs_internal.h"
 #include "view/breaker.h"
 #include "view/operator.h"
@@ -112,6 +114,37 @@ static trilha_status reveal_message(trilha_job *job, trilha_error *error) {
   return TRILHA_OK;
 }
 
+typedef struct revealed_errors {
+  trilha_buffer *attempts, *answers;
+} revealed_errors;
+
+static trilha_status add_revealed_attempt(void *user, const trilha_outbox_attempt *attempt) {
+  return add_attempt(((revealed_errors *)user)->attempts, attempt);
+}
+
+static trilha_status add_answer(void *user, const trilha_outbox_answer *answer) {
+  TRILHA_VIEW_OBJECT(((revealed_errors *)user)->answers, trilha_view_answer, answer);
+  return TRILHA_OK;
+}
+
+static trilha_status reveal_errors(trilha_job *job, trilha_error *error) {
+  const trilha_text id = trilha_job_required(job, "message_id");
+  const trilha_text user = trilha_job_required(job, "user"), reason = trilha_job_required(job, "reason");
+  TRILHA_BUFFER_SCOPED answers = {0}; /* continues job->out after the last attempt */
+  trilha_view_open(&job->out);
+  trilha_view_open_array(&job->out, "attempts");
+  trilha_view_close_array(&answers);
+  trilha_view_open_array(&answers, "answers");
+  trilha_status status = trilha_job_open_outbox(job, error);
+  if (status == TRILHA_OK)
+    status = trilha_outbox_reveal_attempts(job->outbox, id, user, reason, add_revealed_attempt, add_answer,
+                                           &(revealed_errors){&job->out, &answers}, error);
+  if (status == TRILHA_OK) status = trilha_buffer_check(&answers, error);
+  trilha_buffer_add_text(&job->out, trilha_buffer_text(&answers));
+  trilha_view_close_list(&job->out);
+  return status;
+}
+
 static trilha_status correct_message(trilha_job *job, trilha_error *error) {
   const trilha_outbox_correction correction = {.message_id = trilha_job_required(job, "message_id"),
                                                .payload = trilha_job_required(job, "payload"),
@@ -215,7 +248,21 @@ static trilha_status record_receipt(trilha_job *job, trilha_error *error) {
   return status;
 }
 
+/* It asks no database, so a binding may call it on any thread. */
+static trilha_status complete_advice(trilha_job *job, trilha_error *error) {
+  trilha_advice advice;
+  if (!trilha_advice_of_host(trilha_job_text(job, "host"), &advice))
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_INVALID", "host must be node or dotnet");
+  const trilha_text schema = trilha_job_text(job, "schema");
+  advice.schema = schema.size == 0 ? NULL : schema.data;
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_advice_add_text(&text, &advice, trilha_job_text(job, "text"));
+  TRILHA_VIEW_OBJECT(&job->out, trilha_view_text, "text", trilha_buffer_text(&text));
+  return trilha_buffer_check(&text, error);
+}
+
 const trilha_job_kind trilha_repair_jobs[] = {
+    {"completeAdvice", complete_advice, .arguments = "text host schema", .without_log = true},
     {"listLanes", list_lanes, .arguments = TRILHA_JOB_OUTBOX "destination tenant_id status error_code after limit",
      .without_log = true},
     {"listDeadMessages", list_dead_messages,
@@ -225,6 +272,7 @@ const trilha_job_kind trilha_repair_jobs[] = {
     {"inspectMessage", inspect_message, .arguments = TRILHA_JOB_OUTBOX "message_id", .without_log = true},
     {"revealMessage", reveal_message, .arguments = TRILHA_JOB_OUTBOX "message_id revision user reason",
      .without_log = true},
+    {"revealErrors", reveal_errors, .arguments = TRILHA_JOB_OUTBOX "message_id user reason", .without_log = true},
     {"correctMessage", correct_message, .arguments = TRILHA_JOB_OUTBOX "message_id payload revision dryRun user reason",
      .without_log = true},
     {"discardMessage", discard_message,

@@ -120,12 +120,13 @@ trilha_status trilha_archive_admit(trilha_archive_reader *r) {
 static trilha_status report_blocker(void *user, const trilha_sql_archive_blocker_row *row, trilha_error *err) {
   const findings *f = user;
   TRILHA_BUFFER_SCOPED text = {0};
-  trilha_buffer_add_format(&text,
-                           "archiving stops at event %lld (%.*s), whose criado_em is %.*s: events leave in the order "
-                           "of the log, so all later ones wait; `trilha archive run --before` a later time moves it "
-                           "with all others stored until then",
-                           (long long)row->sequence_number, (int)row->event_id.size, row->event_id.data,
-                           (int)row->criado_em.size, row->criado_em.data);
+  trilha_buffer_add_format(
+      &text,
+      "archiving stops at event %lld (%.*s), whose criado_em is %.*s: events leave in the order "
+      "of the log, so all later ones wait; `trilha archive run --before TIME` with a later time moves it "
+      "with all others stored until then",
+      (long long)row->sequence_number, (int)row->event_id.size, row->event_id.data, (int)row->criado_em.size,
+      row->criado_em.data);
   const trilha_status status = trilha_buffer_check(&text, err);
   return status == TRILHA_OK ? trilha_archive_notify(f->job, "blocked", trilha_buffer_text(&text), err) : status;
 }

@@ -36,7 +36,7 @@ static trilha_status report(const trilha_consumer *c, const trilha_cursor *curso
   trilha_error own = {0};
   trilha_error_set(&own, TRILHA_CORRUPT, problems[cursor->problem].code,
                    "the cursor of %.*s (at %lld) %s, so events would be skipped; to resume after event %lld, run: "
-                   "trilha consumers repair --colony %.*s --reason TEXT",
+                   "`trilha consumers repair --colony %.*s --reason TEXT`",
                    (int)cursor->tipo.size, cursor->tipo.data, (long long)cursor->last_sequence,
                    problems[cursor->problem].text, (long long)cursor->resume_after, (int)c->options.colonia.size,
                    c->options.colonia.data);

@@ -97,8 +97,8 @@ trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_top
 static trilha_status require_topic(const trilha_kafka_topic *topic, trilha_error *err) {
   if (topic->partitions > 0) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_TOPIC_MISSING",
-                          "the topic %s does not exist, or this login may not see it; to create it, run: trilha kafka "
-                          "topics --create",
+                          "the topic %s does not exist, or this login may not see it; to create it, run `trilha kafka "
+                          "topics --create`",
                           topic->name);
 }
 

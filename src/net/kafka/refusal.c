@@ -66,8 +66,8 @@ static void explain_fault(const trilha_kafka_link_topic *t, int32_t partition, r
   if (code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC ||
       code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
     trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_TOPIC_MISSING",
-                     "the topic %s does not exist, or this login may not see it; to create it, run: trilha kafka "
-                     "topics --create",
+                     "the topic %s does not exist, or this login may not see it; to create it, run `trilha kafka "
+                     "topics --create`",
                      t->name);
   else if (code == RD_KAFKA_RESP_ERR_INVALID_PARTITIONS)
     trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_PARTITIONS_CHANGED",

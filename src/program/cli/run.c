@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "cli/cli.h"
+#include "cli/core/advice.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/config_file.h"
 #include "cli/core/ids.h"
@@ -44,6 +45,7 @@ static unsigned terminal_width(void) {
 
 void trilha_cli_init(trilha_cli *cli) {
   *cli = (trilha_cli){.portuguese = locale_is("pt"), .width = terminal_width()};
+  cli->advice = (trilha_advice){.program = trilha_cli_program(), .portuguese = cli->portuguese};
   trilha_cli_output_init(&cli->out, STDOUT_FILENO);
   trilha_cli_output_init(&cli->err, STDERR_FILENO);
   cli->keeps_contract_messages = !cli->err.terminal && (locale_is("C") || locale_is("POSIX"));
@@ -58,6 +60,9 @@ int trilha_cli_done(trilha_cli *cli, int status) {
   trilha_cli_flush(&cli->err);
   trilha_cli_output_done(&cli->out);
   trilha_cli_output_done(&cli->err);
+  trilha_buffer_done(&cli->store_flag);
+  trilha_buffer_done(&cli->config_variable);
+  trilha_buffer_done(&cli->source_name);
   free(cli->configured_store);
   free(cli->configured_keyring);
   return status;
@@ -79,13 +84,19 @@ static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
   trilha_cli_resolve_words(cli, args);
   int status = check_platform(cli);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_config(cli, args);
+  trilha_cli_locate_advice(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
+  if (status == TRILHA_EXIT_OK) trilha_cli_apply_only_outbox(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
+  trilha_cli_advise_on_operand(cli, args);
   if (status == TRILHA_EXIT_OK) status = cli->verb->run(cli, args);
   /* `outbox install` gives the hint itself, because it must not connect when it only writes SQL. */
   if (cli->outbox_not_found && trilha_cli_own_option(cli->verb, "schema") != NULL &&
       strcmp(cli->verb->name, "install") != 0)
     trilha_cli_hint_at_outboxes(cli, args);
+  if (status != TRILHA_EXIT_OK && trilha_cli_has(args, "store") && trilha_cli_text(args, "store").size == 0)
+    trilha_cli_hint(cli, "--store is empty: set TRILHA_STORE to the database's URL or connection string",
+                    "--store está vazio: defina TRILHA_STORE como a URL ou a string de conexão do banco");
   return status;
 }
 

@@ -128,6 +128,8 @@ const char *trilha_setting_variable(trilha_setting setting);
 /* Appends the value as people may see it: a password in a URL, and all of a secret, reads "****". Nothing for an absent
  * value. */
 void trilha_config_show(const trilha_config *config, trilha_setting setting, trilha_buffer *out);
+/* user:password@ and every parameter of a URL hidden. */
+void trilha_config_show_url(trilha_text url, trilha_buffer *out);
 
 /* --- registered outboxes ------------------------------------------------------------------------------------ */
 

@@ -68,9 +68,6 @@ typedef struct trilha_config_expansion {
 /* variables.c. Expands ${NAME} in values and drops unused sections. INVALID: problems were reported. */
 trilha_status trilha_config_expand(const trilha_config_expansion *job, trilha_error *err) TRILHA_MUST_USE;
 
-/* user:password@ and every parameter of a URL hidden. */
-void trilha_config_show_url(trilha_text url, trilha_buffer *out);
-
 /* The subschema of a setting in the schema's document; never NULL for a setting of the table (a test looks). */
 const trilha_json_value *trilha_setting_schema(const trilha_json_document *schema, trilha_setting setting);
 /* The value at a setting's place below `root`, or NULL. */

@@ -234,7 +234,8 @@ def test_status_fits_a_screen_of_100_columns():
             i.ok("outbox", "route", "*", f"d{n}" + "x" * 60, "--schema", "billing")
         i.enqueue()
         lines = i.ok("status").splitlines()
-        assert "and 2 more" in lines and len(lines) <= 40 and max(map(len, lines)) <= 100, "\n".join(lines)
+        wrapped = [line for line in lines if not (line.lstrip().startswith("`trilha ") and line.endswith("`."))]  # a command stays whole
+        assert "and 2 more" in lines and len(lines) <= 40 and max(map(len, wrapped)) <= 100, "\n".join(lines)
         assert "COLÔNIA" in i.ok("status", LC_ALL="pt_BR.UTF-8") and "problemas: 11" in i.ok("status", LC_ALL="pt_BR.UTF-8")
 
 

@@ -59,9 +59,9 @@ def prepare(folder):
 # What is typed, what is piped into it, the exit status, what the answer says of the mistake, what it says to do.
 MISTAKES = [
     # The store.
-    (["events", "list", "--store", "sqlite:other.db"], "", 4, "other.db does not exist", "run `trilha init`"),
-    ([*PUBLISH, "--store", "sqlite:other.db"], '{"n":1}', 4, "other.db does not exist", "run `trilha init`"),
-    (["events", "list", "--store", "sqlite:empty.db"], "", 4, "has no Trilha tables", "run `trilha init`"),
+    (["events", "list", "--store", "sqlite:other.db"], "", 4, "other.db does not exist", "run `trilha init --store sqlite:other.db`"),
+    ([*PUBLISH, "--store", "sqlite:other.db"], '{"n":1}', 4, "other.db does not exist", "run `trilha init --store sqlite:other.db`"),
+    (["events", "list", "--store", "sqlite:empty.db"], "", 4, "has no Trilha tables", "run `trilha init --store sqlite:empty.db`"),
     (["events", "list", "--store", "sqlite:folder"], "", 2, "is a folder", "name the database file in it, as in sqlite:"),
     (["events", "list", "--store", "sqlite:garbage.db"], "", 4, "not an SQLite database", "choose another file with --store"),
     (["init", "--store", "sqlite:no/such/folder.db"], "", 1, "does not exist", "create it first"),
@@ -69,9 +69,9 @@ MISTAKES = [
     (["init", "--store", "sqlite:"], "", 2, "names no file", "write sqlite:PATH, as in sqlite:trilha.db"),
     (["events", "list", "--store", "trilha.db"], "", 2, "the store must be given as", "give --store sqlite:PATH or postgresql://HOST/DATABASE"),
     (["events", "list", "--store", "mysql://x/y"], "", 2, "the store must be given as", "give --store sqlite:PATH or postgresql://HOST/DATABASE"),
-    (["events", "list", "--store", "sqlite:older.db"], "", 4, "lacks migration", "make a backup, then run `trilha init`"),
+    (["events", "list", "--store", "sqlite:older.db"], "", 4, "lacks migration", "make a backup, then run `trilha init --store sqlite:older.db`"),
     (["events", "list", "--store", "sqlite:newer.db"], "", 4, "from_the_future", "newer version"),
-    (["events", "list", "--store", "sqlite:edited.db"], "", 4, "different SQL", "'trilha init --print-sql' prints what is expected"),
+    (["events", "list", "--store", "sqlite:edited.db"], "", 4, "different SQL", "`trilha init --print-sql --store sqlite:edited.db` prints what is expected"),
     # A server that is not there.
     (["events", "list", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database, role and password in --store"),
     ([*PUBLISH, "--store", LOCAL], '{"n":1}', 4, "Connection refused", "role and password in --store, and that the server runs"),
@@ -124,13 +124,13 @@ MISTAKES = [
     (["dlq", "show", "seven"], "", 2, "is not a dead letter id", "see 'trilha dlq show --help'"),
     (["dlq", "retry", "7"], "", 2, "option --reason is required", "see 'trilha dlq retry --help'"),
     # The outbox.
-    (["outbox", "lanes"], "", 1, "has no outbox", "run `trilha outbox install`"),
-    (["worker", "run", "--destination", "erp", "--once", "--stdout"], "", 1, "has no outbox", "run `trilha outbox install`"),
+    (["outbox", "lanes", "--schema", "shop"], "", 1, "has no outbox", "run `trilha outbox install --schema shop`"),
+    (["worker", "run", "--destination", "erp", "--once", "--stdout", "--schema", "shop"], "", 1, "has no outbox", "run `trilha outbox install --schema shop`"),
     (["outbox", "route", "invoice.*"], "", 2, "missing argument", "see 'trilha outbox route --help'"),
     (["outbox", "retry", UUID, "--schema", "billing", "--destination", "epr", "--reason", "x"], "", 1, "no such destination",
-     "'trilha outbox routes' lists the destinations"),
-    (["outbox", "show", UUID, "--schema", "billing"], "", 1, "no message with this id", "'trilha outbox lanes' shows the ids"),
-    (["outbox", "show", "7", "--schema", "billing"], "", 3, "the message id must be a UUID", "'trilha outbox lanes' shows the ids"),
+     "`trilha outbox routes --schema billing` lists the destinations"),
+    (["outbox", "show", UUID, "--schema", "billing"], "", 1, "no message with this id", "`trilha outbox lanes --schema billing` shows the ids"),
+    (["outbox", "show", "7", "--schema", "billing"], "", 3, "the message id must be a UUID", "`trilha outbox lanes --schema billing` shows the ids"),
     (["dlq", "list"], "", 0, "no dead letters", "for an outbox, see 'trilha outbox lanes --status DeadLettered'"),
     # Configuration.
     (["config", "check", "--config", "bad/trilha.yaml"], "", 3, "bad/trilha.yaml:1:20", "/serve/api/prt is not a known setting"),
@@ -179,8 +179,8 @@ def test_an_outbox_whose_file_is_missing_is_not_sent_to_init():
     verbs = (["outbox", "status"], ["outbox", "lanes"], ["outbox", "route", "*", "erp"], ["outbox", "show", UUID], ["inbox", "list"],
              ["worker", "list"], ["worker", "run", "--destination", "erp", "--once", "--stdout"])
     with Store() as store:
-        for language, advice in (("C", "check the path, or run `trilha outbox install`"),
-                                 ("pt_BR.UTF-8", "confira o caminho ou rode antes 'trilha outbox install'")):
+        for language, advice in (("C", "check the path, or run `trilha outbox install --store sqlite:absent.db`"),
+                                 ("pt_BR.UTF-8", "confira o caminho ou rode antes `trilha outbox install --store sqlite:absent.db`")):
             for words in verbs:
                 outcome = store.run(*words, "--store", "sqlite:absent.db", LC_ALL=language)
                 assert judge(outcome, words, 1, "absent.db does not exist", advice) is None and "trilha init" not in outcome.err, (words, outcome)
@@ -248,7 +248,7 @@ def test_mistakes_on_postgresql_are_answered_too():
         absent = database.url.replace("/" + name, "/" + name + "_absent")
         stranger = database.url.replace(server.split("//")[1].split("@")[0] + "@", "nobody_" + name + ":x@")
         cases = [
-            (["events", "list", "--store", database.url], 4, "there is no Trilha schema", "run `trilha init`"),
+            (["events", "list", "--store", database.url], 4, "there is no Trilha schema", "run `trilha init --store "),
             (["events", "list", "--store", absent], 4, "does not exist", "check the host, port, database, role and password in --store"),
             (["outbox", "install", "--store", database.url], 2, "the outbox's schema is required", "give --schema NAME")]
         if stranger != database.url:

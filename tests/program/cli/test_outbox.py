@@ -245,7 +245,7 @@ def test_usage_errors_say_what_is_needed():
             outcome = producer.run("worker", "run", *STORE, *words)
             assert outcome.status in (1, 2) and said in outcome.err, outcome
         assert producer.run("worker", "list", "--json", *STORE).out == ""  # the refused worker is not listed as running
-        assert producer.run("outbox", "status", "--store", "sqlite:app.db").status != 0  # another prefix: not installed
+        assert producer.run("outbox", "status", "--store", "sqlite:app.db", "--schema", "other").status != 0  # another prefix: not installed
         assert producer.outbox("grant", "app", "--duty", "relay").status == 1  # SQLite has no roles
         assert producer.outbox("route", "a*b", "erp").status == 3
 

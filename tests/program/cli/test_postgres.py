@@ -81,7 +81,7 @@ def test_a_role_without_a_duty_is_told_which_grant_an_outbox_takes():
             store.url = f"{scheme}://{role}:pw@{rest.rsplit('@', 1)[-1]}"
             outcome = store.run("outbox", "lanes", "--schema", "billing")
             assert outcome.status == 1 and "permission denied for schema billing" in outcome.err, outcome
-            assert "'trilha outbox grant ROLE --duty DUTY'" in outcome.err and "trilha_writer" not in outcome.err, outcome
+            assert "`trilha outbox grant ROLE --duty DUTY --schema billing`" in outcome.err and "trilha_writer" not in outcome.err, outcome
         finally:
             psql(database.url, "-c", f"DROP ROLE {role}")
 

@@ -39,17 +39,20 @@ def enqueue(store, message_id, key, tenant="acme"):
         db.execute(f"INSERT INTO billing_outbox_enqueue ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", list(values.values()))
 
 
-def test_a_missing_or_wrong_schema_is_answered_with_the_outboxes_of_the_database():
+def test_a_missing_schema_means_the_only_outbox_and_a_wrong_one_is_answered_with_the_choices():
     with scene() as store:
         where = ("--store", store.source)
         assert "already has" not in store.run("outbox", "lanes", *where).err
         ok(store, "outbox", "install")
         for words in (("outbox", "lanes"), ("outbox", "status"), ("outbox", "show", IDS[0], "--answers", "--reason", "x"),
                       ("outbox", "show", "abcd1111"), ("outbox", "probe", "--destination", "erp"), ("worker", "list"), ("inbox", "list")):
-            for schema in ((), ("--schema", "biling")):
-                outcome = store.run(*words, *where, *schema)
-                assert outcome.status != 0 and outcome.err.endswith("already has, pass --schema billing\n"), outcome
+            outcome = store.run(*words, *where, "--schema", "biling")
+            assert outcome.status != 0 and outcome.err.endswith("already has, pass --schema billing\n"), outcome
+            named, unnamed = store.run(*words, *where, "--schema", "billing"), store.run(*words, *where)
+            assert (unnamed.status, unnamed.out) == (named.status, named.out) and "only outbox, billing" in unnamed.err, unnamed
         assert "already has" not in store.run("outbox", "install", *where, "--schema", "shop").err
+        several = store.run("outbox", "lanes", *where)
+        assert several.status != 0 and several.err.endswith("pass --schema billing, --schema shop\n"), several
         assert "already has" not in store.run("outbox", "install", *where, "--print-sql").err
         assert "pass --schema billing, --schema shop\n" in store.run("outbox", "install", *where).err
         if KIND == "sqlite":

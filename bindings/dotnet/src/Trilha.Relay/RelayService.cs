@@ -136,7 +136,12 @@ internal sealed class RelayService(
                                     new HealthArguments(relay.Url, relay.Schema, "AddTrilhaRelay(o => o.Purge())")
                                 )
                                 .Findings,
-                        (relay, finding) => finding with { Schema = relay.Schema }
+                        (relay, finding) =>
+                            finding with
+                            {
+                                Schema = relay.Schema,
+                                Text = RelayHandle.CompleteAdvice(finding.Text),
+                            }
                     ),
                 ];
             }
@@ -216,7 +221,10 @@ internal sealed class RelayService(
                 if (name is "relay.failed" or "relay.store_away")
                     relay.Passwords?.Request();
                 var (advised, json) = (
-                    text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
+                    RelayHandle.CompleteAdvice(
+                        text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
+                        Field(fields, "schema")
+                    ),
                     fields.GetRawText()
                 );
                 host.Logger.RelayDiagnostic(level, name, advised, json);

@@ -11,6 +11,14 @@ internal static partial class Program
     private const int CannotExecute = 126,
         NotFound = 127;
 
+    private const string CommandVariable = "TRILHA_COMMAND";
+
+    /// <summary>What the program's printed commands begin with. A local tool runs in dotnet, and a global one has a launcher of its own.</summary>
+    private static string Command =>
+        Environment.GetEnvironmentVariable(CommandVariable) is { Length: > 0 } chosen ? chosen
+        : Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet" ? "dotnet trilha"
+        : "trilha";
+
     private static int Main(string[] arguments)
     {
         var program = Path.Combine(
@@ -35,6 +43,7 @@ internal static partial class Program
                 | UnixFileMode.OtherExecute
         );
         DeleteDiagnosticEndpoints();
+        _ = setenv(CommandVariable, Command, overwrite: 1); // .NET keeps its own copy of the environment, which execv ignores
         _ = execv(program, [program, .. arguments, null]);
         Console.Error.WriteLine(
             $"trilha: cannot run {program}: {Marshal.GetLastPInvokeErrorMessage()}. Let its owner run `chmod a+x` on it, on a file system that allows programs."
@@ -45,6 +54,7 @@ internal static partial class Program
     private static int RunAsChild(string program, string[] arguments)
     {
         Console.CancelKeyPress += (_, key) => key.Cancel = true; // the console sends Ctrl-C to the child too
+        Environment.SetEnvironmentVariable(CommandVariable, Command);
         string reason;
         try
         {
@@ -91,6 +101,9 @@ internal static partial class Program
 
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int chmod(string path, UnixFileMode mode);
+
+    [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int setenv(string name, string value, int overwrite);
 
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
     private static partial int execv(string path, string?[] arguments);

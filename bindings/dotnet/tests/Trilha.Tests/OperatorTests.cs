@@ -34,6 +34,7 @@ public class OperatorTests
         [
             globex.InspectAsync(id),
             globex.RevealAsync(id, "eve", "r"),
+            globex.RevealErrorsAsync(id, "eve", "r"),
             globex.RetryAsync(id, "budget", "eve", "r"),
             globex.CorrectAsync(id, "{}", "eve", "r"),
             globex.DiscardAsync(id, "budget", "no", "eve", "r"),

@@ -113,8 +113,8 @@ static void stop(resumption *r, const char *code, int64_t lost, const char *why)
   trilha_error_set(
       &r->problem, TRILHA_CORRUPT, code,
       "partition %lld of %s (group %.100s) has the offsets %lld to %lld and is stopped at %lld: %s; to go "
-      "on with what is there, run: trilha consumers move --colony %s%s%s --type kafka:%s/%lld --after start "
-      "--reason TEXT",
+      "on with what is there, run `trilha consumers move --colony %s%s%s --type kafka:%s/%lld --after start "
+      "--reason TEXT`",
       (long long)p->number, p->topic.data, r->feed->group, (long long)r->first, (long long)r->a->at.end_offset,
       (long long)r->a->at.next_offset, why, p->colonia.data, p->grupo.size == 0 ? "" : " --group ", p->grupo.data,
       p->topic.data, (long long)p->number);

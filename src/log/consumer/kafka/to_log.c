@@ -48,15 +48,16 @@ static trilha_status refuse_if_events_follow(trilha_consumer *c, trilha_cursor a
   if (status != TRILHA_OK || !p.has_own) return status;
 #define CAUSE "the colony last read %s from Kafka, and the store does not have the ids of all events handled there; "
   if (!after.present)
-    return trilha_error_set(err, TRILHA_USAGE, "KAFKA_PROGRESS_UNKNOWN",
-                            CAUSE
-                            "start it with the first event that it may not have handled: trilha consume --from NUMBER, "
-                            "or the option `from`",
-                            after.tipo.data);
+    return trilha_error_set(
+        err, TRILHA_USAGE, "KAFKA_PROGRESS_UNKNOWN",
+        CAUSE
+        "start it with the first event that it may not have handled: `trilha consume --from NUMBER`, "
+        "or the option `from`",
+        after.tipo.data);
   return trilha_error_set(err, TRILHA_USAGE, "KAFKA_PROGRESS_UNKNOWN",
                           CAUSE
-                          "name an event up to which it has handled all: trilha consumers move --colony %s --type %s "
-                          "--after NUMBER --reason TEXT",
+                          "name an event up to which it has handled all: `trilha consumers move --colony %s --type %s "
+                          "--after NUMBER --reason TEXT`",
                           after.tipo.data, c->options.colonia.data, after.tipo.data);
 #undef CAUSE
 }

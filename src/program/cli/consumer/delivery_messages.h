@@ -29,9 +29,9 @@
 #define SAY_CONSUMERS_HELD                                                        \
   "held: a restore is in progress; consumers wait until `trilha restore finish`", \
       "retido: há uma restauração em andamento; os consumidores esperam até `trilha restore finish`"
-#define SAY_CURSORS_NEED_REPAIR                                                                   \
-  "a cursor was lost or does not fit the log: trilha consumers repair --colony %s --reason TEXT", \
-      "um cursor foi perdido ou não bate com o log: trilha consumers repair --colony %s --reason TEXTO"
+#define SAY_CURSORS_NEED_REPAIR                                                                     \
+  "a cursor was lost or does not fit the log: `trilha consumers repair --colony %s --reason TEXT`", \
+      "um cursor foi perdido ou não bate com o log: `trilha consumers repair --colony %s --reason TEXTO`"
 #define SAY_CURSORS_FIT                                                      \
   "nothing to repair; --type with --after moves a cursor that fits the log", \
       "nada a reparar; --type com --after move um cursor que bate com o log"

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "doctor/advice.h"
 #include "input/input.h"
 #include "trilha/trilha.h"
 
@@ -209,6 +210,8 @@ struct trilha_cli {
   char *configured_store, *configured_keyring; /* owned copies of the file's values */
   const trilha_cli_verb *verb;
   trilha_cli_progress progress;
+  trilha_advice advice;                                   /* completes the commands in texts for people */
+  trilha_buffer store_flag, config_variable, source_name; /* hold its texts */
 };
 
 static inline const char *trilha_cli_choose(const trilha_cli *cli, trilha_cli_words words) {

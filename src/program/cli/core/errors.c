@@ -229,7 +229,9 @@ void trilha_cli_put_error(const trilha_cli *cli, trilha_cli_output *to, const tr
   TRILHA_BUFFER_SCOPED text = {0};
   const char *meaning = describe(cli, error, &text);
   if (meaning != NULL) trilha_cli_putf(to, "%s (", meaning);
-  trilha_cli_put_safe(to, trilha_buffer_text(&text));
+  TRILHA_BUFFER_SCOPED completed = {0};
+  trilha_advice_add_text(&completed, &cli->advice, trilha_buffer_text(&text));
+  trilha_cli_put_safe(to, trilha_buffer_text(&completed));
   trilha_cli_putf(to, "%s [%s]", meaning != NULL ? ")" : "", error->code);
 }
 

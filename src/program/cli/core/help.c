@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cli/core/advice.h"
 #include "cli/core/groups.h"
 #include "cli/core/manual.h"
 #include "cli/core/messages.h"
@@ -18,16 +19,15 @@ static void heading(trilha_cli *cli, trilha_cli_output *to, const char *en, cons
   trilha_cli_puts(to, "\n");
 }
 
-static size_t word_end(const char *text) {
-  return strcspn(text, " \n");
-}
-
 /* Wraps `text` at the terminal's width; every line begins at column `indent`, where the cursor is already for the
  * first. */
 void trilha_cli_wrap(const trilha_cli *cli, trilha_cli_output *to, const char *text, size_t indent) {
   size_t room = cli->width < TEXT_COLUMNS_MAX ? cli->width : TEXT_COLUMNS_MAX, at = indent;
+  TRILHA_BUFFER_SCOPED completed = {0};
+  trilha_advice_add_text(&completed, &(trilha_advice){.program = cli->advice.program}, trilha_text_of(text));
+  text = trilha_buffer_text(&completed).data;
   while (*text != '\0') {
-    size_t size = word_end(text), columns = trilha_cli_columns((trilha_text){text, size});
+    size_t size = trilha_cli_word_size(text), columns = trilha_cli_columns((trilha_text){text, size});
     if (at > indent && at + 1 + columns > room) {
       trilha_cli_putf(to, "\n%*s", (int)indent, "");
       at = indent;
@@ -87,7 +87,7 @@ static void list_options(const trilha_cli *cli, const trilha_cli_option *o, unsi
 
 static void usage_line(trilha_cli *cli, trilha_cli_output *to, const char *rest) {
   const char *usage = trilha_cli_choose(cli, (trilha_cli_words){SAY_USAGE});
-  trilha_cli_putf(to, "%s: trilha %s\n", usage, rest);
+  trilha_cli_putf(to, "%s: %s %s\n", usage, cli->advice.program, rest);
 }
 
 void trilha_cli_help_overview(trilha_cli *cli, trilha_cli_output *to) {
@@ -127,13 +127,25 @@ void trilha_cli_help_noun(trilha_cli *cli, const char *noun, trilha_cli_output *
   list_verbs(cli, noun, to);
 }
 
+/* An example may start the program several times, as in a pipe. */
+static void put_example(trilha_cli *cli, const char *command) {
+  static const char name[] = "trilha ";
+  const char *rest = command;
+  for (const char *at = command; (at = strstr(at, name)) != NULL; at += strlen(name)) {
+    if (at > command && at[-1] != ' ' && at[-1] != '(') continue;
+    trilha_cli_putf(&cli->out, "%.*s%s ", (int)(at - rest), rest, cli->advice.program);
+    rest = at + strlen(name);
+  }
+  trilha_cli_puts(&cli->out, rest);
+}
+
 static void list_examples(trilha_cli *cli, const trilha_cli_verb *verb) {
   if (verb->examples[0].command == NULL) return;
   heading(cli, &cli->out, SAY_EXAMPLES);
   for (size_t i = 0; i < TRILHA_CLI_EXAMPLES_MAX && verb->examples[i].command != NULL; i++) {
     trilha_cli_puts(&cli->out, "  ");
     trilha_cli_style_set(&cli->out, TRILHA_STYLE_GOOD);
-    trilha_cli_puts(&cli->out, verb->examples[i].command);
+    put_example(cli, verb->examples[i].command);
     trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
     trilha_cli_puts(&cli->out, "\n      ");
     trilha_cli_wrap(cli, &cli->out, trilha_cli_choose(cli, verb->examples[i].says), 6);

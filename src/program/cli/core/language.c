@@ -205,6 +205,12 @@ static bool is_among(const char *name, const char *const *names) {
   return false;
 }
 
+static void add_error(const trilha_cli *cli, trilha_buffer *out, trilha_text error) {
+  TRILHA_BUFFER_SCOPED translated = {0};
+  trilha_words_translate(&translated, error, cli->portuguese);
+  trilha_advice_add_text(out, &cli->advice, trilha_buffer_text(&translated));
+}
+
 void trilha_cli_add_value(const trilha_cli *cli, trilha_buffer *out, const char *name, trilha_text value) {
   static const char *const states[] = {"STATUS", "STATE", "GUARANTEE", "FACT", "SAID", "PAYLOAD_STATE", NULL};
   static const char *const errors[] = {"", "ERROR", "REASON", "DETAIL", "BECAUSE", "HELD_BECAUSE", "WHY", NULL};
@@ -213,7 +219,7 @@ void trilha_cli_add_value(const trilha_cli *cli, trilha_buffer *out, const char 
   if (is_among(name, states))
     trilha_cli_add_state(cli, out, value);
   else if (is_among(name, errors))
-    trilha_words_translate(out, value, cli->portuguese);
+    add_error(cli, out, value);
   else
     trilha_buffer_add_text(out, value);
 }

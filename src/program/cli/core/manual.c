@@ -43,6 +43,7 @@ static const term ENVIRONMENT[] = {
      "signals. An invalid value is ignored with a warning."},
     {"TRILHA_PROXY_URL , TRILHA_PROXY_EXCEPT , TRILHA_PROXY_CA_FILE",
      "An HTTP proxy for all outgoing requests, the hosts that are reached without it, and its certificates."},
+    {"TRILHA_COMMAND", "How printed commands start the program. The npm and .NET packages set it, as to npx trilha."},
     {"NO_COLOR", "Turns colours off."},
     {"COLUMNS", "Overrides the terminal's width."},
     {"LC_ALL , LC_MESSAGES , LANG",

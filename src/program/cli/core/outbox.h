@@ -14,8 +14,7 @@ typedef trilha_status (*trilha_cli_outbox_work)(trilha_cli *cli, const trilha_cl
 /* Opens the outbox, does the work, and gives the exit status. */
 int trilha_cli_with_outbox(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_outbox_work work);
 
-/* If the database lacks the outbox of --schema, names the ones that it has. None is chosen for the user, because a
- * command that was meant for an outbox yet to be installed would then change another module's. */
+/* If the database lacks the outbox of --schema, names the ones that it has. */
 void trilha_cli_hint_at_outboxes(trilha_cli *cli, const trilha_cli_args *args);
 
 #endif

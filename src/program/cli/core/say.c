@@ -15,7 +15,9 @@ static void put_sentence(trilha_cli *cli, trilha_cli_output *to, const char *for
     if (cli->out.os_errno == 0) cli->out.os_errno = ENOMEM;
     return;
   }
-  const char *line = text;
+  TRILHA_BUFFER_SCOPED completed = {0};
+  trilha_advice_add_text(&completed, &cli->advice, trilha_text_of(text));
+  const char *line = completed.failed == TRILHA_OK ? trilha_buffer_text(&completed).data : text;
   for (;;) { /* line by line: our own line ends are not data */
     const char *end = strchrnul(line, '\n');
     trilha_cli_put_safe(to, (trilha_text){line, (size_t)(end - line)});

@@ -45,9 +45,10 @@ static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   trilha_buffer_init(&line, 0);
   if (cli->err.terminal) trilha_buffer_add_string(&line, "\r\033[K"); /* over a line of progress */
   add_styled(&line, cli, diagnostic->level < TRILHA_WARNING ? "\033[2m" : "\033[33m");
-  TRILHA_BUFFER_SCOPED message = {0};
+  TRILHA_BUFFER_SCOPED message = {0}, completed = {0};
   trilha_cli_add_message(cli, &message, diagnostic->message);
-  trilha_cli_escape(&line, trilha_buffer_text(&message));
+  trilha_advice_add_text(&completed, &cli->advice, trilha_buffer_text(&message));
+  trilha_cli_escape(&line, trilha_buffer_text(&completed));
   add_styled(&line, cli, "\033[0m");
   trilha_buffer_add_format(&line, " (%s", diagnostic->name);
   bool fields = cli->verbose || !cli->err.terminal; /* a person sees what it is, a log file with what */

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "cli/core/advice.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/language.h"
 #include "cli/core/record.h"
@@ -100,11 +101,21 @@ static size_t last_shown(const trilha_cli_table *table, const size_t *widths) {
   return last;
 }
 
+/* Moves a line break that would fall inside a command to its start, or else to its end. */
+static size_t keep_command_whole(const char *note, size_t size) {
+  for (size_t at = 0, word = 0; at < size; at += word + 1) {
+    word = trilha_cli_word_size(note + at);
+    if (at + word > size && memchr(note + at, ' ', word) != NULL) return at > 1 ? at - 1 : at + word;
+  }
+  return size;
+}
+
 static void print_note(trilha_cli_output *o, trilha_text note, size_t width) {
   while (note.size > 0) {
     size_t size = trilha_cli_cut(note, width - GAP);
     const char *space = size == note.size ? NULL : memrchr(note.data, ' ', size);
     if (space != NULL && space != note.data) size = (size_t)(space - note.data);
+    size = keep_command_whole(note.data, size);
     trilha_cli_putf(o, "%*s%.*s\n", GAP, "", (int)size, note.data);
     if (size < note.size && note.data[size] == ' ') size++;
     note = (trilha_text){note.data + size, note.size - size};
@@ -194,6 +205,6 @@ void trilha_cli_rows_end(trilha_cli_rows *rows, trilha_status status, trilha_cli
   trilha_cli *cli = rows->cli;
   if (status == TRILHA_OK && !cli->json && rows->count > 0) trilha_cli_table_print(cli, &rows->table);
   if (status == TRILHA_OK && !cli->json && rows->count == 0)
-    trilha_cli_putf(&cli->out, "%s\n", trilha_cli_choose(cli, none));
+    trilha_cli_tell(cli, "%s\n", "%s\n", trilha_cli_choose(cli, none));
   trilha_cli_table_done(&rows->table);
 }

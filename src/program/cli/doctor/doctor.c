@@ -11,11 +11,13 @@ typedef struct report {
   trilha_cli *cli;
   const trilha_doctor_options *options;
   size_t counts[TRILHA_FINDING_PROBLEM + 1];
+  bool has_fix;
 } report;
 
 static void on_finding(void *user, const trilha_finding *finding) {
   report *r = user;
   r->counts[finding->level]++;
+  r->has_fix |= finding->fix != NULL;
   if (r->cli->json)
     TRILHA_CLI_PUT_RECORD(r->cli, trilha_doctor_view_finding, finding,
                           (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
@@ -92,6 +94,7 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_cli_installation_done(&in);
   if (status != TRILHA_EXIT_OK && status != TRILHA_EXIT_REFUSED) return status;
   if (!cli->json) put_summary(cli, r.counts);
+  if (r.has_fix) trilha_cli_hint_at_store_variable(cli, &in);
   trilha_cli_hint_at_checked_store(cli);
   return exit_status(&r, args);
 }

@@ -3,41 +3,21 @@
 
 #include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
-#include "os/shell.h"
 #include "view/words.h"
 
 enum { LEVEL_COLUMNS = 9 };
 
-/* A URL that may hold a secret is never printed: the fix then names the variable. */
-static void note_store_flag(trilha_cli_installation *in, const char *url) {
-  TRILHA_BUFFER_SCOPED shown;
-  trilha_buffer_init(&shown, 0);
-  trilha_config_show(in->config, TRILHA_SETTING_STORE, &shown);
-  trilha_buffer_add_string(&in->store_flag, " --store");
-  if (trilha_text_is(trilha_buffer_text(&shown), url))
-    trilha_doctor_add_word(&in->store_flag, trilha_text_of(url));
-  else
-    trilha_buffer_add_string(&in->store_flag, " " TRILHA_OS_VARIABLE("TRILHA_STORE"));
-  in->options.store_flag = trilha_buffer_text(&in->store_flag).data;
-}
-
-static void note_config_variable(trilha_cli_installation *in, const char *path) {
-  TRILHA_BUFFER_SCOPED word;
-  trilha_buffer_init(&word, 0);
-  trilha_doctor_add_word(&word, trilha_text_of(path));
-  if (word.size > 0) {
-    const char *value = trilha_buffer_text(&word).data + 1,
-               *quote = TRILHA_OS_QUOTE_VALUES && *value != '\'' ? "'" : "";
-    trilha_buffer_add_format(&in->config_variable, TRILHA_OS_SET_BEFORE("TRILHA_CONFIG", "%s%s%s"), quote, value,
-                             quote);
-  }
-  in->options.config_variable = trilha_buffer_text(&in->config_variable).data;
+/* Without a configuration file, whoever starts the program from a package runs the relay in that kind of application.
+ */
+static trilha_advice_host host_of(const trilha_cli *cli) {
+  const trilha_text launcher = {cli->advice.program, strcspn(cli->advice.program, " ")};
+  if (cli->config_path != NULL) return TRILHA_HOST_PROGRAM;
+  if (trilha_text_is(launcher, "dotnet")) return TRILHA_HOST_DOTNET;
+  return trilha_text_is(launcher, "npx") || trilha_text_is(launcher, "yarn") ? TRILHA_HOST_NODE : TRILHA_HOST_PROGRAM;
 }
 
 int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_installation *in) {
   *in = (trilha_cli_installation){.config = NULL};
-  trilha_buffer_init(&in->store_flag, 0);
-  trilha_buffer_init(&in->config_variable, 0);
   int status = trilha_cli_load_config(cli, args, &in->config);
   if (status != TRILHA_EXIT_OK) return status;
   const char *source = trilha_cli_value(args, "source");
@@ -51,16 +31,23 @@ int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, t
   in->options.old_transaction_s = trilha_cli_number(args, "old-transaction", -1);
   in->options.portuguese = cli->portuguese;
   in->options.may_name_places = true;
-  if (trilha_cli_has(args, "store")) note_store_flag(in, in->options.store_url);
-  if (trilha_cli_has(args, "config")) note_config_variable(in, cli->config_path);
+  in->needs_store_variable = cli->advice.needs_store_variable;
+  cli->advice.needs_store_variable = false; /* a report says so once, at its end */
+  in->options.advice = cli->advice;
+  in->options.advice.host = host_of(cli);
   return TRILHA_EXIT_OK;
 }
 
 void trilha_cli_installation_done(trilha_cli_installation *in) {
   trilha_declaration_done(&in->declaration);
   trilha_config_free(in->config);
-  trilha_buffer_done(&in->store_flag);
-  trilha_buffer_done(&in->config_variable);
+}
+
+void trilha_cli_hint_at_store_variable(trilha_cli *cli, const trilha_cli_installation *in) {
+  trilha_cli_flush(&cli->out);
+  if (in->needs_store_variable)
+    trilha_cli_hint(cli, "for these commands, set TRILHA_STORE to your --store, which may hold a password",
+                    "para estes comandos, defina TRILHA_STORE como o seu --store, que pode conter uma senha");
 }
 
 void trilha_cli_hint_at_checked_store(trilha_cli *cli) {
@@ -70,16 +57,48 @@ void trilha_cli_hint_at_checked_store(trilha_cli *cli) {
                   "este relatório é sobre trilha.db; para outro banco, use --store");
 }
 
+static trilha_advice advice_for(const trilha_cli *cli, const trilha_finding_about *about) {
+  trilha_advice advice = cli->advice;
+  advice.message_id = about->message_id;
+  advice.source = about->is_declared ? about->source.data : NULL;
+  advice.schema = about->schema.data;
+  advice.outboxes_elsewhere &= about->source.data == NULL;
+  return advice;
+}
+
+static bool text_quotes_cause(const trilha_finding *finding, const trilha_advice *advice) {
+  TRILHA_BUFFER_SCOPED cause = {0};
+  trilha_advice_add_text(&cause, advice, finding->about.cause);
+  return strstr(finding->text, trilha_buffer_text(&cause).data) != NULL;
+}
+
 static void put_cause(trilha_cli *cli, const trilha_finding *finding) {
-  const trilha_text cause = finding->about.cause;
-  TRILHA_BUFFER_SCOPED text = {0};
-  if (cause.size == 0 || memmem(finding->text, strlen(finding->text), cause.data, cause.size) != NULL) return;
+  const trilha_advice advice = advice_for(cli, &finding->about);
+  TRILHA_BUFFER_SCOPED text = {0}, translated = {0}, completed = {0};
+  if (finding->about.cause.size == 0 || text_quotes_cause(finding, &advice)) return;
   trilha_buffer_add_string(&text, trilha_cli_choose(cli, (trilha_cli_words){"cause: ", "causa: "}));
-  TRILHA_BUFFER_SCOPED translated = {0};
-  trilha_words_translate(&translated, cause, cli->portuguese);
-  trilha_cli_escape(&text, trilha_buffer_text(&translated));
+  trilha_words_translate(&translated, finding->about.cause, cli->portuguese);
+  trilha_advice_add_text(&completed, &advice, trilha_buffer_text(&translated));
+  trilha_cli_escape(&text, trilha_buffer_text(&completed));
   trilha_cli_putf(&cli->out, "%*s", LEVEL_COLUMNS, "");
   trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
+}
+
+/* Names what only the reader can add to a fix. */
+static void put_missing_values(trilha_cli *cli, const char *fix) {
+  static const char *const placeholders[] = {"BROKER",  "FILE",        "LOCATION", "LOGIN",   "NAME",
+                                             "PATTERN", "PRIMARY_URL", "PRODUCER", "PROGRAM", "REASON",
+                                             "ROLE",    "TYPE",        "URL"};
+  if (strncmp(fix, "psql ", strlen("psql ")) == 0) {
+    trilha_cli_tell(cli, "%*sSet PGHOST, PGDATABASE and PGUSER first.\n",
+                    "%*sDefina antes PGHOST, PGDATABASE e PGUSER.\n", LEVEL_COLUMNS, "");
+    return;
+  }
+  for (const char *word = fix; *word != '\0'; word += strcspn(word, " "), word += strspn(word, " "))
+    for (size_t i = 0; i < sizeof placeholders / sizeof placeholders[0]; i++)
+      if (trilha_text_is((trilha_text){word, strcspn(word, " ")}, placeholders[i]))
+        trilha_cli_tell(cli, "%*sReplace %s with your own value.\n", "%*sTroque %s pelo seu valor.\n", LEVEL_COLUMNS,
+                        "", placeholders[i]);
 }
 
 void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool with_fix) {
@@ -109,4 +128,5 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   trilha_cli_put_safe(&cli->out, trilha_text_of(finding->fix));
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_puts(&cli->out, "\n");
+  put_missing_values(cli, finding->fix);
 }

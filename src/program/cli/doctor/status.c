@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
 
@@ -47,14 +48,24 @@ static int rank_of(const trilha_finding *finding) {
   return finding->about.is_unknown ? OF_UNKNOWN : finding->about.kind != NULL ? OF_WORK : OF_SETUP;
 }
 
-static void put_findings(trilha_cli *cli, const trilha_picture *picture) {
+/* A failed message comes with the command that retries it. Other fixes are left to `trilha doctor`. */
+static void put_finding(const trilha_cli_overview *o, trilha_finding finding) {
+  const bool of_message = finding.about.message_id.data != NULL;
+  TRILHA_BUFFER_SCOPED error = {0};
+  if (of_message && o->reveal_reason.data != NULL) trilha_cli_overview_reveal(o, &finding.about, &error);
+  if (error.size > 0) finding.about.cause = trilha_buffer_text(&error);
+  trilha_cli_put_finding(o->cli, &finding, of_message);
+}
+
+static void put_findings(const trilha_cli_overview *o, const trilha_picture *picture) {
+  trilha_cli *cli = o->cli;
   const trilha_tally *t = &picture->tally;
   const trilha_finding *finding;
   size_t shown = 0;
   for (int rank = 0; rank < RANKS; rank++)
     for (size_t i = 0; shown < FINDINGS_SHOWN && (finding = trilha_picture_at(picture, i)) != NULL; i++) {
       if (rank_of(finding) != rank) continue;
-      trilha_cli_put_finding(cli, finding, false);
+      put_finding(o, *finding);
       shown++;
     }
   if (t->problems == 0 && t->unknown > 0)
@@ -80,8 +91,9 @@ static void overview_findings(const trilha_cli_overview *o) {
     trilha_picture_view(o->json, &picture, (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
   } else {
     trilha_cli_puts(&o->cli->out, "\n");
-    put_findings(o->cli, &picture);
+    put_findings(o, &picture);
   }
+  if (trilha_picture_at(&picture, 0) != NULL) trilha_cli_hint_at_store_variable(o->cli, o->installation);
   trilha_picture_done(&picture);
 }
 
@@ -91,11 +103,17 @@ static void (*const sections[])(const trilha_cli_overview *overview) = {
 };
 
 static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
+  const bool reveals = trilha_cli_has(args, "reveal");
+  if (reveals && cli->json) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "reveal", "json");
   trilha_cli_installation in;
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   int status = trilha_cli_installation_init(cli, args, &in);
-  trilha_cli_overview overview = {.cli = cli, .options = &in.options, .json = cli->json ? &json : NULL};
+  trilha_cli_overview overview = {
+      .cli = cli, .options = &in.options, .installation = &in, .json = cli->json ? &json : NULL};
+  if (reveals)
+    overview.reveal_reason =
+        trilha_cli_has(args, "reason") ? trilha_cli_text(args, "reason") : TRILHA_TEXT("status --reveal");
   trilha_error error = {0};
   if (!cli->out.terminal || cli->width > SCREEN_COLUMNS) cli->width = SCREEN_COLUMNS;
   if (status == TRILHA_EXIT_OK) {
@@ -119,6 +137,9 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
 static const trilha_cli_option status_options[] = {
     CONFIG_OPTION,
     {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"show only this outbox", "mostrar só este outbox"}},
+    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"show the errors of failed messages, which can quote a payload; audited", "mostrar os erros das mensagens que falharam, que podem citar um payload; auditado"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -135,6 +156,7 @@ const trilha_cli_verb trilha_cli_verb_status =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = status_options,
-   .examples = {{"trilha status", {"is anything stuck?", "há algo travado?"}}},
+   .examples = {{"trilha status", {"is anything stuck?", "há algo travado?"}},
+                {"trilha status --reveal", {"why does a message fail?", "por que uma mensagem falha?"}}},
    .run = run_status};
 /* clang-format on */

@@ -11,6 +11,8 @@ enum { TRILHA_STATUS_ROWS_MAX = 8 }; /* of one table; the worst rows come first 
 typedef struct trilha_cli_overview {
   trilha_cli *cli;
   const trilha_doctor_options *options;
+  const trilha_cli_installation *installation;
+  trilha_text reveal_reason;          /* absent: errors stay hidden */
   trilha *log;                        /* NULL: there is none, or it cannot be opened */
   trilha_buffer *json;                /* NULL: text */
   trilha_consumer_states *partitions; /* of Kafka, as the brokers report them now; may be NULL */
@@ -26,6 +28,10 @@ void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t 
 
 /* Sets `partitions`, which the caller frees. */
 void trilha_cli_overview_ask_brokers(trilha_cli_overview *overview);
+
+/* Appends the last error of a finding's message, and audits that. A refusal is reported, and appends nothing. */
+void trilha_cli_overview_reveal(const trilha_cli_overview *overview, const trilha_finding_about *about,
+                                trilha_buffer *out);
 
 void trilha_cli_overview_log(const trilha_cli_overview *overview);
 void trilha_cli_overview_instances(const trilha_cli_overview *overview);

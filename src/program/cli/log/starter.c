@@ -20,13 +20,15 @@
   "\npackage.json cannot be read: %s\nIf its \"type\" is \"module\", add .js to the path below.\n", \
       "\nNão foi possível ler package.json: %s\nSe o seu \"type\" for \"module\", acrescente .js ao caminho abaixo.\n"
 #define LINES_TO_PASTE "  import { OrdersModule } from './orders.module%s';\n  imports: [OrdersModule],\n\n"
-#define SAY_NEXT                                             \
-  "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE           \
-  "In src/main.ts, call app.enableShutdownHooks().\n"        \
-  "Add trilha.keyring and trilha.db* to .gitignore.\n",      \
-      "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE \
-      "Em src/main.ts, chame app.enableShutdownHooks().\n"   \
-      "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"
+#define SAY_NEXT                                                      \
+  "\nAdd to src/app.module.ts:\n\n" LINES_TO_PASTE                    \
+  "In src/main.ts, call app.enableShutdownHooks().\n"                 \
+  "Add trilha.keyring and trilha.db* to .gitignore.\n"                \
+  "Start with NODE_ENV=development to see the errors of handlers.\n", \
+      "\nAcrescente a src/app.module.ts:\n\n" LINES_TO_PASTE          \
+      "Em src/main.ts, chame app.enableShutdownHooks().\n"            \
+      "Acrescente trilha.keyring e trilha.db* ao .gitignore.\n"       \
+      "Inicie com NODE_ENV=development para ver os erros dos handlers.\n"
 
 /* `content` NULL: a keyring with a new key. */
 static trilha_status write_missing(trilha_cli *cli, const char *name, const char *content, trilha_error *error) {

@@ -1,4 +1,5 @@
 /* cli/outbox/lanes: `trilha outbox lanes`. */
+#include "cli/core/advice.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/lanes_table.h"
@@ -74,7 +75,9 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
   trilha_cli_table_add(&r->table, lane->message_id);
   trilha_cli_table_add(&r->table, lane->held);
   trilha_cli_table_add(&r->table, lane->error_code);
-  trilha_cli_table_add(&r->table, lane->error_text);
+  TRILHA_BUFFER_SCOPED cause = {0};
+  trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
+  trilha_cli_table_add(&r->table, cause.size == 0 ? lane->error_text : trilha_buffer_text(&cause));
   return TRILHA_OK;
 }
 

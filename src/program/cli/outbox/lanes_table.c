@@ -2,6 +2,7 @@
 #include "cli/outbox/lanes_table.h"
 
 #include "base/short_id.h"
+#include "cli/core/advice.h"
 #include "cli/core/ids.h"
 
 enum { STATUS, DESTINATION, TENANT, AGGREGATE, BEHIND, ATTEMPTS, MESSAGE, CAUSE, COLUMNS };
@@ -28,7 +29,8 @@ void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, 
   if (lane->held.data != NULL) trilha_buffer_add_string(&cause, cli->portuguese ? "RETIDA" : "HELD");
   add_word(&cause, " ", lane->held);
   add_word(&cause, "; ", lane->error_code);
-  add_word(&cause, ": ", lane->error_text);
+  if (lane->error_text.data != NULL) add_word(&cause, ": ", TRILHA_TEXT(""));
+  trilha_cli_add_error_of(&cause, lane->message_id, lane->error_text);
   trilha_cli_table_add(table, lane->status);
   trilha_cli_table_add(table, lane->destination);
   trilha_cli_table_add(table, lane->tenant_id);

@@ -1,13 +1,16 @@
-/* cli/outbox/source_option: from a source's name to its store and schema. */
+/* cli/outbox/source_option: finds a command's outbox, from a source's name or as the only one. */
 #include "cli/outbox/source_option.h"
 
 #include <stdlib.h>
 
 #include "base/store_url.h"
+#include "cli/core/groups.h"
 #include "cli/core/messages.h"
+#include "cli/log/scripts.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
+#include "doctor/doctor.h"
 #include "trilha/outbox.h"
 
 #define SAY_WHICH_SOURCE                                             \
@@ -22,6 +25,8 @@ static void add_option(trilha_cli *cli, trilha_cli_args *args, const char *name,
 }
 
 static int use(trilha_cli *cli, trilha_cli_args *args, const trilha_config_source *source) {
+  trilha_buffer_add_text(&cli->source_name, source->name);
+  cli->advice.source = trilha_buffer_text(&cli->source_name).data;
   if (trilha_cli_own_option(cli->verb, "source")->repeats) {
     add_option(cli, args, "source", source->name);
     return TRILHA_EXIT_OK;
@@ -88,4 +93,42 @@ int trilha_cli_apply_source(trilha_cli *cli, trilha_cli_args *args) {
     status = source == NULL ? trilha_cli_source_unknown(cli, name) : use(cli, args, source);
   trilha_config_free(config);
   return status;
+}
+
+/* --- the only outbox of a database -------------------------------------------------------------------------------- */
+
+typedef struct found_outboxes {
+  size_t count;
+  trilha_buffer schema; /* of the first; empty: it has no prefix */
+} found_outboxes;
+
+static void note_outbox(void *user, const trilha_doctor_outbox *outbox) {
+  found_outboxes *found = user;
+  if (found->count++ == 0 && outbox->schema != NULL) trilha_buffer_add_string(&found->schema, outbox->schema);
+}
+
+static bool lacks_schema(const trilha_cli *cli, const trilha_cli_args *args, const char *url) {
+  char title[TRILHA_CLI_TITLE_SIZE];
+  if (trilha_advice_scope_of(trilha_text_of(trilha_cli_title(cli->verb, title))) != TRILHA_SCOPE_OUTBOX) return false;
+  if (trilha_cli_has(args, "schema") || trilha_cli_has(args, "source") || trilha_cli_has(args, "all-sources"))
+    return false;
+  if (cli->advice.source != NULL) return false; /* the configuration's only source, which has no prefix */
+  if (strcmp(cli->verb->name, "install") != 0) return true;
+  /* On SQLite it installs an outbox without a prefix, and to write SQL it must not connect. */
+  return trilha_store_url_kind(trilha_text_of(url)) == TRILHA_STORE_KIND_POSTGRES &&
+         !trilha_cli_has(args, "print-sql") && !trilha_cli_wants_scripts(args);
+}
+
+void trilha_cli_apply_only_outbox(trilha_cli *cli, trilha_cli_args *args) {
+  const char *url = cli->store_url == NULL ? "sqlite:trilha.db" : cli->store_url;
+  if (!lacks_schema(cli, args, url)) return;
+  found_outboxes found = {0};
+  trilha_doctor_each_outbox(&(trilha_doctor_options){.store_url = url}, note_outbox, &found);
+  if (found.count == 1 && found.schema.size > 0 && found.schema.size < sizeof args->from_source) {
+    add_option(cli, args, "schema", trilha_buffer_text(&found.schema));
+    /* The user may have meant an outbox that is not installed yet. */
+    trilha_cli_hint(cli, "using the database's only outbox, %s", "usando o único outbox do banco, %s",
+                    args->from_source);
+  }
+  trilha_buffer_done(&found.schema);
 }

@@ -88,7 +88,7 @@ static trilha_status check_consumer(trilha_cli_receiver *r, trilha_error *error)
   return trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
                           "the inbox holds nothing for the consumer %s: pass a name from `trilha inbox list` as "
                           "--consumer. If it never received a message, skip this destination; if it lost them all, "
-                          "use `trilha outbox resend --since`",
+                          "use `trilha outbox resend --since TIME`",
                           named.consumer.data);
 }
 

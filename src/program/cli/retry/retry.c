@@ -42,15 +42,14 @@ static bool only_counts(const trilha_cli *cli, const trilha_cli_args *args) {
 static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const trilha_cli_outbox_address *outbox,
                           const char *destination, const char *id) {
   const char *reason = trilha_cli_value(args, "reason"), *store_url = cli->store_url;
-  const option_value values[] = {
-      {"schema", outbox->schema},
-      {"destination", destination},
-      {"reason", reason == NULL ? "count" : reason}, /* required, though a count stores none */
-      {"code", trilha_cli_value(args, "code")},
-      {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
-      {"allow-old", trilha_cli_value(args, "allow-old")},
-      {"yes", trilha_cli_value(args, "yes")},
-      {NULL, NULL}};
+  const option_value values[] = {{"schema", outbox->schema},
+                                 {"destination", destination},
+                                 {"reason", reason == NULL ? "backoff ended" : reason}, /* a count stores none */
+                                 {"code", trilha_cli_value(args, "code")},
+                                 {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
+                                 {"allow-old", trilha_cli_value(args, "allow-old")},
+                                 {"yes", trilha_cli_value(args, "yes")},
+                                 {NULL, NULL}};
   cli->store_url = outbox->url;
   const int code = delegate(cli, "outbox", "retry", id, values);
   cli->store_url = store_url;
@@ -111,9 +110,12 @@ static int retry_dead_letters(trilha_cli *cli, const trilha_cli_args *args, tril
                     "`trilha dlq list --colony %s` mostra os erros", colony);
   if (done.succeeded + done.failed == done.selected) return TRILHA_EXIT_FAILED;
   if (done.reason != NULL && strcmp(done.reason, "no live listener") == 0)
-    trilha_cli_say(cli, "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --exec`",
-                   "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --exec`",
-                   colony);
+    trilha_cli_say(cli,
+                   "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --colony %s "
+                   "--exec PROGRAM`",
+                   "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --colony "
+                   "%s --exec PROGRAMA`",
+                   colony, colony);
   else
     trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
                    "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
@@ -176,21 +178,32 @@ static void list_targets(trilha_cli *cli, const trilha_cli_target *first) {
 }
 
 static int report_not_failed(trilha_cli *cli, const trilha_cli_target *first) {
-  bool delivered = false, waits = false;
+  const char *delivered_to = NULL;
+  bool waits = false;
   for (const trilha_cli_target *t = first; t != NULL; t = t->next) {
-    delivered |= strcmp(t->status, "Dispatched") == 0;
+    if (strcmp(t->status, "Dispatched") == 0) delivered_to = t->receiver;
     waits |= strcmp(t->status, "Pending") == 0 || strcmp(t->status, "Failed") == 0;
   }
   trilha_cli_say(cli, "%s is not dead and has no backoff, so there is nothing to retry",
                  "%s não está morta nem em backoff, e não há o que repetir", first->id);
   list_targets(cli, first);
-  if (delivered)
-    trilha_cli_hint(cli, "`trilha outbox resend` sends a delivered message again",
-                    "`trilha outbox resend` envia de novo uma mensagem entregue");
+  if (delivered_to != NULL)
+    trilha_cli_hint(
+        cli, "`trilha outbox resend ID --destination %s --reason TEXT --yes` sends a delivered message again",
+        "`trilha outbox resend ID --destination %s --reason TEXTO --yes` envia de novo uma mensagem entregue",
+        delivered_to);
   if (waits)
     trilha_cli_hint(cli, "a worker sends a waiting message by itself; `trilha outbox lanes` shows what delays it",
                     "um worker envia por si uma mensagem em espera; `trilha outbox lanes` mostra o que a atrasa");
   return TRILHA_EXIT_FAILED;
+}
+
+/* Points the commands of later hints at this target's message and outbox. */
+static void advise_on(trilha_cli *cli, const trilha_cli_target *target) {
+  if (target->outbox == NULL) return;
+  cli->advice.message_id = trilha_text_of(target->id);
+  cli->advice.schema = target->outbox->schema;
+  cli->advice.source = target->outbox->is_declared ? target->outbox->name : NULL;
 }
 
 /* An abbreviation must match one id, whatever the states: the one that was meant may no longer be dead. */
@@ -219,11 +232,20 @@ static int retry_one(trilha_cli_targets *t, const char *id) {
     return TRILHA_EXIT_USAGE;
   }
   if (chosen == NULL && t->first->outbox == NULL && t->first->next == NULL) chosen = t->first; /* it may be dismissed */
+  advise_on(cli, chosen == NULL ? t->first : chosen);
   if (chosen == NULL) return report_not_failed(cli, t->first);
+  /* Ending a backoff only advances an attempt that would come anyway. Reviving a dead letter is a decision. */
+  const bool needs_reason = !cli->dry_run && (chosen->failed || chosen->outbox == NULL);
+  if (needs_reason && trilha_cli_text(t->args, "reason").size == 0)
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   if (chosen->held)
-    trilha_cli_hint(cli, "its lane is held: `trilha status` shows why, and `trilha outbox probe` ends a breaker's wait",
-                    "sua faixa está retida: `trilha status` mostra por quê, e `trilha outbox probe` encerra a espera "
-                    "de um breaker");
+    trilha_cli_hint(
+        cli,
+        "its lane is held: `trilha status` shows why, and `trilha outbox probe --destination %s` ends a breaker's wait",
+        "sua faixa está retida: `trilha status` mostra por quê, e `trilha outbox probe --destination %s` encerra a "
+        "espera "
+        "de um breaker",
+        chosen->receiver);
   return chosen->outbox == NULL ? retry_dead_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
                                 : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
 }
@@ -243,8 +265,9 @@ static int check_options(trilha_cli *cli, const trilha_cli_args *args, const cha
   if (id == NULL && !trilha_cli_has(args, "colony") && !trilha_cli_has(args, "destination"))
     return trilha_cli_usage(cli, "name what to retry: an id, --destination or --colony",
                             "indique o que repetir: um id, --destination ou --colony");
-  const bool acts = id != NULL && !of_kafka ? !cli->dry_run : !only_counts(cli, args);
-  if (acts && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  const bool acts_on_many = (id == NULL || of_kafka) && !only_counts(cli, args);
+  if (acts_on_many && trilha_cli_text(args, "reason").size == 0)
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return TRILHA_EXIT_OK;
 }
 
@@ -254,6 +277,7 @@ static int run_retry(trilha_cli *cli, const trilha_cli_args *args) {
   int code = check_options(cli, args, id, of_kafka);
   if (code != TRILHA_EXIT_OK) return code;
   if (of_kafka) return retry_records(cli, args, id);
+  const trilha_advice advice = cli->advice;
   trilha_cli_targets targets = {.cli = cli, .args = args};
   if (id != NULL)
     code = retry_one(&targets, id);
@@ -261,13 +285,14 @@ static int run_retry(trilha_cli *cli, const trilha_cli_args *args) {
     code = retry_colony(&targets, colony);
   else
     code = retry_destination(&targets, trilha_cli_value(args, "destination"));
+  cli->advice = advice; /* it may borrow from the targets */
   trilha_cli_targets_done(&targets);
   return code;
 }
 
 /* clang-format off */
 static const trilha_cli_option retry_options[] = {
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required unless it only counts)", "o motivo, para a trilha de auditoria (obrigatório, salvo para contar)"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required unless it only counts or ends a backoff)", "o motivo, para a trilha de auditoria (obrigatório, salvo para contar ou encerrar um backoff)"}},
     DESTINATION("only messages to this destination; without ID, all its dead ones", "só mensagens para este destino; sem ID, todas as mortas"),
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony; without ID, all its open dead letters", "só esta colônia; sem ID, todas as suas dead letters abertas"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},

@@ -32,7 +32,7 @@ static void add_outbox(void *user, const trilha_doctor_outbox *outbox) {
   t->outboxes = all;
   all[t->outbox_count++] =
       (trilha_cli_outbox_address){keep(t, trilha_text_of(outbox->name)), keep(t, trilha_text_of(outbox->url)),
-                                  keep(t, trilha_text_of(outbox->schema))};
+                                  keep(t, trilha_text_of(outbox->schema)), outbox->is_declared};
 }
 
 int trilha_cli_targets_list_outboxes(trilha_cli_targets *t) {
@@ -50,7 +50,8 @@ int trilha_cli_targets_list_outboxes(trilha_cli_targets *t) {
   for (size_t i = 0; i < count; i++) {
     const trilha_config_source *s = &sources[i];
     if (source == NULL || trilha_text_is(s->name, source))
-      add_outbox(t, &(trilha_doctor_outbox){.name = s->name.data, .url = s->store.data, .schema = s->schema.data});
+      add_outbox(t, &(trilha_doctor_outbox){
+                        .name = s->name.data, .url = s->store.data, .schema = s->schema.data, .is_declared = true});
   }
   trilha_config_free(config);
   if (code == TRILHA_EXIT_OK && source != NULL && t->outbox_count == 0)

@@ -9,6 +9,7 @@
 typedef struct trilha_cli_outbox_address {
   const char *name, *url;
   const char *schema; /* may be NULL */
+  bool is_declared;   /* `name` is a source of the configuration */
 } trilha_cli_outbox_address;
 
 /* A message at one destination, or a dead letter of the log. */

@@ -44,6 +44,14 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         );
     }
 
+    // Only the context knows what OnConfiguring has set. The failure in question may be that it cannot be created.
+    public bool? LogsSensitiveData(IServiceProvider scope)
+    {
+        var options = Try(() => scope.GetRequiredService<TContext>().GetService<IDbContextOptions>(), out _)
+            ?? Try(scope.GetService<DbContextOptions<TContext>>, out _);
+        return options?.FindExtension<CoreOptionsExtension>()?.IsSensitiveDataLoggingEnabled == true;
+    }
+
     public async Task<T> ConnectAsync<T>(
         IServiceProvider scope,
         Func<Session, Task<T>> work,

@@ -37,6 +37,10 @@ internal sealed record HealthArguments(string Url, string Schema, string Retenti
 
 internal sealed record HealthResult(IReadOnlyList<RelayFinding> Findings);
 
+internal sealed record RevealedAnswer(string Destination, long? DurationMs, string? Body);
+
+internal sealed record RevealedErrors(List<OutboxAttempt> Attempts, List<RevealedAnswer> Answers);
+
 internal sealed record GrantResult(
     string Credential,
     string Destination,

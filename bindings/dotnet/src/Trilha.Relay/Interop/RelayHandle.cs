@@ -71,6 +71,24 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
         }
     }
 
+    /// <summary>Makes a text's commands run under dotnet, and gives its options their names in .NET. It does not block.</summary>
+    public static string CompleteAdvice(string text, string? schema = null)
+    {
+        using RelayHandle none = new();
+        Native.Error error = default;
+        var arguments = JsonSerializer.Serialize(
+            new
+            {
+                text,
+                schema,
+                host = "dotnet",
+            }
+        );
+        return Native.trilha_async_call(none, "completeAdvice", arguments, 0, 0, out var json, &error) == 0
+            ? TakeJson<JsonElement>(json).GetProperty("text").GetString()!
+            : text;
+    }
+
     public static void SetPassword(string connectionString, string password)
     {
         Native.Error error = default;
@@ -207,7 +225,7 @@ internal sealed unsafe class RelayHandle() : SafeHandleZeroOrMinusOneIsInvalid(o
     private static TrilhaException ToException(Native.Error* error) =>
         new(
             Marshal.PtrToStringUTF8((nint)error->code)!,
-            Marshal.PtrToStringUTF8((nint)error->text)!,
+            CompleteAdvice(Marshal.PtrToStringUTF8((nint)error->text)!),
             isTransient: error->retriable != 0
         );
 

@@ -46,7 +46,7 @@ public class MessageOperator
                 .CallAsync<OutboxMessage>("inspectMessage", new { message_id = messageId }, cancellationToken)
                 .ConfigureAwait(false);
             if (tenantId is null || message.TenantId == tenantId)
-                return message with { MessageId = messageId };
+                return message with { MessageId = messageId, Attempts = [.. message.Attempts.Select(WithAdvice)] };
         }
         catch (TrilhaException error) when (error.Code == "MESSAGE_NOT_FOUND")
         {
@@ -78,6 +78,36 @@ public class MessageOperator
                 )
                 .ConfigureAwait(false)
         ).GetProperty("payload").GetString()!;
+
+    /// <summary>Returns the failed attempts, oldest first, with the error texts that <see cref="InspectAsync"/> hides. A webhook's last attempt ends with the start of its response.</summary>
+    public async Task<IReadOnlyList<OutboxAttempt>> RevealErrorsAsync(
+        Guid messageId,
+        string user,
+        string reason,
+        CancellationToken cancellationToken = default
+    )
+    {
+        await RequireOwnAsync(messageId, cancellationToken).ConfigureAwait(false);
+        var (attempts, answers) = await Target
+            .CallAsync<RevealedErrors>(
+                "revealErrors",
+                new
+                {
+                    message_id = messageId,
+                    user,
+                    reason,
+                },
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        foreach (var answer in answers.Where(answer => answer is { DurationMs: not null, Body.Length: > 0 }))
+        {
+            var last = attempts.FindLastIndex(attempt => attempt.Destination == answer.Destination);
+            if (last >= 0)
+                attempts[last] = attempts[last] with { ErrorText = $"{attempts[last].ErrorText}: {answer.Body}" };
+        }
+        return attempts;
+    }
 
     /// <summary>Sends a dead letter again, under the same id, or ends the backoff of a failed message. A dead letter that is older than the retry window needs <paramref name="allowOld"/>, because its receiver may have forgotten the id.</summary>
     public Task RetryAsync(
@@ -214,6 +244,14 @@ public class MessageOperator
             .RecordAsync(destination, receipt, user, callback: false, cancellationToken)
             .ConfigureAwait(false);
     }
+
+    private OutboxAttempt WithAdvice(OutboxAttempt attempt) =>
+        attempt.ErrorText is { } text
+            ? attempt with
+            {
+                ErrorText = RelayHandle.CompleteAdvice(text, Target.Schema),
+            }
+            : attempt;
 
     private Task RequireOwnAsync(Guid messageId, CancellationToken cancellationToken) =>
         tenantId is null ? Task.CompletedTask : InspectAsync(messageId, cancellationToken);

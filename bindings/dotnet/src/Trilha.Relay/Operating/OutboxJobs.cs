@@ -79,7 +79,15 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
                 continue;
             var result = await CallAsync<HealthResult>(source, "checkHealth", new { }, CancellationToken.None)
                 .ConfigureAwait(false);
-            findings.AddRange(result.Findings.Select(finding => finding with { Schema = source.Schema }));
+            findings.AddRange(
+                result.Findings.Select(finding =>
+                    finding with
+                    {
+                        Schema = source.Schema,
+                        Text = RelayHandle.CompleteAdvice(finding.Text),
+                    }
+                )
+            );
         }
         return
         [

@@ -70,7 +70,7 @@ public sealed record OutboxDelivery(
     DateTimeOffset? AppliedAt
 );
 
-/// <summary>A failed attempt. A handler's own error text is left out, because it can quote the payload.</summary>
+/// <summary>A failed attempt. A handler's own error text can quote the payload, so only <see cref="MessageOperator.RevealErrorsAsync"/> returns it.</summary>
 public sealed record OutboxAttempt(
     string Destination,
     long Attempt,

@@ -211,7 +211,7 @@ internal sealed class Delivery(
         // A conflict is committed first, so that operators can see it.
         if (outcome == "conflict")
             throw new MessageRejectedException(
-                "The inbox has this message with other content. Run `trilha inbox conflicts`."
+                $"The inbox has this message with other content. Run `dotnet trilha inbox conflicts --schema {Module.Schema} --store CONNECTION_STRING`."
             )
             {
                 Code = "INBOX_CONFLICT",
@@ -288,10 +288,13 @@ internal sealed class Delivery(
         }
     }
 
+    private Exception ForLog(Exception error) =>
+        MaskedException.ForLog(error, context.Payload.Span, new(host, Module), context.Services);
+
     private void Report(Exception error)
     {
         host.Logger.HandlerFailed(
-            MaskedException.Of(error, context.Payload.Span),
+            ForLog(error),
             destination.Name,
             context.Name,
             context.MessageId,
@@ -306,7 +309,7 @@ internal sealed class Delivery(
             }
             catch (Exception own)
             {
-                host.Logger.FailureHookFailed(MaskedException.Of(own, context.Payload.Span), Module.Name);
+                host.Logger.FailureHookFailed(ForLog(own), Module.Name);
             }
         }
     }

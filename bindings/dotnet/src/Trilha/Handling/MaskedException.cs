@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
@@ -8,15 +9,45 @@ namespace Trilha;
 internal sealed partial class MaskedException : Exception
 {
     private const int MessageLengthMax = 2000,
-        ShortestPart = 3;
+        ShortestPart = 3,
+        SqlStateLength = 5;
+
+    // The runtime's texts for common bugs hold no data. Masking them would only show which words the payload has.
+    private static readonly HashSet<string> FixedMessages =
+    [
+        "Object reference not set to an instance of an object.",
+        "Nullable object must have a value.",
+        "Index was outside the bounds of the array.",
+        "Attempted to divide by zero.",
+        "Sequence contains no elements",
+        "Sequence contains no elements.",
+        "The method or operation is not implemented.",
+        "An error occurred while saving the entity changes. See the inner exception for details.",
+    ];
 
     private MaskedException(Exception original, Func<string, string> mask)
         : base(
-            $"{original.GetType().FullName}: {mask(original.Message)}",
+            Describe(original, mask),
             original.InnerException is { } inner ? new MaskedException(inner, mask) : null
         ) => StackTrace = original.StackTrace;
 
     public override string? StackTrace { get; }
+
+    /// <summary>Returns what the module's log may hold of a failure: the original only if its context allows sensitive data there.</summary>
+    public static Exception ForLog(
+        Exception original,
+        ReadOnlySpan<byte> payload,
+        Producer owner,
+        IServiceProvider scope
+    )
+    {
+        var allowed = owner.Module.Database.LogsSensitiveData(scope);
+        if (allowed == true)
+            return original;
+        if (allowed == false && owner.Host.IsFirstReport((nameof(MaskedException), owner.Module.Name)))
+            owner.Host.Logger.ExceptionsAreMasked(owner.Module.ContextType.Name);
+        return Of(original, payload);
+    }
 
     public static MaskedException Of(Exception original, ReadOnlySpan<byte> payload)
     {
@@ -41,6 +72,13 @@ internal sealed partial class MaskedException : Exception
         InnerException is null
             ? $"{Message}\n{StackTrace}"
             : $"{Message}\n ---> {InnerException}\n   --- End of inner exception stack trace ---\n{StackTrace}";
+
+    private static string Describe(Exception error, Func<string, string> mask)
+    {
+        var state = error is DbException { SqlState: { Length: SqlStateLength } code } ? $" (SQLSTATE {code})" : "";
+        var message = FixedMessages.Contains(error.Message) ? error.Message : mask(error.Message);
+        return $"{error.GetType().FullName}: {message}{state}";
+    }
 
     private static string ValuesOf(ReadOnlySpan<byte> payload)
     {

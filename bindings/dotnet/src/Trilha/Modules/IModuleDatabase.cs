@@ -9,6 +9,9 @@ internal interface IModuleDatabase
     /// <summary>Checks the module's set-up, without connecting.</summary>
     DatabaseAddress Check(ModuleDefinition module, IServiceProvider scope);
 
+    /// <summary>Whether the application allows its data in logs. Null if the database has no such setting. It does not throw.</summary>
+    bool? LogsSensitiveData(IServiceProvider scope) => null;
+
     /// <summary>Runs work on an open connection, outside any delivery.</summary>
     Task<T> ConnectAsync<T>(IServiceProvider scope, Func<Session, Task<T>> work, CancellationToken cancellationToken);
 

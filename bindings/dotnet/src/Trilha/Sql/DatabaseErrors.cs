@@ -58,8 +58,8 @@ internal static partial class DatabaseErrors
             {
                 "DATABASE_ERROR" when error.SqlState == "42501" => new(
                     code,
-                    $"The login lacks a right ({text}). As the owner, run `trilha outbox grant LOGIN --schema SCHEMA --duty producer` for enqueues, "
-                        + "the same with consumer for handlers, or `trilha grant LOGIN --duty operator` for the audit query.",
+                    $"The login lacks a right ({text}). As the owner, run `dotnet trilha outbox grant LOGIN --schema SCHEMA --duty producer --store CONNECTION_STRING` for enqueues, "
+                        + "the same with consumer for handlers, or `dotnet trilha grant LOGIN --duty operator --store CONNECTION_STRING` for the audit query.",
                     error
                 ),
                 "DATABASE_ERROR" or "STORE_CONTENTION" => null,

@@ -67,14 +67,25 @@ internal sealed record PostCommitEvent(Producer Producer, object Event, string? 
         }
         catch (Exception error)
         {
-            var type = Event.GetType();
-            var isMessage = Producer.Module.Messages.ContainsKey(type);
-            Producer.Host.Logger.EventHandlerFailed(
-                isMessage
-                    ? MaskedException.Of(error, JsonSerializer.SerializeToUtf8Bytes(Event, type, Producer.Module.Json))
-                    : error,
-                type
-            );
+            Producer.Host.Logger.EventHandlerFailed(await ForLogAsync(error).ConfigureAwait(false), Event.GetType());
+        }
+    }
+
+    private async Task<Exception> ForLogAsync(Exception error)
+    {
+        if (!Producer.Module.Messages.ContainsKey(Event.GetType()))
+            return error;
+        var payload = JsonSerializer.SerializeToUtf8Bytes(Event, Event.GetType(), Producer.Module.Json);
+        try
+        {
+            var scope = Producer.Host.Scopes.CreateAsyncScope();
+            await using var disposing = scope.ConfigureAwait(false);
+            return MaskedException.ForLog(error, payload, Producer, scope.ServiceProvider);
+        }
+        catch (Exception)
+        {
+            // The services may have ended with the application. The save has committed, and must not fail for that.
+            return MaskedException.Of(error, payload);
         }
     }
 }

@@ -1,0 +1,165 @@
+"""test_advice.py PROGRAM LIBRARY: printed commands run as printed, or say what to set."""
+import contextlib
+import ctypes
+import functools
+import json
+import re
+import shlex
+import subprocess
+import sys
+
+from program import PROGRAM, ROOT, TIMEOUT_S, environment, run, tap
+from stores import parsed
+from test_shortcuts import IDS, KIND, enqueue, ok, scene
+
+ERROR = "SMTP_HOST is not set"
+LAUNCHER = "./launch trilha"
+
+
+@contextlib.contextmanager
+def failing(exit_status, messages=1):
+    """Messages that failed once, in one of two outboxes that no default setting leads to."""
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "install", "--store", store.source, "--schema", "other")
+        ok(store, "outbox", "route", "*", "erp")
+        for number in range(messages):
+            enqueue(store, IDS[number], str(number))
+        (store.path / "trilha.yaml").rename(store.path / "my site.yaml")
+        store.run("worker", "run", "-d", "erp", "--once", "--store", store.source, "--schema", "billing",
+                  "--exec", "sh", "-c", f"echo {ERROR} >&2; exit {exit_status}")
+        store.write("launch", f"#!/bin/sh\nshift; TRILHA_COMMAND='{LAUNCHER}' exec {shlex.quote(PROGRAM)} \"$@\"\n")
+        (store.path / "launch").chmod(0o755)
+        yield store
+
+
+def shell(store, command, succeeds=True, **variables):
+    done = subprocess.run(["sh", "-c", command], cwd=store.path, env=environment(**variables), text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_S, check=False)
+    assert succeeds in (None, done.returncode == 0), (command, done.stdout)
+    return done.stdout
+
+
+def commands_in(text):
+    return [quoted or line for quoted, line in re.findall(r"`([^`\n]*trilha [^`]*)`|^ +\$ (.*trilha .*)", text, re.MULTILINE)]
+
+
+def follow(store, text, word, succeeds=True):
+    """Runs the printed command that has this word, with only the variable that the text asks for."""
+    command, *_ = [each for each in commands_in(text) if word in each] or [None]
+    assert command and "\n" not in command, text
+    asked = re.search(r"(set|defina)\s+TRILHA_STORE", text)
+    return shell(store, command, succeeds, **({"TRILHA_STORE": store.source} if asked else {}))
+
+
+def deliver(store):
+    return ok(store, "worker", "run", "-d", "erp", "--once", "--stdout", "--store", store.source, "--schema", "billing")
+
+
+def test_status_leads_to_the_error_and_the_retry_of_a_failed_or_dead_message():
+    for exit_status in (1, 65):
+        with failing(exit_status) as store:
+            for where in ("--config 'my site.yaml'", f"--store {shlex.quote(store.source)}"):
+                for language in ("pt_BR.UTF-8", "C.UTF-8"):
+                    report = shell(store, f"{LAUNCHER} status {where}", LC_ALL=language)
+                    assert ERROR not in report and all(LAUNCHER in each for each in commands_in(report)), report
+                    assert ERROR in follow(store, report, "--answers")
+                assert IDS[0] in follow(store, report, "doctor", succeeds=False)
+            follow(store, report, f"retry {IDS[0]}")
+            assert IDS[0] in deliver(store)
+
+
+def test_two_commands_read_the_error_with_an_audit_row_and_end_the_backoff():
+    with failing(1) as store:
+        assert ERROR in ok(store, "status", "--reveal", "--store", store.source)
+        ok(store, "retry", IDS[0], "--store", store.source)
+        trail = ok(store, "audit", "list", "--outboxes", "--json", "--config", "my site.yaml")
+        assert "status --reveal" in trail and "backoff ended" in trail and ERROR not in trail, trail
+        assert IDS[0] in deliver(store)
+        refusal = shell(store, f"{LAUNCHER} retry {IDS[0]} --store {shlex.quote(store.source)}", succeeds=False)
+        follow(store, refusal, "resend")
+        assert IDS[0] in deliver(store)
+
+
+def test_lists_hints_and_errors_print_commands_that_run():
+    with failing(1, messages=2) as store:
+        for where in ("--config 'my site.yaml'", f"--store {shlex.quote(store.source)} --schema billing"):
+            for words in ("outbox lanes", "outbox lanes --wide", f"outbox show {IDS[0]}"):
+                assert ERROR in follow(store, shell(store, f"{LAUNCHER} {words} {where}"), "--answers")
+            assert "erp" in follow(store, shell(store, f"{LAUNCHER} outbox show {IDS[2]} {where}", succeeds=False), "lanes")
+            assert f"usage: {LAUNCHER}" in follow(store, shell(store, f"{LAUNCHER} outbox show {where}", succeeds=False), "--help")
+        follow(store, shell(store, f"{LAUNCHER} status --config 'my site.yaml'"), "probe")
+        assert len(parsed(deliver(store))) == 2
+        store.write("new.yaml", f"sources: [{{name: new, store: '{store.source}', schema: fresh}}]\n")
+        for where in ("--config new.yaml", f"--store {shlex.quote(store.source)} --schema third"):
+            follow(store, shell(store, f"{LAUNCHER} outbox lanes {where}", succeeds=False), "install")
+            shell(store, f"{LAUNCHER} outbox lanes {where}")
+
+
+@tap.only_if(KIND == "postgresql")
+def test_a_password_is_never_printed_and_its_variable_is_asked_for():
+    with failing(65) as store:
+        store.source += ("&" if "?" in store.source else "?") + "sslpassword=hunter2"
+        for words in ("status", "doctor", "outbox lanes --schema billing"):
+            command = f"{LAUNCHER} {words} --store {shlex.quote(store.source)}"
+            report = shell(store, command, succeeds=None)
+            assert "hunter2" not in report and ERROR in follow(store, report, "--answers"), report
+            assert "set TRILHA_STORE" not in shell(store, command, succeeds=None, TRILHA_STORE=store.source)
+        assert "set TRILHA_STORE" in shell(store, commands_in(report)[0], succeeds=False)
+
+
+# --- every command of the sources ---
+
+def completed(text, host="node"):
+    library, result = ctypes.CDLL(sys.argv[2]), ctypes.c_char_p()
+    arguments = json.dumps({"text": text, "host": host, "schema": "shop"}).encode()
+    assert library.trilha_async_call(None, b"completeAdvice", arguments, None, None, ctypes.byref(result), None) == 0
+    return json.loads(result.value)["text"]
+
+
+@functools.cache
+def options_of_subcommands():
+    names = re.findall(r"^  X\((\w+)\)", (ROOT / "src/program/cli/core/verbs.c").read_text(), re.MULTILINE)
+    titles = [name.replace("_", " ", 1).replace("_", "-") for name in names]
+    return {title: set(re.findall(r"^  (?:-., | {4})(--[a-z-]+)", run(*title.split(), "--help").out, re.MULTILINE)) for title in titles}
+
+
+@functools.cache
+def texts_of_sources():
+    """The string literals of the C sources, with adjacent ones joined."""
+    sources = (path.read_text() for path in (ROOT / "src").rglob("*.[ch]") if path.name != "advice.c")
+    joined = (re.sub(r'"[ \\]*\n\s*"', "", re.sub(r"(?s)/\* .*?\*/", "", source)) for source in sources)
+    return "\n".join(text for source in joined for text in re.findall(r'"((?:[^"\\\n]|\\.)*)"', source))
+
+
+@tap.only_if(KIND == "sqlite")
+def test_every_subcommand_gets_the_location_that_it_takes():
+    for title, options in options_of_subcommands().items():
+        added = set(re.findall(r"--[a-z]+", completed(f"`trilha {title}`")))
+        assert added <= options and ("--store" in added) == ("--store" in options), (title, added)
+
+
+@tap.only_if(KIND == "sqlite")
+def test_every_quoted_command_of_the_sources_has_a_known_subcommand_and_options():
+    known = options_of_subcommands()
+    quoted = {words for _, words in re.findall(r"([`'])trilha ([a-z].*?)\1", texts_of_sources())}
+    assert len(quoted) > 100
+    for words in quoted - {title.split()[0] for title in known}:
+        title = max((each for each in known if re.match(rf"{each}\b", words)), key=len, default=None)
+        assert title and set(re.findall(r"--[a-z-]+", words)) <= known[title], words
+    assert not re.findall(r"(?:run|execute|rode):? trilha .*", texts_of_sources()), "a command without quotes is not completed"
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_host_reads_its_own_options():
+    for phrase, node, dotnet in (("max_in_flight allows", "maxInFlight", "MaxConcurrency"), ("older than retry_days", "retryDays", "RetryWindow"),
+                                 ("add --allow-old (allow_old in the API)", "allowOld", "allowOld"),
+                                 ("erasure_ledger in trilha.yaml", "TRILHA_ERASURE_LEDGER", "TRILHA_ERASURE_LEDGER")):
+        assert phrase in texts_of_sources() and node in completed(phrase) and dotnet in completed(phrase, "dotnet"), phrase
+    once = completed("run `trilha worker run --exec cat`, it's 'trilha help' or `trilha")
+    assert once.startswith('run `npx trilha worker run --schema shop --store "$TRILHA_STORE" --exec cat` (set TRILHA_STORE'), once
+    assert once.endswith("it's `npx trilha help` or `trilha") and completed(once) == once, once
+
+
+if __name__ == "__main__":
+    tap.run(globals())
