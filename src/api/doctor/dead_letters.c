@@ -77,19 +77,19 @@ static void report(trilha_doctor *d, const colony *one) {
     describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%s failed to handle %lld {event|events}. Read {it|them} with `trilha dlq list`, fix the "
-                         "handler and retry {it|them}, or give {it|them} up with `trilha dlq dismiss`",
+                         "handler and retry {it|them}, or give {it|them} up with `trilha dlq dismiss --colony %s`",
                          "%s não conseguiu tratar %lld {evento|eventos}. Leia-{o|os} com `trilha dlq list`, corrija o "
-                         "handler e tente-{o|os} de novo, ou desista {dele|deles} com `trilha dlq dismiss`",
-                         one->name, (long long)one->pending.count);
+                         "handler e tente-{o|os} de novo, ou desista {dele|deles} com `trilha dlq dismiss --colony %s`",
+                         one->name, (long long)one->pending.count, one->name);
   }
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "retry --reason 'handler fixed' --yes");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "%s has %lld {dead letter|dead letters} with no attempts left. Fix the handler and retry "
-                       "{it|them}, or give {it|them} up with `trilha dlq dismiss`",
+                       "{it|them}, or give {it|them} up with `trilha dlq dismiss --colony %s`",
                        "%s tem %lld {dead letter|dead letters} sem mais tentativas. Corrija o handler e tente-{a|as} "
-                       "de novo, ou desista {dela|delas} com `trilha dlq dismiss`",
-                       one->name, (long long)one->exhausted.count);
+                       "de novo, ou desista {dela|delas} com `trilha dlq dismiss --colony %s`",
+                       one->name, (long long)one->exhausted.count, one->name);
 }
 
 void trilha_doctor_dead_letters(trilha_doctor *d) {

@@ -169,8 +169,10 @@ trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error
     if (status != TRILHA_OK || !atomic_load(&c->paused)) return status;
     atomic_store(&c->resumed, true);
     if (!logged)
-      trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.paused",
-                  "the colony is paused; this consumer waits until `trilha consumers resume`", &fields);
+      trilha_emit(
+          &c->diagnostics, TRILHA_WARNING, "consumer.paused",
+          "the colony is paused; this consumer waits until `trilha consumers resume --colony NAME --reason TEXT`",
+          &fields);
     if (trilha_consumer_pause(c, trilha_idle_poll_ms(PAUSE_EVERY_MS))) return TRILHA_OK;
   }
 }

@@ -234,9 +234,10 @@ static trilha_status explain_message(const resend *r, trilha_error *err) {
                             "this outbox has no message with this id for this destination; it may have been purged");
   return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_DELIVERED",
                           "the message is %s, and only a delivered one can be sent again: %s", s.status,
-                          strcmp(s.status, "Discarded") == 0      ? "enqueue a new one"
-                          : strcmp(s.status, "DeadLettered") == 0 ? "use `trilha outbox retry`"
-                                                                  : "a worker will send it");
+                          strcmp(s.status, "Discarded") == 0 ? "enqueue a new one"
+                          : strcmp(s.status, "DeadLettered") == 0
+                              ? "use `trilha outbox retry ID --destination NAME --reason TEXT`"
+                              : "a worker will send it");
 }
 
 static trilha_status read_options(resend *r, const trilha_outbox_resend_options *given, char id[TRILHA_UUID_TEXT_SIZE],

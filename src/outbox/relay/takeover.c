@@ -81,7 +81,7 @@ static trilha_status log_if_paused(void *user, const trilha_sql_suspect_messages
   trilha_fields_text(&fields, "next_at", row->paused_until);
   trilha_emit(&round->worker->relay->options.outbox.diagnostics, TRILHA_ERROR, "relay.crash_pause",
               "several messages crash the process, so their destination is paused; fix the handler, then wait or run "
-              "`trilha outbox probe`",
+              "`trilha outbox probe --destination NAME`",
               &fields);
   return TRILHA_OK;
 }

@@ -110,9 +110,9 @@ def test_a_password_is_never_printed_and_its_variable_is_asked_for():
 
 # --- every command of the sources ---
 
-def completed(text, host="node"):
+def completed(text, host="node", schema="shop"):
     library, result = ctypes.CDLL(sys.argv[2]), ctypes.c_char_p()
-    arguments = json.dumps({"text": text, "host": host, "schema": "shop"}).encode()
+    arguments = json.dumps({"text": text, "host": host, "schema": schema}).encode()
     assert library.trilha_async_call(None, b"completeAdvice", arguments, None, None, ctypes.byref(result), None) == 0
     return json.loads(result.value)["text"]
 
@@ -132,6 +132,23 @@ def texts_of_sources():
     return "\n".join(text for source in joined for text in re.findall(r'"((?:[^"\\\n]|\\.)*)"', source))
 
 
+def quoted_commands():
+    return {words for _, words in re.findall(r"([`'])trilha ([a-z].*?)\1", texts_of_sources())}
+
+
+@tap.only_if(KIND == "sqlite")
+def test_every_quoted_command_for_repairs_runs_or_names_what_is_missing():
+    with failing(65) as store:
+        for words in sorted(quoted_commands()):
+            if not re.match(r"(outbox|inbox|worker|service|dlq|consumers|retry|status|doctor)\b", words):
+                continue
+            filled = re.sub(r"NUMBER|%lld", "1", re.sub(r"\b(%s)+", "", words)).replace("TIME", "1h")
+            text = completed(f"`trilha {re.sub(r'%[.*]*s', 'erp', filled)}`", schema="billing")
+            output = follow(store, text.replace("npx trilha", LAUNCHER), "trilha", succeeds=None)
+            assert "--help" not in output or re.search("is required|missing argument|: give |name what", output), (words, output)
+            assert "STORE_URL" not in output and "OUTBOX_NOT_INSTALLED" not in output, (words, output)
+
+
 @tap.only_if(KIND == "sqlite")
 def test_every_subcommand_gets_the_location_that_it_takes():
     for title, options in options_of_subcommands().items():
@@ -142,7 +159,7 @@ def test_every_subcommand_gets_the_location_that_it_takes():
 @tap.only_if(KIND == "sqlite")
 def test_every_quoted_command_of_the_sources_has_a_known_subcommand_and_options():
     known = options_of_subcommands()
-    quoted = {words for _, words in re.findall(r"([`'])trilha ([a-z].*?)\1", texts_of_sources())}
+    quoted = quoted_commands()
     assert len(quoted) > 100
     for words in quoted - {title.split()[0] for title in known}:
         title = max((each for each in known if re.match(rf"{each}\b", words)), key=len, default=None)

@@ -127,13 +127,16 @@
 #define REMEDY_FIND_MESSAGE                                                    \
   "'trilha outbox lanes' shows the ids of waiting messages, under MESSAGE_ID", \
       "'trilha outbox lanes' mostra os ids das mensagens em espera, em MESSAGE_ID"
-#define REMEDY_NOT_DEAD                                                                                 \
-  "'trilha outbox show ID' shows its state; 'trilha outbox resend ID' sends a delivered message again", \
-      "'trilha outbox show ID' mostra o estado; 'trilha outbox resend ID' reenvia uma mensagem já entregue"
-#define REMEDY_RECONCILE                                                                            \
-  "check the destination and record its answer with 'trilha outbox reconcile' or "                  \
-  "--reconciliation TEXT; --override discards the message unchecked",                               \
-      "consulte o destino e registre a resposta com 'trilha outbox reconcile' ou --reconciliation " \
+#define REMEDY_NOT_DEAD                                                                                                 \
+  "'trilha outbox show ID' shows its state; 'trilha outbox resend ID --destination NAME' sends a delivered message "    \
+  "again",                                                                                                              \
+      "'trilha outbox show ID' mostra o estado; 'trilha outbox resend ID --destination NAME' reenvia uma mensagem já " \
+      "entregue"
+#define REMEDY_RECONCILE                                                                                             \
+  "check the destination and record its answer with 'trilha outbox reconcile ID --destination NAME --says FACT' or " \
+  "--reconciliation TEXT; --override discards the message unchecked",                                                \
+      "consulte o destino e registre a resposta com 'trilha outbox reconcile ID --destination NAME --says FACT' ou " \
+      "--reconciliation "                                                                                            \
       "TEXTO; --override descarta a mensagem sem conferir"
 #define REMEDY_KEY_FILE                                                                                          \
   "check the path and its permissions; for local development 'trilha token issue dev.pem' makes the keys of "    \

@@ -35,11 +35,12 @@ static void note_hold(lane_rows *l, trilha_text held) {
 /* Why held lanes are, and what ends it. */
 static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *l) {
   if (l->paused)
-    trilha_cli_hint(cli, "an operator paused the destination: `trilha outbox resume` ends that",
-                    "um operador pausou o destino: `trilha outbox resume` encerra a pausa");
+    trilha_cli_hint(
+        cli, "an operator paused the destination: `trilha outbox resume --destination NAME --reason TEXT` ends that",
+        "um operador pausou o destino: `trilha outbox resume --destination NAME --reason TEXT` encerra a pausa");
   if (l->tenant)
-    trilha_cli_hint(cli, "an operator paused the tenant: `trilha outbox resume --tenant ID` ends that",
-                    "um operador pausou o tenant: `trilha outbox resume --tenant ID` encerra a pausa");
+    trilha_cli_hint(cli, "an operator paused the tenant: `trilha outbox resume --tenant ID --reason TEXT` ends that",
+                    "um operador pausou o tenant: `trilha outbox resume --tenant ID --reason TEXT` encerra a pausa");
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);

@@ -9,24 +9,25 @@
 #define SAY_NO_DESTINATIONS "no destinations", "nenhum destino"
 #define SAY_NO_HANDLERS     "no handlers", "ninguém trata eventos ou mensagens"
 #define SAY_NO_LANES        "nothing is waiting", "nada espera"
-#define SAY_HELD_PATH                                                                     \
-  "PATH_HELD: another dispatcher delivers that type; stop it, then `trilha outbox take`", \
-      "PATH_HELD: outro despachante entrega esse tipo; pare-o, depois `trilha outbox take`"
+#define SAY_HELD_PATH                                                                                           \
+  "PATH_HELD: another dispatcher delivers that type; stop it, then `trilha outbox take PATTERN --reason TEXT`", \
+      "PATH_HELD: outro despachante entrega esse tipo; pare-o, depois `trilha outbox take PATTERN --reason TEXT`"
 #define SAY_HELD_GONE                                                                                                  \
   "ENDPOINT_GONE: the receiver answered 410; the tenant is probed until the endpoint is back or its URL is corrected", \
       "ENDPOINT_GONE: o receptor respondeu 410; o tenant é sondado até o endpoint voltar ou a URL ser corrigida"
 #define SAY_HELD_OPEN                                                                                              \
   "BREAKER_OPEN: the tenant or destination keeps failing; `trilha outbox breakers` shows why, and the next probe", \
       "BREAKER_OPEN: o tenant ou o destino falha; `trilha outbox breakers` mostra por quê, e a próxima sondagem"
-#define SAY_HELD_ROUTE                                                                                          \
-  "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox " \
-  "discard`",                                                                                                   \
-      "ROUTE_REMOVED: o destino não tem rota nem worker; inicie um worker para enviá-las, ou `trilha outbox discard`"
-#define SAY_ROUTE_LEAVES_LANES                                                                          \
-  "warning: %lld lanes still have messages for %s, and any worker of that destination will send them; " \
-  "`trilha outbox lanes` lists them and `trilha outbox discard` gives them up",                         \
-      "aviso: %lld faixas ainda têm mensagens para %s, e qualquer worker desse destino as enviará; "  \
-      "`trilha outbox lanes` as lista e `trilha outbox discard` as descarta"
+#define SAY_HELD_ROUTE                                                                                                  \
+  "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox "         \
+  "discard ID --destination NAME --reason TEXT`",                                                                       \
+      "ROUTE_REMOVED: o destino não tem rota nem worker; inicie um worker para enviá-las, ou `trilha outbox discard " \
+      "ID --destination NAME --reason TEXT`"
+#define SAY_ROUTE_LEAVES_LANES                                                                                      \
+  "warning: %lld lanes still have messages for %s, and any worker of that destination will send them; "             \
+  "`trilha outbox lanes` lists them and `trilha outbox discard ID --destination NAME --reason TEXT` gives them up", \
+      "aviso: %lld faixas ainda têm mensagens para %s, e qualquer worker desse destino as enviará; "              \
+      "`trilha outbox lanes` as lista e `trilha outbox discard ID --destination NAME --reason TEXT` as descarta"
 #define SAY_HELD_OTHER                                                              \
   "held: no worker of the destination is claiming lanes; see `trilha worker list`", \
       "retida: nenhum worker do destino está pegando faixas; veja `trilha worker list`"
@@ -95,9 +96,9 @@
       "informe a resposta do destino com --says FACT, ou um programa que o consulte com --exec CMD"
 #define SAY_EXEC_STATES \
   "with --exec the program gives the answer: remove --%s", "com --exec o programa dá a resposta: remova --%s"
-#define SAY_PATH_HELD                                                                         \
-  "%s is delivered by %s: nothing of it is accepted or sent here until 'trilha outbox take'", \
-      "%s é entregue por %s: nada disso é aceito ou enviado aqui até 'trilha outbox take'"
+#define SAY_PATH_HELD                                                                                               \
+  "%s is delivered by %s: nothing of it is accepted or sent here until 'trilha outbox take PATTERN --reason TEXT'", \
+      "%s é entregue por %s: nada disso é aceito ou enviado aqui até 'trilha outbox take PATTERN --reason TEXT'"
 #define SAY_PATH_HELD_BEFORE "%s was held by %s already", "%s já estava com %s"
 #define SAY_PATH_TAKEN                                      \
   "%s is delivered here from now on; lanes released: %lld", \
