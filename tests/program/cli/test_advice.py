@@ -22,7 +22,8 @@ def failing(exit_status, messages=1):
     with scene() as store:
         ok(store, "outbox", "install")
         ok(store, "outbox", "install", "--store", store.source, "--schema", "other")
-        ok(store, "outbox", "route", "*", "erp")
+        for destination in ("erp", "mail", "sms"):  # without workers, their findings alone would fill the screen
+            ok(store, "outbox", "route", "*", destination)
         for number in range(messages):
             enqueue(store, IDS[number], str(number))
         (store.path / "trilha.yaml").rename(store.path / "my site.yaml")

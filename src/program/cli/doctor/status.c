@@ -61,12 +61,14 @@ static void put_findings(const trilha_cli_overview *o, const trilha_picture *pic
   trilha_cli *cli = o->cli;
   const trilha_tally *t = &picture->tally;
   const trilha_finding *finding;
-  size_t shown = 0;
+  /* Each has its own limit: while the application is stopped for a fix, every destination has a finding too. */
+  size_t messages_shown = 0, others_shown = 0;
   for (int rank = 0; rank < RANKS; rank++)
-    for (size_t i = 0; shown < FINDINGS_SHOWN && (finding = trilha_picture_at(picture, i)) != NULL; i++) {
-      if (rank_of(finding) != rank) continue;
+    for (size_t i = 0; (finding = trilha_picture_at(picture, i)) != NULL; i++) {
+      size_t *shown = finding->about.message_id.data != NULL ? &messages_shown : &others_shown;
+      if (rank_of(finding) != rank || *shown == FINDINGS_SHOWN) continue;
       put_finding(o, *finding);
-      shown++;
+      (*shown)++;
     }
   if (t->problems == 0 && t->unknown > 0)
     trilha_cli_tell(cli, "Cannot tell whether anything is stuck; checks that could not run: %lld.\n",
