@@ -1,9 +1,11 @@
 # The tests of the .NET packages. Each builds its project with the SDK, into dotnet/ of the build folder.
 if get_option('tests') and get_option('b_sanitize') == 'none'
   foreach name, arguments : {
-    'core' : ['Trilha.Tests', 'Suite!=processes'],
+    'core' : ['Trilha.Tests', 'Suite!=processes', 'Suite!=rabbitmq', 'Suite!=setups'],
     'processes' : ['Trilha.Tests', 'Suite=processes'],
     'purchasing' : ['Purchasing'],
+    'rabbitmq' : ['Trilha.Tests', 'Suite=rabbitmq'],
+    'setups' : ['Trilha.Tests', 'Suite=setups'],
     'simulation' : ['Trilha.Simulation.Tests'],
     # EF Core skips that one case itself.
     'specification' : ['Trilha.Specification.Tests', 'DisplayName!~Concurrency_issue_where_a_complex_type_nested_member_is_the_concurrency_token'],

@@ -131,7 +131,7 @@ const JOB_FLAGS = ['allowHashed', 'allowOld', 'newestFirst', 'once', 'unsafeNoFs
 
 /** The arguments of a job. The library refuses what this package only warns of, so that is corrected here. */
 export function toJobJson(given: object): string {
-  const { retention, ...options } = given as { retention?: unknown };
+  const { retention, erasures, ...options } = given as { retention?: unknown; erasures?: unknown };
   const flat = toArguments(options).map((text) => text.replace(/\p{Surrogate}/gu, '\uFFFD'));
   const values = Object.create(null) as Record<string, string | boolean | string[]>;
   for (let at = 0; at < flat.length; at += 2) {
@@ -139,7 +139,7 @@ export function toJobJson(given: object): string {
     if (JOB_LISTS.includes(name)) ((values[name] ??= []) as string[]).push(text);
     else values[name] ??= JOB_FLAGS.includes(name) ? text === 'true' : text;
   }
-  return JSON.stringify({ ...values, retention });
+  return JSON.stringify({ ...values, retention, erasures });
 }
 
 /** The names of an options type. The compiler demands every one. */

@@ -172,6 +172,27 @@ export function hasUnsetStore(options: BusOptions): boolean {
   return Object.hasOwn(options, 'store') && (options.store === undefined || options.store === null);
 }
 
+function keyringArguments(options: BusOptions): Pick<BusOptions, 'keyring' | 'keys'> {
+  // C cannot see the process.env of a worker thread or of a test runner's sandbox.
+  const fromVariable =
+    options.keys === undefined && String(options.keyring).startsWith('env:')
+      ? process.env[String(options.keyring).slice('env:'.length)]
+      : undefined;
+  return fromVariable ? { keyring: undefined, keys: fromVariable } : { keyring: options.keyring, keys: options.keys };
+}
+
+/** @internal How the relays of a bus without a log find the erasure ledger. */
+export function erasureArguments(options: BusOptions): object | undefined {
+  if (options.eventLog !== false) return undefined;
+  const { keyring, keys } = keyringArguments(options);
+  return {
+    keyring: keyring ? String(keyring) : undefined,
+    keys: keys ? String(keys) : undefined,
+    ledger: process.env.TRILHA_ERASURE_LEDGER,
+    logUrl: options.store,
+  };
+}
+
 /** @internal Checks the options and returns those that the addon reads. */
 export function openArguments(options: BusOptions): object {
   refuseUnknownOptions('openBus', options, BUS_OPTIONS);
@@ -194,17 +215,12 @@ export function openArguments(options: BusOptions): object {
   }
   checkMilliseconds('shutdownTimeoutMs', options.shutdownTimeoutMs ?? 0);
   checkMilliseconds('handlerTimeoutMs', options.handlerTimeoutMs ?? 0);
-  // C cannot see the process.env of a worker thread or of a test runner's sandbox.
-  const fromVariable =
-    options.keys === undefined && String(options.keyring).startsWith('env:')
-      ? process.env[String(options.keyring).slice('env:'.length)]
-      : undefined;
   const { store, lockTimeoutMs, unsafeNoFsync } = options;
   const migrates = String([options.migrate].flat()[0]) === 'true' && options.eventLog !== false;
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(OTEL|TRILHA)_/.test(name))),
     ...options,
-    ...(fromVariable ? { keyring: undefined, keys: fromVariable } : {}),
+    ...keyringArguments(options),
     migration: migrates ? toJobJson({ store: store ?? DEFAULT_STORE, lockTimeoutMs, unsafeNoFsync }) : undefined,
     password: undefined,
     types: undefined,

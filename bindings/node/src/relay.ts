@@ -180,6 +180,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       maxInFlight: inFlightArguments(options),
       restart: options.restart ?? false,
       retention: retentionArgument(options.retention),
+      erasures: session.erasures(),
     };
     const json = toJobJson(flat);
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, { json }, (parsed) => {

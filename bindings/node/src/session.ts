@@ -36,6 +36,7 @@ import {
   checkMilliseconds,
   formatDiagnostic,
   hasUnsetStore,
+  erasureArguments,
   openArguments,
 } from './options.js';
 import { inAmbientTransaction } from './outbox/ambient.js';
@@ -161,6 +162,7 @@ export class Session implements Acknowledger {
   readonly #store: string;
   /** Undefined once the bus is released. */
   #password: BusOptions['password'];
+  readonly #erasures: object | undefined;
   readonly #kafka: string | undefined;
   readonly #addon: Addon = loadAddon();
   readonly #handle: Handle;
@@ -194,6 +196,7 @@ export class Session implements Acknowledger {
     this.hasLog = options.eventLog ?? true;
     this.#password = options.password ?? undefined;
     this.#kafka = this.hasLog ? kafkaSettings(options.kafka) : undefined;
+    this.#erasures = erasureArguments(options);
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
     this.#handle = check(
@@ -204,6 +207,11 @@ export class Session implements Acknowledger {
     );
     this.#jobs = new Jobs(this.#addon, this.#handle);
     this.#releaseStore = holdTemporaryStore(this.#store);
+  }
+
+  /** @internal It may hold keys, so it is no property that an inspection would print. */
+  erasures(): object | undefined {
+    return this.#erasures;
   }
 
   static async open(options: BusOptions): Promise<Session> {

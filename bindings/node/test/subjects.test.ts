@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { SubjectIncompleteError } from 'trilha';
-import { freshBus, scratch } from './fixture.js';
+import { SubjectIncompleteError, openBus } from 'trilha';
+import { enqueue } from './enqueue.js';
+import { KEYS, freshBus, scratch } from './fixture.js';
 
+const program = join(String(process.env.TRILHA_NODE_ADDON), '../../../trilha');
 const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
 const schema = { type: 'object', properties: { who: sealed, text: sealed, topic: { 'x-redacao': 'manter' } } };
 
@@ -75,3 +78,53 @@ test('an erasure that the database lost delays no publish', async (t) => {
     ['erased', 'sealed'],
   );
 });
+
+for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as const) {
+  test(`after a restore, a relay with ${given} sends ${given === 'nothing' ? 'the' : 'no'} erased value`, async (t) => {
+    const folder = mkdtempSync(join(scratch, 'ledger-'));
+    const [keyFile, copy] = [join(folder, 'keys'), join(folder, 'copy.db')];
+    writeFileSync(keyFile, `${KEYS}\n`, { mode: 0o600 });
+    const keyring = `file:${keyFile}`;
+    const personal = { type: 'object', properties: { n: { 'x-redacao': { selar: { titular: '/n' } } } } };
+    const { bus, store } = await freshBus(t, {
+      keys: undefined,
+      keyring,
+      types: [{ tipo: 'a', versao: '1.0.0', schema: personal }],
+    });
+    const url = given === 'a log elsewhere' ? `sqlite:${join(folder, 'shop.db')}` : store;
+    await bus.installOutbox({ url, schema: 'shop', routes: { a: 'mail' } });
+    for (const n of [4711, 4712]) await enqueue(url, 'k', 'a', n);
+    execFileSync(program, ['backup', copy, '--store', url], { stdio: 'pipe' });
+    await bus.eraseSubject({
+      subject: 4711,
+      tenantId: 'default',
+      reason: 'request 7',
+      sources: [{ name: 'shop', store: url, schema: 'shop' }],
+    });
+
+    if (given === 'keys') process.env.TRILHA_ERASURE_LEDGER = `${keyFile}.erasures`;
+    t.after(() => delete process.env.TRILHA_ERASURE_LEDGER);
+    const options = {
+      log: { keyring },
+      keyring: { keyring },
+      keys: { keys: KEYS },
+      'a log elsewhere': { keyring, store },
+      nothing: {},
+    }[given];
+    const restored = await openBus({
+      store: `sqlite:${copy}`,
+      ...options,
+      eventLog: given === 'log',
+      logger: ({ name }) => t.diagnostic(name),
+    });
+    t.after(() => restored.close());
+    const sent: unknown[] = [];
+    await restored.startRelay({
+      url: `sqlite:${copy}`,
+      schema: 'shop',
+      once: true,
+      handlers: { mail: ({ payload }) => sent.push(payload.n) },
+    }).done;
+    assert.deepEqual(sent, [given === 'nothing' ? 4711 : undefined, 4712]);
+  });
+}

@@ -11,7 +11,7 @@ static const char LISTS[] =
     "credentialProcess destinations files maxInFlight routes sources tipos where "
     "webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
-static const char OBJECTS[] = "retention";
+static const char OBJECTS[] = "erasures retention";
 /* Those that are lists of objects. */
 static const char OBJECT_LISTS[] = "webhooks";
 

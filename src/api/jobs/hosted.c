@@ -116,6 +116,7 @@ static void destroy(void *subject) {
   trilha_periodic_done(&h->purger);
   pthread_cond_destroy(&h->stopped);
   pthread_mutex_destroy(&h->mutex);
+  trilha_buffer_done(&h->erasures.ledger);
   trilha_job_arguments_done(&h->job);
   free(h);
 }

@@ -10,6 +10,15 @@
 #include "jobs/jobs_internal.h"
 #include "trilha/webhook.h"
 
+/* How a relay whose handle has no log opens one, to apply the erasure ledger. Each text may be absent. */
+typedef struct trilha_hosted_erasures {
+  trilha_log_opener open;
+  const char *keyring;
+  trilha_text keys;     /* a keyring's content, in place of `keyring` */
+  const char *log_url;  /* used if the outbox's database has no log */
+  trilha_buffer ledger; /* its path or URL */
+} trilha_hosted_erasures;
+
 typedef struct trilha_hosted {
   trilha_job job; /* owns the texts of the options */
   trilha_outbox_options outbox;
@@ -20,6 +29,7 @@ typedef struct trilha_hosted {
   bool once, purges;
   const char *purge_url;
   trilha_retention retention;
+  trilha_hosted_erasures erasures;
 
   trilha_periodic purger;
   int64_t purge_pause_ms; /* the purger's own: after its last failure */
@@ -44,5 +54,9 @@ bool trilha_hosted_check(trilha_async *async, const trilha_doctor_options *optio
 /* Makes `item` the transport at `index`. */
 trilha_status trilha_hosted_add_webhook(trilha_hosted *hosted, trilha_job *item, size_t index,
                                         trilha_error *err) TRILHA_MUST_USE;
+
+#define TRILHA_HOSTED_ERASURES "erasures erasures.keyring erasures.keys erasures.ledger erasures.logUrl "
+/* Gives `hosted->relay` the ledger of the handle's log, or else that of the option `erasures`. */
+trilha_status trilha_hosted_use_ledger(trilha_hosted *hosted, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

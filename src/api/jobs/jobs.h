@@ -17,4 +17,11 @@ typedef struct trilha_job_caller {
 trilha_status trilha_jobs_run(const trilha_job_caller *caller, const char *name, const char *arguments, char **ret_json,
                               trilha_error *err) TRILHA_MUST_USE;
 
+/* trilha_open(), with the keyring's content in `keys` unless that is absent. */
+typedef trilha_status (*trilha_log_opener)(const trilha_options *options, trilha_text keys, trilha **ret_log,
+                                           trilha_error *err);
+/* Implements trilha_async_start_relay(). */
+trilha_status trilha_jobs_start_relay(trilha_async *async, trilha_log_opener open_log, const char *options,
+                                      uint64_t token, int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+
 #endif

@@ -11,7 +11,8 @@ static const trilha_job_kind OPTIONS = {
     .arguments = TRILHA_JOB_OUTBOX
     "credential destinations busDestination guarantee because workers maxLanes maxLanesPerTenant maxInFlight "
     "messagesPerLease timeoutMs leaseMs initialBackoffMs maxBackoffMs maxAttempts pollIntervalMs once "
-    "restart " TRILHA_JOB_RETENTION "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS};
+    "restart " TRILHA_JOB_RETENTION
+    "retention.intervalMs retention.url retention.user " TRILHA_HOSTED_WEBHOOKS TRILHA_HOSTED_ERASURES};
 
 /* No restart can repair these, so they are refused at once. */
 static trilha_status check_location(const char *name, const char *url, const char *schema, trilha_error *err) {
@@ -131,17 +132,17 @@ static trilha_status configure(trilha_hosted *h, uint64_t token, trilha_error *e
   options.transport_count = h->transport_count;
   if (status == TRILHA_OK && h->transport_count > 0) status = trilha_relay_new(&options, &h->relay, err);
   if (h->relay != NULL) trilha_relay_host(h->relay, restarts);
-  const trilha_relay_ledger ledger = {.size = sizeof ledger, .log = job->handle};
-  if (h->relay != NULL && ledger.log != NULL) status = trilha_relay_use_ledger(h->relay, &ledger, err);
+  if (h->relay != NULL) status = trilha_hosted_use_ledger(h, err);
   return status == TRILHA_OK ? limit_in_flight(h, err) : status;
 }
 
-trilha_status trilha_async_start_relay(trilha_async *async, const char *options, uint64_t token, int64_t *ret_id,
-                                       trilha_error *error) {
+trilha_status trilha_jobs_start_relay(trilha_async *async, trilha_log_opener open_log, const char *options,
+                                      uint64_t token, int64_t *ret_id, trilha_error *error) {
   trilha_status status = trilha_async_check_process(async, error);
   if (status != TRILHA_OK) return status;
   trilha_hosted *hosted = trilha_hosted_new(async);
   if (hosted == NULL) return trilha_error_no_memory(error);
+  hosted->erasures.open = open_log;
   status = trilha_job_arguments_read(&hosted->job, &OPTIONS, options, error);
   if (status == TRILHA_OK) status = configure(hosted, token, error);
   if (status == TRILHA_OK) return trilha_async_run(async, &trilha_hosted_work, hosted, token, ret_id, error);

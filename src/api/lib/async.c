@@ -125,6 +125,15 @@ trilha_status trilha_async_call(trilha_async *async, const char *job, const char
   return status;
 }
 
+static trilha_status open_log(const trilha_options *options, trilha_text keys, trilha **ret_log, trilha_error *err) {
+  return trilha_handle_open(options, keys, NULL, NULL, ret_log, err);
+}
+
+trilha_status trilha_async_start_relay(trilha_async *async, const char *options, uint64_t token, int64_t *ret_id,
+                                       trilha_error *error) {
+  return trilha_jobs_start_relay(async, open_log, options, token, ret_id, error);
+}
+
 trilha_status trilha_events_to_json(const trilha_event *events, size_t count, char **ret_json, size_t *ret_size,
                                     trilha_error *error) {
   TRILHA_BUFFER_SCOPED json = {0};

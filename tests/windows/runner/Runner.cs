@@ -8,10 +8,7 @@ using XunitTestFramework framework = new(new NullMessageSink());
 Sink sink = new();
 framework.GetDiscoverer(new ReflectionAssemblyInfo(assembly)).Find(false, sink, new DefaultOptions());
 await sink.Discovered.Task;
-var chosen = sink.Cases.Where(test =>
-    !args.Any(test.DisplayName.Contains)
-    && !(test.Traits.TryGetValue("Suite", out var suites) && suites.Contains("processes"))
-);
+var chosen = sink.Cases.Where(test => !args.Any(test.DisplayName.Contains) && !test.Traits.ContainsKey("Suite"));
 var first = await RunAsync(chosen, sink);
 
 var repeated = sink.FailedByWine;

@@ -1,20 +1,19 @@
+using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Microsoft.Extensions.Logging;
 
 namespace Trilha;
 
 /// <summary>Gives the C library the current passwords. They are pushed, so that its threads never wait for the application's code.</summary>
-internal sealed class PasswordRefresh(
-    Func<RelaySource, CancellationToken, ValueTask<string>> provider,
-    IReadOnlyList<RelayArguments> relays,
-    ILogger logger
-)
+internal sealed class PasswordRefresh(TrilhaHost host, RelayOptions options, IReadOnlyList<RelaySource> sources)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1),
         CallTimeout = TimeSpan.FromSeconds(30),
         Pause = TimeSpan.FromSeconds(1);
 
     private readonly Channel<bool> requests = Channel.CreateBounded<bool>(1);
+    private readonly ConcurrentDictionary<string, bool> supplied = new();
+
+    public bool Supplies(string url) => options.PasswordProvider is not null || supplied.GetValueOrDefault(url);
 
     public void Request() => requests.Writer.TryWrite(true);
 
@@ -30,24 +29,23 @@ internal sealed class PasswordRefresh(
 
     public Task RefreshAsync(CancellationToken stopping) =>
         Task.WhenAll(
-            relays
-                .DistinctBy(relay => relay.Url)
-                .Select(async relay =>
-                {
-                    try
-                    {
-                        RelayHandle.SetPassword(
-                            relay.Url,
-                            await provider(new(relay.Schema, relay.Url), stopping)
-                                .AsTask()
-                                .WaitAsync(CallTimeout, stopping)
-                                .ConfigureAwait(false)
-                        );
-                    }
-                    catch (Exception error) when (!stopping.IsCancellationRequested)
-                    {
-                        logger.PasswordFailed(error, relay.Schema);
-                    }
-                })
+            sources.DistinctBy(source => source.ConnectionString).Select(source => RefreshOneAsync(source, stopping))
         );
+
+    private async Task RefreshOneAsync(RelaySource source, CancellationToken stopping)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        try
+        {
+            supplied[source.ConnectionString] = await Passwords
+                .PushAsync(host, options, source, limit.Token)
+                .WaitAsync(CallTimeout, stopping)
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (!stopping.IsCancellationRequested)
+        {
+            await limit.CancelAsync().ConfigureAwait(false);
+            host.Logger.PasswordFailed(error, source.Schema);
+        }
+    }
 }

@@ -45,7 +45,10 @@ internal sealed class RelayPlan
             );
         }
         AssignSlots();
-        var own = unsourced.Where(module => RetentionOf(module.Schema) is not null || RoutedHere(module).Any());
+        var inMemory = host.Modules.Where(module => addresses[module].IsInMemory).ToList();
+        var own = unsourced
+            .Except(inMemory)
+            .Where(module => RetentionOf(module.Schema) is not null || RoutedHere(module).Any());
         Relays =
         [
             .. own.Select(SourceOf)
@@ -54,9 +57,12 @@ internal sealed class RelayPlan
                 .DistinctBy(relay => (relay.Url, relay.Schema))
                 .Where(relay => relay.Destinations.Count + relay.Webhooks.Count > 0 || relay.Retention is not null),
         ];
+        IsInMemory = Relays.Count == 0 && inMemory.Count > 0;
         var served = Relays
             .SelectMany(relay => relay.Destinations.Concat(relay.Webhooks.Select(webhook => webhook.Destination)))
-            .Concat(host.WebhookInboxes);
+            .Concat(host.ExternalInboxes)
+            .Concat(inMemory.SelectMany(RoutedHere))
+            .Concat(host.Destinations.Values.Where(each => each.MayLackRoute).Select(each => each.Name));
         if (
             host
                 .Destinations.Keys.Concat(options.Webhooks.Keys)
@@ -74,8 +80,28 @@ internal sealed class RelayPlan
 
     public IReadOnlyList<RelayArguments> Relays { get; }
 
+    /// <summary>Whether the InMemory provider leaves nothing to read, so that the C library is not needed.</summary>
+    public bool IsInMemory { get; }
+
+    /// <summary>Everything that the relays connect to.</summary>
+    public List<RelaySource> Databases =>
+        [
+            .. Relays.Select(relay => new RelaySource(relay.Schema, relay.Url)),
+            .. SharedLog is { } log ? [log] : Array.Empty<RelaySource>(),
+        ];
+
     /// <summary>By destination.</summary>
     public Dictionary<string, HandlerSlots> Slots { get; } = [];
+
+    private bool AppliesErasures => !string.IsNullOrWhiteSpace(options.Keyring + options.ErasureLedger);
+
+    /// <summary>The log whose erasures apply to an outbox that has no log in its own database.</summary>
+    private RelaySource? SharedLog =>
+        AppliesErasures
+        && host.Modules.Where(module => module.InstallsAudit).ToList() is [var only]
+        && addresses[only].ConnectionString is { Length: > 0 }
+            ? SourceOf(only)
+            : null;
 
     /// <summary>The file or database that a connection string names, for comparing two of them.</summary>
     public static string DatabaseOf(string connectionString) =>
@@ -115,7 +141,7 @@ internal sealed class RelayPlan
         )
         {
             throw new NotSupportedException(
-                "The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay."
+                "The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay. Otherwise name a file."
             );
         }
         DbConnectionStringBuilder settings = new() { ConnectionString = source.ConnectionString };
@@ -149,8 +175,9 @@ internal sealed class RelayPlan
             )
             .ToList();
         var named = host
-            .Modules.Where(module => module.Handlers.Exists(handler => handler.Named is not null))
-            .Select(module => module.Name);
+            .Modules.SelectMany(module => module.Handlers)
+            .Where(handler => handler.Named is not null)
+            .SelectMany(handler => handler.RunsAt);
         List<string> destinations =
         [
             .. (source.Destinations ?? (owners.Count > 0 ? owners.SelectMany(RoutedHere) : named)).Distinct(),
@@ -185,9 +212,17 @@ internal sealed class RelayPlan
             RelayOptions.Milliseconds(own.MaxBackoff ?? options.MaxBackoff, nameof(own.MaxBackoff)),
             RelayOptions.Milliseconds(own.PollInterval ?? options.PollInterval, nameof(own.PollInterval)),
             RelayOptions.NullIfEmpty(own.Credential ?? options.Credential),
-            RetentionOf(source.Schema)?.ToArguments()
+            RetentionOf(source.Schema)?.ToArguments(),
+            AppliesErasures ? DescribeErasures() : null
         );
     }
+
+    private ErasureArguments DescribeErasures() =>
+        new(
+            RelayOptions.NullIfEmpty(options.Keyring),
+            RelayOptions.NullIfEmpty(options.ErasureLedger),
+            SharedLog is { } log ? UrlOf(log) : null
+        );
 
     // Destinations with one connection string share its pool, or its file's write lock.
     private void AssignSlots()

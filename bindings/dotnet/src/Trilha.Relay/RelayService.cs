@@ -45,16 +45,13 @@ internal sealed class RelayService(
     // After the other hosted services, which may migrate the database or prepare what handlers need.
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (plan is null)
+        if (plan is null or { IsInMemory: true })
             return;
-        var passwords = options.Value.PasswordProvider is { } provider
-            ? new PasswordRefresh(provider, plan.Relays, host.Logger)
-            : null;
+        PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try
         {
-            if (passwords is not null)
-                await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            await passwords.RefreshAsync(cancellationToken).ConfigureAwait(false);
             started = new(
                 handle,
                 plan.Relays.ToDictionary(handle.StartRelay),
@@ -69,7 +66,7 @@ internal sealed class RelayService(
                 throw new InvalidOperationException(error.Message + advice, error);
             throw;
         }
-        _ = passwords?.RunAsync(stopping.Token);
+        _ = passwords.RunAsync(stopping.Token);
         host.Relay = this;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
         // Without the starter's execution context, so that no handler inherits an AsyncLocal.
@@ -120,7 +117,7 @@ internal sealed class RelayService(
 
     public IReadOnlyList<RelayFinding> CheckHealth()
     {
-        if (host.Recorder is { KeepsRelay: false })
+        if (host.Recorder is { KeepsRelay: false } || plan is { IsInMemory: true })
             return [];
         try
         {
@@ -219,7 +216,7 @@ internal sealed class RelayService(
                 break;
             case RelayItem.Logged(var level, var (name, text, fields)):
                 if (name is "relay.failed" or "relay.store_away")
-                    relay.Passwords?.Request();
+                    relay.Passwords.Request();
                 var (advised, json) = (
                     RelayHandle.CompleteAdvice(
                         text + Advice(Field(fields, "code"), Field(fields, "schema"), relay),
@@ -242,8 +239,9 @@ internal sealed class RelayService(
             "OUTBOX_NOT_INSTALLED" or "DESTINATION_UNKNOWN" or "STORE_FILE_MISSING" =>
                 $". In .NET: {DatabaseErrors.Migrate}",
             "STORE_UNAVAILABLE"
-                when relay.Passwords is null
-                    && relay.Relays.Values.Any(each => each.Schema == schema && RelayPlan.LacksPassword(each.Url)) =>
+                when relay.Relays.Values.Any(each =>
+                    each.Schema == schema && !relay.Passwords.Supplies(each.Url) && RelayPlan.LacksPassword(each.Url)
+                ) =>
                 ". Its connection string has no password. If an NpgsqlDataSource holds one, set RelayOptions.PasswordProvider in AddTrilhaRelay.",
             "MESSAGE_REJECTED" or "MESSAGE_UNREADABLE" =>
                 $". `trilha outbox lanes --schema {schema}` lists the blocked aggregates.",
@@ -264,6 +262,6 @@ internal sealed class RelayService(
         RelayHandle Handle,
         Dictionary<long, RelayArguments> Relays,
         Dispatcher Dispatcher,
-        PasswordRefresh? Passwords
+        PasswordRefresh Passwords
     );
 }

@@ -4,7 +4,7 @@ using Trilha;
 
 namespace Microsoft.Extensions.DependencyInjection;
 
-/// <summary>Registers Trilha without Entity Framework Core, and its test support.</summary>
+/// <summary>Registers Trilha without Entity Framework Core, its inbox guards, and its test support.</summary>
 public static class TrilhaServiceCollectionExtensions
 {
     /// <summary>Adds a module that uses ADO.NET or Dapper. It enqueues through <see cref="TrilhaOutbox"/>, and its handlers write in <see cref="MessageContext.Transaction"/>.</summary>
@@ -21,6 +21,40 @@ public static class TrilhaServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(createConnection);
         return services.AddModule(module, new AdoDatabase(createConnection), configure);
+    }
+
+    /// <summary>Adds an <see cref="IInboxGuard"/> for one consumer. It needs no relay. With several consumers, get each guard as a keyed service under its name.</summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="destination">The module whose handlers run, or a destination of <c>HandleAt</c>.</param>
+    /// <param name="handlerTimeout">When a delivery is cancelled and rolled back. The default is 30 seconds. There is no limit while a debugger is attached.</param>
+    /// <param name="sourceSchema">For an ordered inbox, the schema of the sending outbox, unless that is the default one of its module.</param>
+    public static IServiceCollection AddTrilhaInboxGuard(
+        this IServiceCollection services,
+        string destination,
+        TimeSpan? handlerTimeout = null,
+        string? sourceSchema = null
+    )
+    {
+        var limit = handlerTimeout ?? TimedDelivery.DefaultTimeout;
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(limit, TimeSpan.Zero, nameof(handlerTimeout));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(
+            limit,
+            TimeSpan.FromMilliseconds(int.MaxValue),
+            nameof(handlerTimeout)
+        );
+        GuardDefinition guard = new(Names.Destination(destination, nameof(destination)), limit, sourceSchema);
+        services.AddTrilhaHost().AddSingleton(guard);
+        services.AddKeyedSingleton<IInboxGuard>(destination, (provider, _) =>
+            new InboxGuard(provider.GetRequiredService<TrilhaHost>(), guard)
+        );
+        services.TryAddSingleton(provider =>
+            provider.GetServices<GuardDefinition>().All(other => other.Destination == destination)
+                ? provider.GetRequiredKeyedService<IInboxGuard>(destination)
+                : throw new InvalidOperationException(
+                    $"There is an IInboxGuard for each of several consumers. Name one, as in [FromKeyedServices(\"{destination}\")]."
+                )
+        );
+        return services;
     }
 
     /// <summary>Adds <see cref="TrilhaTester"/>, and keeps the relay from starting. Call it only in tests.</summary>
@@ -43,7 +77,7 @@ public static class TrilhaServiceCollectionExtensions
         services.TryAddSingleton(new IgnoredSetup(services));
         services.TryAddSingleton(provider => new TrilhaOutbox(provider.GetRequiredService<TrilhaHost>()));
         services.TryAddScoped(provider => new TrilhaAudit(provider.GetRequiredService<TrilhaHost>(), provider));
-        return services.AddHostedService<StartupCheck>();
+        return services.AddHostedService<StartupCheck>().AddHostedService<InMemoryRelay>();
     }
 
     internal static IServiceCollection AddModule<TContext>(

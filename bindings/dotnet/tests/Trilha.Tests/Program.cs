@@ -3,7 +3,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Trilha.Tests;
 
-/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay; otherwise a small web application.</summary>
+/// <summary>With "worker STORE CONNECTION [PASSWORD_FILE]" it runs a relay; with "receiver BROKER CONNECTION" the guide's receiver; otherwise a small web application.</summary>
 public class Program
 {
     public static async Task Main(string[] args)
@@ -11,6 +11,11 @@ public class Program
         if (args is ["worker", var store, var connectionString, .. var rest])
         {
             await WorkAsync(new(Enum.Parse<Store>(store), connectionString), rest.FirstOrDefault());
+            return;
+        }
+        if (args is ["receiver", var broker, var database])
+        {
+            await RabbitTests.ReceiveAsync(new(broker), database);
             return;
         }
         var builder = WebApplication.CreateBuilder(args);

@@ -55,7 +55,7 @@ public class RelayTests
     }
 
     [Theory, EveryCase]
-    public async Task A_registered_data_source_needs_the_password_callback(bool provided)
+    public async Task A_registered_data_source_works_with_and_without_the_password_callback(bool provided)
     {
         await using App app = new(Store.Postgres);
         using var source = NpgsqlDataSource.Create(app.Database.ConnectionString);
@@ -67,7 +67,7 @@ public class RelayTests
                 : null
         );
         await app.SendAsync(new Approved("a"));
-        await (provided ? app.DeliveredAsync() : app.UntilAsync(() => app.Logged("set RelayOptions.PasswordProvider")));
+        await app.DeliveredAsync();
     }
 
     [Theory, EveryCase]

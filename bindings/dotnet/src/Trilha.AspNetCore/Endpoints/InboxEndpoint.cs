@@ -5,20 +5,10 @@ namespace Trilha;
 /// <summary>Gives a webhook's message to a module's inbox and handlers. Order, time limits and retries are the sender's.</summary>
 internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, string? sourceSchema)
 {
-    /// <summary>The largest payload, and room for its attributes.</summary>
-    public const int BodyBytesMax = (1024 + 64) * 1024;
-
-    private const int Concurrency = 16;
-
     // The wait counts towards the sender's time limit. Without a bound, a long queue would let every handler start just before it is cancelled.
     private static readonly TimeSpan SlotTimeout = TimeSpan.FromSeconds(3);
 
-    // A sender has more requests under way than the application's pool should lend to handlers.
-    private readonly Lazy<Task<HandlerSlots>> slots = new(async () =>
-        (await host.AddressesAsync().ConfigureAwait(false))[destination.Module].Dialect == Dialect.Sqlite
-            ? new(1, holdsWriteLock: true)
-            : new(Concurrency)
-    );
+    private readonly InboxReceiver receiver = new(host, destination, sourceSchema) { SlotTimeout = SlotTimeout };
 
     public async Task<IResult> HandleAsync(HttpContext http, byte[] body)
     {
@@ -38,12 +28,7 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
         MessageContext message;
         try
         {
-            message = CloudEvent.Read(body, destination.Name, origin =>
-                sourceSchema
-                ?? host.Modules.FirstOrDefault(module => module.Name == origin)?.Schema
-                ?? ModuleDefinition.DefaultSchema(origin)
-            );
-            CloudEvent.CheckInboxKey(message, destination.Module.OrderedInbox);
+            message = receiver.Read(body);
         }
         catch (FormatException error)
         {
@@ -64,28 +49,16 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
 
     private async Task<IResult> DeliverAsync(MessageContext message, HttpResponse response, CancellationToken aborted)
     {
-        var slot = await slots.Value.ConfigureAwait(false);
-        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(aborted);
-        waiting.CancelAfter(SlotTimeout);
-        if (!await slot.EnterAsync(message.TenantId, waiting.Token).ConfigureAwait(false))
+        try
         {
+            if (await receiver.TryDeliverAsync(message, aborted).ConfigureAwait(false))
+                return TypedResults.NoContent();
             response.Headers.RetryAfter = "1";
             return ErrorCodeResult.Problem(
                 StatusCodes.Status429TooManyRequests,
                 "INBOX_BUSY",
                 "The handlers are busy. Send the message again later."
             );
-        }
-        try
-        {
-            // Its own source, because Kestrel reuses the request's, and a handler can outlive the request.
-            CancellationTokenSource abandoned = new();
-            using var link = aborted.Register(() => _ = abandoned.CancelAsync());
-            await new Delivery(host, destination, message, abandoned.Token) { Abandoned = abandoned.Token }
-                .RunDetachedAsync()
-                .WaitAsync(abandoned.Token)
-                .ConfigureAwait(false);
-            return TypedResults.NoContent();
         }
         catch (Exception error) when (!aborted.IsCancellationRequested)
         {
@@ -99,10 +72,6 @@ internal sealed class InboxEndpoint(TrilhaHost host, Destination destination, st
                 _ => (StatusCodes.Status500InternalServerError, "HANDLER_FAILED"),
             };
             return ErrorCodeResult.Problem(status, code, "The receiver's log has the cause, under the message's id.");
-        }
-        finally
-        {
-            await slot.LeaveAsync(message.TenantId).ConfigureAwait(false);
         }
     }
 }

@@ -13,7 +13,7 @@ public static class TrilhaEndpointRouteBuilderExtensions
     /// <summary>Takes the signed webhooks of a Trilha outbox into a module's inbox and handlers. It needs no relay and no native code.</summary>
     /// <param name="endpoints">The application.</param>
     /// <param name="pattern">The route.</param>
-    /// <param name="module">The module whose handlers run.</param>
+    /// <param name="module">The module whose handlers run, or a destination of <c>HandleAt</c>.</param>
     /// <param name="secret">The sender's secret, or during a rotation several with spaces between them. Its holder can send in any tenant's name.</param>
     /// <param name="sourceSchema">For an ordered inbox, the schema of the sending outbox, unless that is the default one of its module.</param>
     public static IEndpointConventionBuilder MapTrilhaInbox(
@@ -25,17 +25,14 @@ public static class TrilhaEndpointRouteBuilderExtensions
     )
     {
         var host = HostOf(endpoints);
-        if (host.Module(module).Handlers.Count == 0)
-            throw new InvalidOperationException(
-                $"MapTrilhaInbox needs handlers in the module \"{module}\". Call Handle in its AddTrilha."
-            );
-        host.WebhookInboxes.Add(module);
+        var destination = host.Inbox(module, nameof(MapTrilhaInbox));
+        host.ExternalInboxes.Add(module);
         return MapSigned(
             endpoints,
             pattern,
             secret,
-            InboxEndpoint.BodyBytesMax,
-            new InboxEndpoint(host, host.Destinations[module], sourceSchema).HandleAsync
+            CloudEvent.BytesMax,
+            new InboxEndpoint(host, destination, sourceSchema).HandleAsync
         );
     }
 

@@ -173,7 +173,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     {
         ArgumentException.ThrowIfNullOrEmpty(delayKey);
         var tenant = MessageHeaders.RequireTenant(Module, context, tenantId);
-        var wasStored = Connection is null && producer.Host.Recorder!.CancelDelayed(Module, tenant, delayKey);
+        var wasStored = Connection is null && producer.Host.InMemoryOutbox!.CancelDelayed(Module, tenant, delayKey);
         if (Connection is not null)
         {
             await InOpenTransactionAsync(
@@ -424,8 +424,8 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         foreach (var message in outgoing.Messages)
         {
             if (message.Headers.DelayKey is { } key)
-                producer.Host.Recorder!.CancelDelayed(Module, message.Headers.TenantId, key);
-            producer.Host.Recorder!.Add(Module, [message]);
+                producer.Host.InMemoryOutbox!.CancelDelayed(Module, message.Headers.TenantId, key);
+            producer.Host.InMemoryOutbox!.Add(Module, [message]);
         }
     }
 }

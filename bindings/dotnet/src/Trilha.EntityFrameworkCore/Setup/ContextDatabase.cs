@@ -1,6 +1,8 @@
+using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -28,7 +30,7 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             }
         }
         if (!context.Database.IsRelational())
-            return new(null, null);
+            return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>());
         link.RequireDecorated<IMigrationsModelDiffer>();
         if (standIn is null)
             CheckMigrations(module, context);
@@ -41,7 +43,10 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
         return new(
             ContextLink.DialectOf(context.Database.ProviderName),
             isUsable ? configured : context.Database.GetConnectionString()
-        );
+        )
+        {
+            DataSource = DataSourceOf(context.GetService<IRelationalConnection>()),
+        };
     }
 
     // Only the context knows what OnConfiguring has set. The failure in question may be that it cannot be created.
@@ -183,6 +188,23 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             return null;
         }
     }
+
+    // A context with options of its own looks like a unit test's, so it would save messages that this application never gets.
+    private static DatabaseAddress CheckInMemory(ContextLink link, TrilhaHost host)
+    {
+        var provider = link.Context.Database.ProviderName;
+        return provider == ContextLink.InMemory && host.InMemoryOutbox is not null && link.Host == host
+            ? new(null, null) { IsInMemory = true }
+            : throw ContextLink.Unsupported(provider);
+    }
+
+    // The packages reference no provider, so the property is found by its type.
+    private static DbDataSource? DataSourceOf(IRelationalConnection connection) =>
+        connection
+            .GetType()
+            .GetProperties()
+            .FirstOrDefault(property => property.PropertyType.IsAssignableTo(typeof(DbDataSource)))
+            ?.GetValue(connection) as DbDataSource;
 
     private static void CheckCollectors(ModuleDefinition module, DbContext context)
     {

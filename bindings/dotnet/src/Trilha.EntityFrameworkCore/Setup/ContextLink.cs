@@ -13,8 +13,9 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         IDisposable
 {
     public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
-    private const string InMemory = "Microsoft.EntityFrameworkCore.InMemory";
+    public const string InMemory = "Microsoft.EntityFrameworkCore.InMemory";
     private static readonly ConditionalWeakTable<IServiceScopeFactory, TrilhaHost> HostsWithoutAddTrilha = [];
+    private static readonly ConditionalWeakTable<IDbContextOptions, TrilhaHost> HostsWithoutServices = [];
     private static readonly ServiceProvider NoServices = new ServiceCollection().BuildServiceProvider();
 
     private readonly HashSet<Type> decorated = [];
@@ -24,6 +25,8 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     /// <summary>Null for a context that only shares an internal service provider with one that has Trilha.</summary>
     public ModuleDefinition? Module { get; } = options.FindExtension<TrilhaOptionsExtension>()?.Module;
+
+    public TrilhaHost Host => FindProducer(Module!).Host;
 
     /// <summary>The outbox if it has been used since the context was created or taken from its pool.</summary>
     public ContextOutbox? UsedOutbox { get; private set; }
@@ -53,11 +56,16 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         {
             "Npgsql.EntityFrameworkCore.PostgreSQL" => Dialect.Postgres,
             Sqlite => Dialect.Sqlite,
-            InMemory => throw new NotSupportedException(
-                $"{InMemory} cannot store an outbox. In tests, call AddTrilhaTesting(), without keepRelay."
-            ),
-            _ => throw new NotSupportedException($"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."),
+            _ => throw Unsupported(provider),
         };
+
+    public static NotSupportedException Unsupported(string? provider) =>
+        new(
+            provider == InMemory
+                ? $"{InMemory} cannot store an outbox. In tests, call AddTrilhaTesting(), without keepRelay. "
+                    + "An application can use it only in the environment Development, with AddTrilha and the options of AddDbContext."
+                : $"Trilha does not support {provider}. Call UseNpgsql or UseSqlite."
+        );
 
     /// <summary>Each of Trilha's decorators calls this, so that it is known to be in use even when another library wraps it.</summary>
     public ContextLink Decorating<TService>()
@@ -105,15 +113,32 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
 
     public void Dispose() => ResetState();
 
+    // A unit test that builds its own options cannot call AddTrilhaTesting().
+    private static TrilhaHost HostWithoutServices(ILoggerFactory? loggers) =>
+        new([], NoServices.GetRequiredService<IServiceScopeFactory>(), loggers)
+        {
+            InMemoryOutbox = new InMemoryQueue(),
+        };
+
+    private static void WarnOfInMemory(TrilhaHost host, ModuleDefinition module)
+    {
+        if (host.Recorder is not null || !host.IsFirstReport((InMemory, module.Name)))
+            return;
+        if (host.Modules.Count == 0)
+            host.Logger.InMemoryWithoutServices(module.Name);
+        else
+            host.Logger.NothingDurable(module.Name);
+    }
+
     private Producer FindProducer(ModuleDefinition module)
     {
-        var application = options.FindExtension<CoreOptionsExtension>()?.ApplicationServiceProvider ?? NoServices;
+        var core = options.FindExtension<CoreOptionsExtension>();
+        if (core?.ApplicationServiceProvider is not { } application)
+            return new(HostsWithoutServices.GetValue(options, _ => HostWithoutServices(core?.LoggerFactory)), module);
         var host = application.GetService<TrilhaHost>()
             ?? HostsWithoutAddTrilha.GetValue(application.GetRequiredService<IServiceScopeFactory>(), scopes =>
                 new([], scopes, application.GetService<ILoggerFactory>())
             );
-        if (application == NoServices && options.FindExtension<CoreOptionsExtension>()?.LoggerFactory is { } loggers)
-            host = new([], host.Scopes, loggers);
         return new(host, host.Modules.FirstOrDefault(registered => registered.Name == module.Name) ?? module);
     }
 
@@ -121,7 +146,9 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     {
         var (host, module) = pending.Producer;
         var provider = Context.Database.ProviderName;
-        var dialect = provider == InMemory && host.Recorder is { KeepsRelay: false } ? null : DialectOf(provider);
+        var dialect = provider == InMemory && host.InMemoryOutbox is not null ? null : DialectOf(provider);
+        if (dialect is null)
+            WarnOfInMemory(host, module);
         RequireDecorated<IDatabase>();
         if (dialect is not null)
         {

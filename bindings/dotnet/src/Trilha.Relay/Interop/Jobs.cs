@@ -16,6 +16,8 @@ internal sealed record WebhookArguments(
     bool IdPerRevision
 );
 
+internal sealed record ErasureArguments(string? Keyring, string? Ledger, string? LogUrl);
+
 internal sealed record RelayArguments(
     string Url,
     string Schema,
@@ -30,7 +32,8 @@ internal sealed record RelayArguments(
     long? MaxBackoffMs,
     long? PollIntervalMs,
     string? Credential,
-    Retention? Retention
+    Retention? Retention,
+    ErasureArguments? Erasures
 );
 
 internal sealed record HealthArguments(string Url, string Schema, string RetentionOption);

@@ -51,8 +51,8 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         var all = (JsonObject)JsonSerializer.SerializeToNode(arguments, JsonSerializerOptions.Web)!;
         var url = RelayPlan.UrlOf(source);
         (all["url"], all["schema"]) = (url, source.Schema);
-        if (Options.PasswordProvider is { } provider && relay?.Reads(source) != true)
-            RelayHandle.SetPassword(url, await provider(source, cancellationToken).ConfigureAwait(false));
+        if (relay?.Reads(source) != true)
+            await Passwords.PushAsync(host, Options, source, cancellationToken).ConfigureAwait(false);
         await calls.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {

@@ -24,8 +24,14 @@ public sealed class RelayOptions : DeliveryOptions
     /// <summary>Outboxes of other processes, or one for each tenant's database. Sources with a module's schema replace the connection string of its context.</summary>
     public IList<RelaySource> Sources { get; } = [];
 
-    /// <summary>Supplies a password or token for the relay's own PostgreSQL connections. It is called at the start, every minute, and after a refused login.</summary>
+    /// <summary>Supplies a password or token for the relay's own PostgreSQL connections, in place of that of the connection string or <c>NpgsqlDataSource</c>. It is called at the start, every minute, and after a refused login.</summary>
     public Func<RelaySource, CancellationToken, ValueTask<string>>? PasswordProvider { get; set; }
+
+    /// <summary>The keys with which the relay repeats erasures that a failover has lost: <c>file:PATH</c>, <c>env:NAME</c> or <c>credential:NAME</c>. The default is the variable <c>TRILHA_KEYRING</c>.</summary>
+    public string? Keyring { get; set; } = Environment.GetEnvironmentVariable("TRILHA_KEYRING");
+
+    /// <summary>The path or database URL of the erasure ledger. The default is the variable <c>TRILHA_ERASURE_LEDGER</c>, or else the file beside the keyring's.</summary>
+    public string? ErasureLedger { get; set; } = Environment.GetEnvironmentVariable("TRILHA_ERASURE_LEDGER");
 
     /// <summary>Settings for single outboxes, by the name of the producing module or the schema of a source.</summary>
     public IDictionary<string, DeliveryOptions> Outboxes { get; } =

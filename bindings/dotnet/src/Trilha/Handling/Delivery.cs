@@ -33,6 +33,8 @@ internal sealed class Delivery(
 
     private ModuleDefinition Module => destination.Module;
 
+    private bool IsOrdered => Module.OrderedInbox && !context.IsRecorded && host.Recorder is not { KeepsRelay: false };
+
     /// <summary>Refuses a handler's write outside its transaction, which a retry would repeat.</summary>
     public static void RequireOwnTransaction(DbTransaction? used)
     {
@@ -187,7 +189,9 @@ internal sealed class Delivery(
                         context.Services,
                         async record =>
                         {
-                            outcome = record is null ? "new" : await AcceptAsync(record).ConfigureAwait(false);
+                            outcome = record is null
+                                ? "new"
+                                : await AcceptAsync(record, destination.Name, IsOrdered).ConfigureAwait(false);
                             if (outcome == "new")
                                 await RunHandlersAsync(record).ConfigureAwait(false);
                         },
@@ -224,31 +228,43 @@ internal sealed class Delivery(
             );
     }
 
-    private async Task<string> AcceptAsync(TransactionRecord record)
+    private async Task<string> AcceptAsync(TransactionRecord record, string consumer, bool ordered)
     {
         var session = record.Session(async: true, cancellationToken);
         record.Involve(new(host, Module), enqueues: false);
         var (outcome, state) = await session
-            .Dialect.AcceptAsync(
-                session,
-                Module,
-                context,
-                Module.OrderedInbox && host.Recorder is not { KeepsRelay: false }
-            )
+            .Dialect.AcceptAsync(session, Module, consumer, context, ordered)
             .ConfigureAwait(false);
         record.Wrote(state, null, []);
         return outcome;
     }
 
+    /// <summary>A handler that is moving away runs only if this delivery also gets the inbox row of its new destination.</summary>
+    private async Task<List<Subscription>> ClaimHandlersAsync(TransactionRecord? record)
+    {
+        var due = destination.HandlersOf(context).ToList();
+        foreach (var other in due.Select(each => each.Handler.Destination).Except([destination.Name]).ToList())
+        {
+            // The InMemory provider has no inbox, and no backlog either.
+            var runsThere = record is null
+                ? host.Modules.Any(module => module.Routes.Contains(new(context.Name, other)))
+                : await AcceptAsync(record, other, ordered: false).ConfigureAwait(false) != "new";
+            if (runsThere)
+                due.RemoveAll(each => each.Handler.Destination == other);
+        }
+        return due;
+    }
+
     private async Task RunHandlersAsync(TransactionRecord? record)
     {
+        var due = await ClaimHandlersAsync(record).ConfigureAwait(false);
         transaction = record;
         context.OpenTransaction = record?.Transaction;
         // Requests that wait for SQLite's write lock block the pool's threads, so the holder of the lock must not queue behind them.
         var thread = record?.Dialect == Dialect.Sqlite ? TaskCreationOptions.LongRunning : TaskCreationOptions.None;
         var handlers = Task
             .Factory.StartNew(
-                InvokeHandlersAsync,
+                () => InvokeHandlersAsync(due),
                 CancellationToken.None,
                 thread | TaskCreationOptions.DenyChildAttach,
                 TaskScheduler.Default
@@ -273,9 +289,9 @@ internal sealed class Delivery(
         }
     }
 
-    private async Task InvokeHandlersAsync()
+    private async Task InvokeHandlersAsync(List<Subscription> due)
     {
-        foreach (var (message, handler, json) in destination.HandlersOf(context))
+        foreach (var (message, handler, json) in due)
         {
             await handler
                 .Invoke(

@@ -43,7 +43,7 @@ public sealed class MessageContext
     /// <summary>When it was enqueued, or when a delayed message was due.</summary>
     public DateTimeOffset OccurredAt { get; init; }
 
-    /// <summary>The attempt's number, from 1. A webhook does not carry it, so it is always 1 there.</summary>
+    /// <summary>The attempt's number, from 1. A CloudEvent does not carry it, so it is always 1 behind a webhook or an inbox guard.</summary>
     public int Attempt { get; init; } = 1;
 
     /// <summary>The payload's revision, which grows when an operator corrects it.</summary>
@@ -82,12 +82,19 @@ public sealed class MessageContext
     internal Type? DeclaredType { get; set; }
     internal string Source { get; init; } = "";
     internal long PreviousSequence { get; init; }
+
+    /// <summary>Whether it was read from memory, so that its sequence is not an outbox's.</summary>
+    internal bool IsRecorded { get; init; }
     internal string? TraceParent { get; init; }
 
     /// <summary>Reads the payload. For a base class, an interface or <c>object</c>, it returns the class that the producer declares, if that module is in this process.</summary>
     /// <exception cref="MessageRejectedException">It does not fit the type.</exception>
     public TMessage Read<TMessage>() =>
         (TMessage)Read(DeclaredType?.IsAssignableTo(typeof(TMessage)) == true ? DeclaredType : typeof(TMessage), Json);
+
+    /// <summary>Returns the payload with its identity, tenant, order and trace, as JSON of the media type <c>application/cloudevents+json</c>. A transport sends it to an <see cref="IInboxGuard"/>.</summary>
+    /// <exception cref="InvalidOperationException">You created this context, and it lacks its id, name, origin, aggregate or JSON payload.</exception>
+    public byte[] ToCloudEvent() => CloudEvent.Write(this);
 
     internal object Read(Type type, JsonSerializerOptions options)
     {

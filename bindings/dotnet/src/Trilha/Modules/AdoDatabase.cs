@@ -1,4 +1,5 @@
 using System.Data.Common;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
 
@@ -15,7 +16,10 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
         }
         MessageJson.Check(module, _ => false);
         using var connection = createConnection(scope);
-        return new(Dialect.Of(connection), connection.ConnectionString);
+        return new(Dialect.Of(connection), connection.ConnectionString)
+        {
+            DataSource = FindDataSource(connection, scope),
+        };
     }
 
     public async Task<T> ConnectAsync<T>(
@@ -61,6 +65,27 @@ internal sealed class AdoDatabase(Func<IServiceProvider, DbConnection> createCon
                 cancellationToken
             )
         );
+
+    // A connection does not reveal its data source, so this finds the registered one that has its string.
+    private static DbDataSource? FindDataSource(DbConnection connection, IServiceProvider scope)
+    {
+        if (connection.GetType().Assembly.GetType("Npgsql.NpgsqlDataSource") is not { } npgsql)
+            return null;
+        try
+        {
+            Type[] types = [npgsql, typeof(DbDataSource)];
+            return types
+                .SelectMany(scope.GetServices)
+                .Concat(types.SelectMany(type => scope.GetKeyedServices(type, KeyedService.AnyKey)))
+                .OfType<DbDataSource>()
+                .FirstOrDefault(source => source.ConnectionString == connection.ConnectionString);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // An unrelated data source may need a request. If the relay then lacks a password, its log says so.
+            return null;
+        }
+    }
 
     // A DbContext that joined the transaction may have collected events.
     private static async Task RunEventsAfter(Task<IReadOnlyList<PostCommitEvent>> commit) =>

@@ -1,7 +1,15 @@
+using System.Data.Common;
+
 namespace Trilha;
 
 /// <summary>Where a module stores its data. The dialect is null for Entity Framework's InMemory provider, and after a fault in creating the context.</summary>
-internal sealed record DatabaseAddress(Dialect? Dialect, string? ConnectionString, Exception? Fault = null);
+internal sealed record DatabaseAddress(Dialect? Dialect, string? ConnectionString, Exception? Fault = null)
+{
+    public bool IsInMemory { get; init; }
+
+    /// <summary>Creates the module's connections, if that is known. It may hold a password that the string lacks.</summary>
+    public DbDataSource? DataSource { get; init; }
+}
 
 /// <summary>How a module reaches its database: through a DbContext, or through plain connections.</summary>
 internal interface IModuleDatabase

@@ -40,8 +40,14 @@ internal sealed record HandlerDefinition(
     Type Message,
     Type Handler,
     MessageDefinition? Named,
+    string Destination,
+    string? MovingFrom,
     Func<object, object, MessageContext, CancellationToken, Task> Invoke
-);
+)
+{
+    /// <summary>The destinations whose deliveries run it.</summary>
+    public IEnumerable<string> RunsAt => MovingFrom is null ? [Destination] : [MovingFrom, Destination];
+}
 
 /// <summary>What a module's builder has declared. It does not change once the application runs.</summary>
 internal sealed class ModuleDefinition(string module, Type contextType, IModuleDatabase database)
@@ -78,6 +84,9 @@ internal sealed class ModuleDefinition(string module, Type contextType, IModuleD
     /// <summary>The types that are written or read with this module's JSON options.</summary>
     public IEnumerable<Type> MessageTypes =>
         Messages.Keys.Union(Handlers.Where(each => each.Named is not null).Select(each => each.Message));
+
+    /// <summary>The destinations of its handlers. Each is a consumer in the module's inbox.</summary>
+    public IEnumerable<string> Inboxes => Handlers.SelectMany(handler => handler.RunsAt).Distinct();
 
     /// <summary>The classes that a delivery resolves from its scope.</summary>
     public IEnumerable<Type> Components =>

@@ -10,22 +10,28 @@ internal sealed class StartupCheck(TrilhaHost host, IgnoredSetup ignored, IServi
     {
         if (TrilhaHost.IsBuildTool)
             return;
-        await host.AddressesAsync().ConfigureAwait(false);
+        var addresses = await host.AddressesAsync().ConfigureAwait(false);
         var destinations = host.Destinations;
+        foreach (var guard in services.GetServices<GuardDefinition>())
+            host.Inbox(guard.Destination, "AddTrilhaInboxGuard");
         ignored.Report(host);
         var relay = services.GetService<IRelay>();
-        var delivers = host.Recorder is not null || relay is not null;
-        if (!delivers && destinations.Keys.Except(host.WebhookInboxes).Any())
+        var delivers =
+            host.Recorder is not null || relay is not null || addresses.Values.All(address => address.IsInMemory);
+        if (!delivers && destinations.Keys.Except(host.ExternalInboxes).Any())
             host.Logger.NoRelay();
         foreach (var module in host.Modules)
         {
             var messages = module.Routes.Select(route => $"{route.Message} to {route.Destination}");
             var events = module.Listeners.Select(listener => listener.Event.Name);
-            var handlers = module.Handlers.Select(each => $"{each.Message.Name} by {each.Handler.Name}");
+            var handlers = module.Handlers.Select(each =>
+                $"{each.Message.Name} by {each.Handler.Name}"
+                + (each.Destination == module.Name ? "" : $" at {each.Destination}")
+            );
             host.Logger.ModuleStarted(module.Name, module.Schema, messages, events, handlers);
             foreach (var mapped in module.Mappers.Select(mapper => mapper.Event).Intersect(module.Messages.Keys))
                 host.Logger.MessageAlsoMapped(module.Name, mapped.Name);
-            if (!delivers && !host.WebhookInboxes.Contains(module.Name))
+            if (!delivers && !host.ExternalInboxes.Overlaps(module.Inboxes))
                 continue;
             foreach (
                 var route in module.Routes.Where(route =>

@@ -33,7 +33,7 @@ public sealed class TrilhaBuilder<TContext>
 
     /// <summary>Makes a type a durable message, and routes it. Repeat the call for each further destination. A new route needs a migration.</summary>
     /// <param name="name">The stored name, such as <c>purchasing.order.approved</c>.</param>
-    /// <param name="to">The module, transport or webhook that gets it; by default this module.</param>
+    /// <param name="to">The module, transport, webhook or destination of <see cref="HandleAt"/> that gets it; by default this module.</param>
     /// <param name="version">A semantic version. A handler takes only messages of its own major version.</param>
     public TrilhaBuilder<TContext> Message<TMessage>(string name, string? to = null, string version = "1.0.0")
         where TMessage : notnull
@@ -78,19 +78,45 @@ public sealed class TrilhaBuilder<TContext>
         return this;
     }
 
-    /// <summary>Handles a message in this module's transaction and inbox. Several handlers of one message run in order, and commit together.</summary>
+    /// <summary>Handles a message in this module's transaction and inbox. Several handlers of one message run in order, and commit together; <see cref="HandleAt"/> separates them.</summary>
     /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
     /// <param name="version">With a name, the version whose major number this handler takes.</param>
     public TrilhaBuilder<TContext> Handle<TMessage, THandler>(string? name = null, string version = "1.0.0")
         where TMessage : notnull
+        where THandler : class, IMessageHandler<TMessage> => HandleAt<TMessage, THandler>(module.Name, name, version);
+
+    /// <summary>Handles a message at a destination of its own, which commits, fails and retries apart from the module's other handlers. Route the message there with <see cref="Message"/>.</summary>
+    /// <param name="destination">A name that no other module uses. It is stored, so do not change it later.</param>
+    /// <param name="name">The stored name; needed only if no module of this process declares the type.</param>
+    /// <param name="version">With a name, the version whose major number this handler takes.</param>
+    /// <param name="movingFrom">The destination at which the handler ran until now, usually the module's name. It then runs at whichever of the two gets a message first.
+    /// Deploy this to every replica before you add the route, and remove it once the messages from before the route are delivered.</param>
+    public TrilhaBuilder<TContext> HandleAt<TMessage, THandler>(
+        string destination,
+        string? name = null,
+        string version = "1.0.0",
+        string? movingFrom = null
+    )
+        where TMessage : notnull
         where THandler : class, IMessageHandler<TMessage>
     {
+        Names.Destination(destination, nameof(destination));
+        if (movingFrom is not null && Names.Destination(movingFrom, nameof(movingFrom)) == destination)
+            throw new ArgumentException(
+                "movingFrom names the handler's previous destination, such as its module.",
+                nameof(movingFrom)
+            );
         MessageDefinition? named = name is null
             ? null
             : new(typeof(TMessage), Names.Message(name), Names.Version(version));
         module.Handlers.Add(
-            new(typeof(TMessage), typeof(THandler), named, (handler, message, context, token) =>
-                ((THandler)handler).HandleAsync((TMessage)message, context, token)
+            new(
+                typeof(TMessage),
+                typeof(THandler),
+                named,
+                destination,
+                movingFrom,
+                (handler, message, context, token) => ((THandler)handler).HandleAsync((TMessage)message, context, token)
             )
         );
         return this;

@@ -3,6 +3,7 @@ using System.Data.Common;
 using System.Diagnostics.Metrics;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -29,13 +30,20 @@ internal sealed class TrilhaHost
         IServiceScopeFactory scopes,
         ILoggerFactory? loggers = null,
         MessageRecorder? recorder = null,
-        IMeterFactory? meters = null
+        IMeterFactory? meters = null,
+        IHostEnvironment? environment = null,
+        IEnumerable<GuardDefinition>? guards = null
     )
     {
         Modules = [.. modules];
         Scopes = scopes;
         Logger = loggers?.CreateLogger(Log.Category) ?? NullLogger.Instance;
         Recorder = recorder;
+        if (recorder is { KeepsRelay: false })
+            InMemoryOutbox = recorder;
+        else if (recorder is null && environment?.IsDevelopment() == true)
+            InMemoryOutbox = new InMemoryQueue();
+        ExternalInboxes = [.. guards?.Select(guard => guard.Destination) ?? []];
         Metrics = meters is null ? null : new(meters.Create("Trilha", OutboxSchema.CurrentRelease));
         destinations = new(() => Destination.AllOf(Modules));
         PayloadNames = new(this);
@@ -53,8 +61,11 @@ internal sealed class TrilhaHost
     public PayloadNames PayloadNames { get; }
     public IRelay? Relay { get; set; }
 
-    /// <summary>The modules that get messages through an endpoint.</summary>
-    public HashSet<string> WebhookInboxes { get; } = [];
+    /// <summary>Takes the messages of contexts on the InMemory provider. Null refuses that provider.</summary>
+    public IInMemoryOutbox? InMemoryOutbox { get; init; }
+
+    /// <summary>The destinations that get messages through an endpoint or an inbox guard.</summary>
+    public HashSet<string> ExternalInboxes { get; }
 
     /// <summary>The destinations that this process can deliver to.</summary>
     public IReadOnlyDictionary<string, Destination> Destinations => destinations.Value;
@@ -67,6 +78,14 @@ internal sealed class TrilhaHost
         ?? throw new InvalidOperationException(
             $"There is no module \"{name}\". AddTrilha has added: {string.Join(", ", Modules.Select(module => module.Name))}."
         );
+
+    /// <summary>The destination with handlers that a call of the application names.</summary>
+    public Destination Inbox(string name, string call) =>
+        Destinations.GetValueOrDefault(name) is { Transport: null } destination
+            ? destination
+            : throw new InvalidOperationException(
+                $"{call} needs handlers in the module \"{Module(name).Name}\". Call Handle in its AddTrilha."
+            );
 
     /// <summary>True once for each subject, for warnings that would otherwise repeat.</summary>
     public bool IsFirstReport(object subject) => reported.TryAdd(subject, true);

@@ -95,6 +95,7 @@ internal abstract class Dialect
     public abstract Task<(string Outcome, TransactionState State)> AcceptAsync(
         Session session,
         ModuleDefinition module,
+        string consumer,
         MessageContext message,
         bool ordered
     );
@@ -119,12 +120,12 @@ internal abstract class Dialect
                 ORDER BY s.installed DESC LIMIT 1), '{absent}')
             """;
 
-    protected static object[] InboxArguments(ModuleDefinition module, MessageContext message, bool ordered)
+    protected static object[] InboxArguments(string consumer, MessageContext message, bool ordered)
     {
         object[] identity =
         [
             message.TenantId,
-            module.Name,
+            consumer,
             message.MessageId.ToString(),
             Convert.ToHexStringLower(SHA256.HashData(message.Payload.Span)),
         ];

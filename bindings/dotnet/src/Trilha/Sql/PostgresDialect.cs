@@ -155,6 +155,7 @@ internal sealed class PostgresDialect : Dialect
     public override async Task<(string Outcome, TransactionState State)> AcceptAsync(
         Session session,
         ModuleDefinition module,
+        string consumer,
         MessageContext message,
         bool ordered
     )
@@ -165,7 +166,7 @@ internal sealed class PostgresDialect : Dialect
         var rows = await CallAsync(
                 session,
                 $"{State}, outcome FROM {Prefix(module.Schema)}{call}",
-                InboxArguments(module, message, ordered)
+                InboxArguments(consumer, message, ordered)
             )
             .ConfigureAwait(false);
         return ((string)rows[0][^1], StateOf(rows[0]));

@@ -103,6 +103,7 @@ internal sealed class SqliteDialect : Dialect
     public override async Task<(string Outcome, TransactionState State)> AcceptAsync(
         Session session,
         ModuleDefinition module,
+        string consumer,
         MessageContext message,
         bool ordered
     )
@@ -114,7 +115,7 @@ internal sealed class SqliteDialect : Dialect
         var rows = await session
             .QueryAsync(
                 $"INSERT INTO {prefix}{insert};\nDELETE FROM {prefix}inbox_answer RETURNING outcome",
-                InboxArguments(module, message, ordered)
+                InboxArguments(consumer, message, ordered)
             )
             .ConfigureAwait(false);
         return ((string)rows.Single()[0], new(0));

@@ -1,18 +1,7 @@
 namespace Trilha;
 
-internal sealed record RecordedMessage(
-    ModuleDefinition Module,
-    OutgoingMessage Message,
-    long Sequence,
-    DateTimeOffset WrittenAt
-)
-{
-    /// <summary>The destinations that have handled it.</summary>
-    public HashSet<string> Delivered { get; } = [];
-}
-
 /// <summary>Keeps every message that a host under test has written. The database knows which of them were committed.</summary>
-internal sealed class MessageRecorder(bool keepsRelay)
+internal sealed class MessageRecorder(bool keepsRelay) : IInMemoryOutbox
 {
     private readonly List<RecordedMessage> messages = [];
     private readonly Lock guard = new();
@@ -32,12 +21,7 @@ internal sealed class MessageRecorder(bool keepsRelay)
     public bool CancelDelayed(ModuleDefinition module, string tenant, string key)
     {
         lock (guard)
-            return messages.RemoveAll(each =>
-                    each.Module == module
-                    && each.Delivered.Count == 0
-                    && each.Message.Headers.TenantId == tenant
-                    && each.Message.Headers.DelayKey == key
-                ) > 0;
+            return messages.RemoveAll(each => each.Delivered.Count == 0 && each.HasDelayKey(module, tenant, key)) > 0;
     }
 
     public List<RecordedMessage> Snapshot()

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text;
 using System.Text.Json;
 
 namespace Trilha;
@@ -56,12 +55,9 @@ public sealed class TrilhaTester
         for (var round = 0; round < RoundsMax; round++)
         {
             var due = (await CommittedAsync(cancellationToken).ConfigureAwait(false))
-                .Where(each => !(each.Message.Headers.DueAt > (dueBy ?? DateTimeOffset.UtcNow)))
+                .Where(each => each.IsDueBy(dueBy ?? DateTimeOffset.UtcNow))
                 .OrderBy(each => each.Message.Headers.DueAt)
-                .SelectMany(
-                    each => each.Module.Routes.Where(route => route.Message == each.Message.Definition.Name),
-                    (each, route) => (each, route.Destination)
-                )
+                .SelectMany(each => each.Destinations, (each, name) => (each, Destination: name))
                 .Where(pair =>
                     host.Destinations.ContainsKey(pair.Destination) && !pair.each.Delivered.Contains(pair.Destination)
                 )
@@ -103,27 +99,10 @@ public sealed class TrilhaTester
         CancellationToken cancellationToken
     )
     {
-        var (id, definition, aggregate, headers, payload) = recorded.Message;
-        MessageContext context = new()
-        {
-            MessageId = id,
-            Name = definition.Name,
-            Version = definition.Version,
-            Origin = recorded.Module.Name,
-            Destination = destination.Name,
-            TenantId = headers.TenantId,
-            CompanyId = headers.CompanyId,
-            Aggregate = aggregate,
-            Sequence = recorded.Sequence,
-            CorrelationId = headers.CorrelationId,
-            CausationId = headers.CausationId,
-            TraceParent = headers.TraceParent,
-            OccurredAt = headers.DueAt ?? recorded.WrittenAt,
-            Payload = Encoding.UTF8.GetBytes(payload),
-        };
+        var context = recorded.ToContext(destination.Name);
         if (!destination.Takes(context))
             throw new InvalidOperationException(
-                $"\"{destination.Name}\" has no handler for {definition.Name} {definition.Version}. Add one with Handle."
+                $"\"{destination.Name}\" has no handler for {context.Name} {context.Version}. Add one with Handle."
             );
         await new Delivery(host, destination, context, cancellationToken).RunDetachedAsync().ConfigureAwait(false);
         recorded.Delivered.Add(destination.Name);

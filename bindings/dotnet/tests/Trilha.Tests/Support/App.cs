@@ -74,7 +74,7 @@ public sealed class App(TestDatabase database) : IAsyncDisposable, ILoggerProvid
             .UseUrls("http://127.0.0.1:0")
             .ConfigureServices(services => services.AddRouting());
         var builder = (IHostApplicationBuilder?)web
-            ?? Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
+            ?? Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = Environment });
         builder.ConfigureContainer(new DefaultServiceProviderFactory(new() { ValidateScopes = true }));
         builder.Logging.AddProvider(this).AddFilter("Trilha", LogLevel.Trace);
         var services = builder.Services.AddSingleton(this).AddScoped<CurrentTenant>();

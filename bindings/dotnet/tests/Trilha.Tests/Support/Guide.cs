@@ -22,6 +22,7 @@ internal sealed partial class Snippets
     public CancellationToken ct = default;
     public string connectionString = "",
         userId = "";
+    public Uri brokerUri = null!;
     public int id = 1;
 }
 
@@ -48,9 +49,16 @@ internal abstract class Order : AggregateRoot
     public abstract void Approve();
 }
 
-internal abstract class PurchasingDb : DbContext
+internal sealed class PurchasingDb(DbContextOptions<PurchasingDb> options) : DbContext(options)
 {
-    public abstract DbSet<Order> Orders { get; }
+    public DbSet<Order> Orders => Set<Order>();
+
+    protected override void OnModelCreating(ModelBuilder modelBuilder) => modelBuilder.Ignore<Order>();
+}
+
+internal abstract class UpdateForecast : IMessageHandler<OrderApproved>
+{
+    public abstract Task HandleAsync(OrderApproved message, MessageContext context, CancellationToken ct);
 }
 
 internal sealed class BudgetDb(DbContextOptions<BudgetDb> options) : DbContext(options)

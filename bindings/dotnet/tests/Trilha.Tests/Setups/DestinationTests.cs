@@ -1,0 +1,142 @@
+namespace Trilha.Tests;
+
+[Trait("Suite", "setups")]
+public class DestinationTests
+{
+    /// <summary>The deployments that move a handler, as in the guide.</summary>
+    public enum Step
+    {
+        Together,
+        Moving,
+        Routed,
+        Apart,
+    }
+
+    [Theory, EveryCase]
+    public async Task A_broken_handler_holds_back_only_those_of_its_destination(Store store, bool apart)
+    {
+        await using App app = new(store);
+        await DeployAsync(app, apart ? Step.Apart : Step.Together);
+        app.Get<Bug>().IsPresent = true;
+        await app.SendAsync(new Approved("a"));
+        await app.Host.StartAsync();
+        await app.UntilAsync(() => !app.Failures.IsEmpty && (!apart || app.Statuses.Contains("Dispatched")));
+        Assert.Equal(apart ? ["a"] : [], app.Reservations);
+
+        app.Get<Bug>().IsPresent = false;
+        await app.DeliveredAsync();
+        Assert.Equal(["a", "forecast a"], app.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_moves_with_its_backlog_and_runs_once_beside_the_previous_release(
+        Store store,
+        bool ordered
+    )
+    {
+        await using App producer = new(store);
+        List<string> expected = [];
+        foreach (var step in new[] { Step.Moving, Step.Routed, Step.Apart })
+        {
+            await using App old = new(producer.Database),
+                updated = new(producer.Database);
+            old.Budget = updated.Budget = t => _ = ordered ? t.UseOrderedInbox() : t;
+            await DeployAsync(old, step - 1);
+            await SendAsync($"{step} backlog");
+            await DeployAsync(updated, step);
+            await updated.Host.StartAsync();
+            await updated.DeliveredAsync();
+            await old.Host.StartAsync();
+            await SendAsync($"{step} both");
+            await updated.DeliveredAsync();
+            await updated.Host.StopAsync();
+            await SendAsync($"{step} rolled back");
+            await old.UntilAsync(() => old.Reservations.Count >= expected.Count);
+            Assert.Equal(expected.Order(), old.Reservations.Order());
+            Assert.Empty(old.Failures.Concat(updated.Failures));
+        }
+
+        async Task SendAsync(string prefix)
+        {
+            for (var i = 0; i < 6; i++)
+            {
+                await producer.SendAsync(new Approved($"{prefix} {i}"), $"{i % 3}");
+                expected.AddRange($"{prefix} {i}", $"forecast {prefix} {i}");
+            }
+        }
+    }
+
+    [Theory, EveryCase]
+    public async Task A_moving_handler_that_ran_at_its_new_destination_is_skipped_at_the_old_one(Store store)
+    {
+        await using App app = new(store);
+        await DeployAsync(app, Step.Routed);
+        var repaired = app.Handle;
+        app.Handle = _ => throw new TimeoutException();
+        await app.SendAsync(new Approved("a"));
+        await app.Host.StartAsync();
+        await app.UntilAsync(() => app.Reservations is ["forecast a"]);
+        app.Handle = repaired;
+        await app.DeliveredAsync();
+        Assert.Equal(["forecast a", "a"], app.Reservations);
+    }
+
+    [Theory, EveryCase]
+    public async Task Without_an_inbox_it_runs_once_in_every_step(Step step)
+    {
+        await using var app = InMemoryTests.InMemory("Production");
+        app.Register = services => services.AddTrilhaTesting();
+        await DeployAsync(app, step);
+        await app.SendAsync(new Approved("a"));
+        await app.Tester.DeliverAsync();
+        Assert.Equal(
+            ["a", "forecast a"],
+            app.Get<BudgetDb>().Reservations.IgnoreQueryFilters().Select(each => each.Note)
+        );
+    }
+
+    [Theory]
+    [InlineData("would never run")]
+    [InlineData("would run twice")]
+    [InlineData("differ in movingFrom")]
+    [InlineData("is declared twice")]
+    public async Task A_mistake_stops_the_start(string advice)
+    {
+        await using App app = new(Store.Sqlite);
+        app.Budget = t =>
+            _ = advice switch
+            {
+                "would never run" => t.HandleAt<Approved, Forecast>("forecast"),
+                "would run twice" => t.HandleAt<Approved, Scripted>("forecast", movingFrom: "budget"),
+                "is declared twice" => t.HandleAt<Exported, Scripted>("erp"),
+                _ => t.HandleAt<Approved, Forecast>("forecast", movingFrom: "budget")
+                    .HandleAt<Approved, Scripted>("forecast", "order.approved"),
+            };
+        await app.StartRelayAsync().IsRefused(advice);
+    }
+
+    private static Task DeployAsync(App app, Step step)
+    {
+        app.Purchasing = t => _ = step >= Step.Routed ? t.Message<Approved>("order.approved", to: "forecast") : t;
+        app.Budget += t =>
+            _ =
+                step == Step.Together
+                    ? t.Handle<Approved, Forecast>()
+                    : t.HandleAt<Approved, Forecast>("forecast", movingFrom: step == Step.Apart ? null : "budget");
+        app.Register += services => services.AddSingleton<Bug>().AddTrilhaRelay();
+        return step >= Step.Routed ? app.Get<TrilhaOutbox>().InstallAsync() : Task.CompletedTask;
+    }
+
+    private sealed class Bug
+    {
+        public bool IsPresent { get; set; }
+    }
+
+    private sealed class Forecast(BudgetDb db, Bug bug) : IMessageHandler<Approved>
+    {
+        public Task HandleAsync(Approved message, MessageContext context, CancellationToken cancellationToken) =>
+            bug.IsPresent
+                ? throw new TimeoutException()
+                : Task.FromResult(db.Add(new Reservation { Note = $"forecast {message.Note}" }));
+    }
+}
