@@ -1,7 +1,7 @@
 """Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM [NODE_ADDON].
 
 The groups run side by side on one broker, each in a process of its own. TRILHA_TEST_GROUP=NAME runs only that one.
-Where Apache Kafka does not install, the cases of mock-cases.txt run on librdkafka's mock cluster, and the others are skipped."""
+Where Apache Kafka does not install, they run on librdkafka's mock cluster, except for those of real-broker-cases.txt."""
 import concurrent.futures
 import importlib
 import os
@@ -31,7 +31,8 @@ GROUPS = {
     "stalls": ["stalls"],
     "tokens": ["tokens", "foreign", "simulated"],
 }
-ON_THE_MOCK = {f"test_{line}" for line in pathlib.Path(__file__).with_name("mock-cases.txt").read_text().splitlines() if line and line[0] != "#"}
+NOT_ON_THE_MOCK = {f"test_{line}" for line in pathlib.Path(__file__).with_name("real-broker-cases.txt").read_text().splitlines()
+                   if line and line[0] != "#"}
 
 
 def cases(group):
@@ -44,7 +45,7 @@ def cases(group):
 def runnable(group: str) -> dict[str, object]:
     if not cluster().get("mock"):
         return cases(group)
-    return {f"{name} (mock cluster)": case for name, case in cases(group).items() if name in ON_THE_MOCK}
+    return {f"{name} (mock cluster)": case for name, case in cases(group).items() if name not in NOT_ON_THE_MOCK}
 
 
 def run_group(group):
@@ -54,8 +55,8 @@ def run_group(group):
 
 def run_all():
     """Prints the groups' results as one TAP stream. A group that ends early leaves the plan unfulfilled."""
-    unknown = ON_THE_MOCK.difference(*map(cases, GROUPS))
-    assert not unknown, f"mock-cases.txt names cases that do not exist: {sorted(unknown)}"
+    unknown = NOT_ON_THE_MOCK.difference(*map(cases, GROUPS))
+    assert not unknown, f"real-broker-cases.txt names cases that do not exist: {sorted(unknown)}"
     try:
         os.environ["TRILHA_TEST_KAFKA"] = str(cluster()["folder"])
     except tap.Skipped as reason:
