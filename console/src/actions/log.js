@@ -91,18 +91,20 @@ export const logActions = {
     fields: [
       {
         name: 'after',
-        label: v.tipo.startsWith('kafka:')
-          ? t('Continue at offset or time', 'Continuar no offset ou instante')
-          : t('Continue after sequence', 'Continuar após a sequência'),
-        hint: v.tipo.startsWith('kafka:')
-          ? t(
-              'An offset, start, end, a time in your zone such as 2026-06-15 10:30, or 2h for so long ago.',
-              'Um offset, start, end, um instante no seu fuso como 15/06/2026 10:30, ou 2h para esse tempo atrás.',
-            )
-          : t(
-              'A number, start or end. Pause the colony first if the exact position matters.',
-              'Um número, start ou end. Pause a colônia antes se a posição exata importar.',
-            ),
+        label:
+          v.feed === 'kafka'
+            ? t('Continue at offset or time', 'Continuar no offset ou instante')
+            : t('Continue after sequence', 'Continuar após a sequência'),
+        hint:
+          v.feed === 'kafka'
+            ? t(
+                'An offset, start, end, a time in your zone such as 2026-06-15 10:30, or 2h for so long ago.',
+                'Um offset, start, end, um instante no seu fuso como 15/06/2026 10:30, ou 2h para esse tempo atrás.',
+              )
+            : t(
+                'A number, start or end. Pause the colony first if the exact position matters.',
+                'Um número, start ou end. Pause a colônia antes se a posição exata importar.',
+              ),
       },
     ],
     confirm: t('Move', 'Mover'),

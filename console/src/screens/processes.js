@@ -18,6 +18,7 @@ const consumerButtons = ({ colonia, grupo, tipo, feed, state, holder }) =>
     actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', {
       colonia,
       tipo,
+      feed: feed ?? 'log',
       ...(feed === 'kafka' && grupo ? { grupo } : {}),
     }),
     !holder &&

@@ -19,7 +19,7 @@ enum {
 };
 
 static bool is_kafka(const trilha_consumer_state *c) {
-  return trilha_position_name_of(c->tipo).feed == TRILHA_FEED_KAFKA;
+  return trilha_position_names_partition(c->tipo);
 }
 
 static bool is_forwarder(const trilha_consumer_state *c) {
@@ -432,7 +432,7 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
 static size_t gather(const trilha_doctor *d, const trilha_consumer_states *states, trouble *troubles, size_t count) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
-    if (is_kafka(c) && d->partitions != NULL && states != d->partitions) continue;
+    if (trilha_kafka_health_at(states, i) != NULL && d->partitions != NULL && states != d->partitions) continue;
     const condition what = condition_of(d, states, i);
     if (what == FINE) continue;
     trouble *t = troubles;

@@ -60,7 +60,7 @@ static bool is_held_or_paused(const trilha_consumer_state *row) {
 }
 
 static bool is_own_partition(const consumer *c, const trilha_consumer_state *row) {
-  return trilha_position_name_of(row->tipo).feed == TRILHA_FEED_KAFKA && trilha_text_is(c->grupo, row->grupo);
+  return trilha_position_names_partition(row->tipo) && trilha_text_is(c->grupo, row->grupo);
 }
 
 static const trilha_consumer_state *cursor_of(const consumer *c, trilha_text tipo) {

@@ -9,6 +9,7 @@
 #include "base/position_name.h"
 #include "base/sized.h"
 #include "lib/handle.h"
+#include "trilha/kafka.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
   return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
@@ -295,6 +296,10 @@ static trilha_status reposition(trilha *handle, trilha_text colonia, const trilh
                                              ret_found, error);
 }
 
+static bool is_position_on_log(const trilha_consumer_states *states, size_t index, trilha_text tipo) {
+  return trilha_text_is(tipo, states->items[index].tipo) && trilha_kafka_health_at(states, index) == NULL;
+}
+
 trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,
                                          trilha_text user, trilha_text reason, trilha_error *error) {
   trilha_consumer_states *states = NULL;
@@ -304,7 +309,10 @@ trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, tr
   if (status == TRILHA_OK && reason.size == 0)
     status =
         trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
-  if (status == TRILHA_OK && trilha_position_name_parse(tipo).feed == TRILHA_FEED_KAFKA)
+  if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, colonia, &states, error);
+  bool on_log = false;
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) on_log |= is_position_on_log(states, i, tipo);
+  if (status == TRILHA_OK && !on_log && trilha_position_name_parse(tipo).feed == TRILHA_FEED_KAFKA)
     status = trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
                               "a Kafka partition has no cursor in the log; move it with 'trilha consumers move' or "
                               "trilha_kafka_move_position()");
@@ -313,9 +321,8 @@ trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, tr
     status = trilha_error_set(error, TRILHA_INVALID, "CURSOR_AHEAD",
                               "cannot resume after event %lld: choose a number from 0 to %lld, the end of the log",
                               (long long)after, (long long)log_end);
-  if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, colonia, &states, error);
   for (size_t i = 0; status == TRILHA_OK && !found && i < states->count; i++)
-    if (trilha_text_is(tipo, states->items[i].tipo))
+    if (is_position_on_log(states, i, tipo))
       status = reposition(handle, colonia, &states->items[i], after, user, reason, &found, error);
   trilha_consumer_states_release(states);
   if (status != TRILHA_OK || found) return status;

@@ -149,9 +149,11 @@ static trilha_status move_partition(trilha_call *call, const trilha_member *m, t
 static trilha_status move_cursor(trilha_call *call, const trilha_member *m, trilha_error *error) {
   trilha *handle = call->log;
   const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
-  if (trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA) return move_partition(call, m, error);
   const bool dry_run = trilha_api_is_dry_run(&m[MOVE_DRY_RUN]);
   trilha_cursor_preview preview = {.size = sizeof preview};
+  if (trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA &&
+      trilha_consumer_preview_cursor(handle, colony, type, 0, &preview, NULL) == TRILHA_NOT_FOUND)
+    return move_partition(call, m, error);
   int64_t after = 0;
   trilha_status status = read_position(handle, m[MOVE_AFTER].text, &after, error);
   if (status == TRILHA_OK) status = trilha_consumer_preview_cursor(handle, colony, type, after, &preview, error);

@@ -34,7 +34,7 @@ void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
 }
 
 void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
-                          const trilha_consumer_details *details) {
+                          const trilha_consumer_details *details, bool is_partition) {
   trilha_view_string(out, "colonia", state->colonia);
   trilha_view_string(out, "grupo", state->grupo);
   trilha_view_string(out, "tipo", state->tipo);
@@ -44,7 +44,7 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);
-  const trilha_position_name name = trilha_position_name_of(state->tipo);
+  const trilha_position_name name = trilha_position_name_of(is_partition ? state->tipo : "");
   trilha_view_string(out, "feed", name.feed == TRILHA_FEED_KAFKA ? "kafka" : "log");
   trilha_view_text(out, "topic", name.topic);
   trilha_view_optional(out, "partition", name.partition, 0);

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-/* An event type may have this prefix too. Commands that take a position by name then mistake it for a topic. */
+/* An event type may have this prefix too. So a command that takes a name looks for such a cursor first. */
 static const char prefix[] = "kafka:";
 
 static int64_t partition_number(const char *digits, const char *end) {

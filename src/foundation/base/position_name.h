@@ -27,4 +27,10 @@ static inline trilha_position_name trilha_position_name_of(const char *tipo) {
   return trilha_position_name_parse(trilha_text_of(tipo));
 }
 
+/* For the name of a listed position, which never stands for a whole topic. Only trilha_kafka_health_at() can also tell
+ * a partition from an event type that has this whole form. */
+static inline bool trilha_position_names_partition(const char *tipo) {
+  return trilha_position_name_of(tipo).partition >= 0;
+}
+
 #endif

@@ -52,7 +52,7 @@ static trilha_status describe_end(void *user, const trilha_sql_leases_ended_once
     const trilha_consumer_state *item = &list->items[i];
     const trilha_text group = trilha_text_of(item->grupo);
     if (item->holder != NULL || !trilha_text_is(row->colonia, item->colonia)) continue;
-    list->details[i].ran_once |= trilha_position_name_of(item->tipo).feed == TRILHA_FEED_KAFKA
+    list->details[i].ran_once |= trilha_position_names_partition(item->tipo)
                                      ? strcmp(lease.group.hex, trilha_lease_mark_of(&group, 1).hex) == 0
                                      : trilha_text_is(row->grupo, item->grupo);
   }

@@ -34,7 +34,7 @@ static bool is_about(const trilha_sql_lease_retries_row *row, const trilha_consu
   if (item->holder == NULL || !trilha_text_is(row->colonia, item->colonia)) return false;
   if (is_subscription) return trilha_text_is(row->grupo, item->grupo);
   return trilha_text_is(row->holder, item->holder) &&
-         (trilha_text_is(row->tipo, item->tipo) || trilha_position_name_of(item->tipo).feed == TRILHA_FEED_KAFKA);
+         (trilha_text_is(row->tipo, item->tipo) || trilha_position_names_partition(item->tipo));
 }
 
 /* Any other state, such as that of a stopped partition, is more urgent. */

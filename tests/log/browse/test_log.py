@@ -17,6 +17,13 @@ def publish(server, numbers, **more):
     assert server.store.ndjson([order(n, **more) for n in numbers]).status == 0
 
 
+def test_the_cursor_of_a_type_with_kafkas_prefix_is_moved_in_the_log():
+    with Checked() as server:
+        assert server.store.run("consume", "--colony", "D-4", "--type", "kafka:lag", "--once", "--exec", "true").status == 0
+        publish(server, [1])
+        assert server.ask(COLONY + "/cursor", {"tipo": "kafka:lag", "after": "end", "dry_run": False, **WHY})["last_sequence"] == "1"
+
+
 def test_events_come_newest_first_filtered_paged_and_tailed():
     with Checked() as server:
         assert server.ask("/api/v1/events") == {"linhas": [], "proximo": None, "last_sequence": "0"}

@@ -70,12 +70,28 @@ static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *
   return TRILHA_OK;
 }
 
+/* An event type may begin with "kafka:" too. Its cursor is meant, unless a group is given. Returns an exit status. */
+static int names_partitions(trilha_cli *cli, const trilha_cli_args *args, bool *ret_in_kafka) {
+  const trilha_text colony = trilha_cli_text(args, "colony"), type = trilha_cli_text(args, "type");
+  *ret_in_kafka = trilha_position_name_parse(type).feed == TRILHA_FEED_KAFKA;
+  if (!*ret_in_kafka || trilha_cli_has(args, "group")) return TRILHA_EXIT_OK;
+  trilha *handle = NULL;
+  trilha_cursor_preview preview = {.size = sizeof preview};
+  const int exit_status = trilha_cli_open(cli, &handle);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  *ret_in_kafka = trilha_consumer_preview_cursor(handle, colony, type, 0, &preview, NULL) != TRILHA_OK;
+  trilha_close(handle);
+  return TRILHA_EXIT_OK;
+}
+
 static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const required[] = {"colony", "type", "after", "reason"};
   for (size_t i = 0; i < sizeof required / sizeof required[0] - cli->dry_run; i++)
     if (trilha_cli_text(args, required[i]).size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, required[i]);
-  if (trilha_position_name_of(trilha_cli_value(args, "type")).feed == TRILHA_FEED_KAFKA)
-    return trilha_cli_move_partitions(cli, args);
+  bool in_kafka = false;
+  int exit_status = names_partitions(cli, args, &in_kafka);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  if (in_kafka) return trilha_cli_move_partitions(cli, args);
   if (trilha_cli_has(args, "group"))
     return trilha_cli_usage(cli, "--group applies only to a type of the form kafka:TOPIC/PARTITION",
                             "--group vale só para um tipo da forma kafka:TÓPICO/PARTIÇÃO");
@@ -86,7 +102,7 @@ static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
     return trilha_cli_usage(cli, SAY_AFTER_INVALID, position);
   trilha *handle = NULL;
   trilha_error error = {0};
-  int exit_status = trilha_cli_open(cli, &handle);
+  exit_status = trilha_cli_open(cli, &handle);
   if (exit_status != TRILHA_EXIT_OK) return exit_status;
   trilha_status status = to_end ? trilha_last_sequence(handle, &after, &error) : TRILHA_OK;
   if (status == TRILHA_OK) status = move(cli, args, handle, after, &error);
