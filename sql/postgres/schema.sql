@@ -2097,6 +2097,18 @@ CREATE FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id
     UPDATE core.kafka_failure f SET running = false WHERE p_step = 'finish' AND (f.colonia, f.grupo, f.event_id) = (p_colonia, p_grupo, p_event_id::uuid)
         AND EXISTS (SELECT FROM core.dead_letter_queue d WHERE (d.event_id, d.colonia) = (f.event_id, f.colonia) AND d.status IN ('pendente', 'failed_permanent'));
 $$;
+CREATE FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptions boolean, p_types jsonb, p_since_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH known AS (SELECT t.tipo, min(t.next_offset) >= 0 AS placed FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part)
+            WHERE t.colonia = p_colonia AND (t.grupo = 'inscrever') = p_subscriptions GROUP BY t.tipo),
+        removed AS (DELETE FROM core.kafka_first_start WHERE ctid = ANY (ARRAY(SELECT s.ctid FROM core.kafka_first_start s
+            WHERE (s.colonia, s.subscriptions) = (p_colonia, p_subscriptions) AND s.tipo IN (SELECT k.tipo FROM known k WHERE k.placed) FOR UPDATE SKIP LOCKED)))
+    INSERT INTO core.kafka_first_start AS s (colonia, subscriptions, tipo, since_ms)
+    SELECT p_colonia, p_subscriptions, n.tipo, p_since_ms FROM (SELECT jsonb_array_elements_text(p_types) EXCEPT SELECT k.tipo FROM known k) n (tipo) ORDER BY n.tipo
+    ON CONFLICT ON CONSTRAINT kafka_first_start_pkey DO UPDATE SET since_ms = p_since_ms WHERE s.since_ms > p_since_ms
+$$;
 CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2249,6 +2261,14 @@ $$;
 CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE(ordinal bigint, block uuid[])
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM core.kafka_seen(p_colonia, p_grupo, p_ids, p_sequences, '{}', '{}', '{}');
+END
+$$;
+CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) RETURNS TABLE(ordinal bigint, block uuid[])
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
     SET enable_seqscan TO 'off'
     SET jit TO 'off'
@@ -2269,8 +2289,10 @@ BEGIN
     END IF;
     IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
         AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
-        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
-        WHERE (SELECT true FROM core.dead_letter_queue d WHERE d.event_id = i.id AND d.colonia = p_colonia);
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids, p_event_ids, p_aliases, p_origins) WITH ORDINALITY i (id, event_id, alias, origem, n),
+            LATERAL (VALUES (coalesce(i.event_id, i.id)), (i.alias)) c (id)
+        WHERE (SELECT i.origem IS NULL OR i.origem = (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1)
+            FROM core.dead_letter_queue d WHERE d.event_id = c.id AND d.colonia = p_colonia);
     END IF;
 END
 $$;
@@ -4386,11 +4408,14 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'kafka_handled', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_inbox_name(text, text)', '', 'EXECUTE', ''),
     ('function', 'kafka_seen(text, text, uuid[], bigint[])', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_seen(text, text, uuid[], bigint[], uuid[], uuid[], text[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_seed_types(text, text, text, text, text[], bigint[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_start(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint[], text, text, text[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_step(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, bigint[], uuid[], bigint[], boolean)', 'writer,colony', 'EXECUTE', ''),
     ('function', 'kafka_note_problem(text, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_purge_groups(text, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'kafka_first_start', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_note_first_start(text, boolean, jsonb, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'kafka_partition', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_pending', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_failure', 'reader,writer,operator', 'SELECT', ''),
@@ -5049,6 +5074,12 @@ CREATE TABLE core.kafka_feed (
     ids_kept_s bigint NOT NULL,
     since timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
+CREATE TABLE core.kafka_first_start (
+    colonia character varying(100) NOT NULL,
+    subscriptions boolean NOT NULL,
+    tipo text NOT NULL,
+    since_ms bigint NOT NULL
+);
 CREATE TABLE core.kafka_forward_hold (
     topic text NOT NULL,
     sequence_number bigint NOT NULL,
@@ -5320,6 +5351,8 @@ ALTER TABLE ONLY core.kafka_failure
     ADD CONSTRAINT kafka_failure_pkey PRIMARY KEY (colonia, event_id, grupo);
 ALTER TABLE ONLY core.kafka_feed
     ADD CONSTRAINT kafka_feed_pkey PRIMARY KEY (colonia, tipo);
+ALTER TABLE ONLY core.kafka_first_start
+    ADD CONSTRAINT kafka_first_start_pkey PRIMARY KEY (colonia, subscriptions, tipo);
 ALTER TABLE ONLY core.kafka_forward_hold
     ADD CONSTRAINT kafka_forward_hold_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_handled
@@ -5712,6 +5745,8 @@ GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end big
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptions boolean, p_types jsonb, p_since_ms bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptions boolean, p_types jsonb, p_since_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
@@ -5736,6 +5771,8 @@ REVOKE ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_top
 GRANT ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_settle_set_aside(p_colonia text, p_code text, p_topic text, p_part bigint, p_offset bigint, p_discard boolean, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb, OUT records bigint, OUT gone bigint) FROM PUBLIC;
@@ -5998,6 +6035,9 @@ GRANT SELECT ON TABLE core.kafka_failure TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_feed TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_feed TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_feed TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_first_start TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_first_start TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_first_start TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_writer;

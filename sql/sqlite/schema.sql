@@ -559,6 +559,14 @@ CREATE TABLE core_kafka_feed (
     PRIMARY KEY (colonia, tipo)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_kafka_first_start (
+    colonia       TEXT NOT NULL,
+    subscriptions INTEGER NOT NULL, -- of the npm package, which share no progress with the colony's consumers
+    tipo          TEXT NOT NULL,
+    since_ms      INTEGER NOT NULL, -- records with this timestamp or a later one are due; 0: all
+    PRIMARY KEY (colonia, subscriptions, tipo)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE core_kafka_forward_hold (
     topic           TEXT NOT NULL PRIMARY KEY, -- '': the whole cluster
     sequence_number INTEGER NOT NULL,          -- of the event that waits; 0: not known

@@ -33,7 +33,7 @@ typedef struct trilha_kafka_state {
   int64_t token;        /* 0: nobody held it */
   int64_t moved_from;   /* next_offset before an operator's move that no member has seen; -1: there is none */
   int64_t replay_until; /* records below it are delivered even if they were before */
-  int64_t updated_us;
+  int64_t moved_us;     /* when it last moved; the records before it existed by then */
   trilha_kafka_anchors anchors;
   bool unreleased, in_kafka;
   bool offset_lost;                        /* it was stopped with KAFKA_OFFSET_LOST */
@@ -49,10 +49,18 @@ typedef struct trilha_kafka_hold {
 } trilha_kafka_hold;
 typedef void (*trilha_kafka_hold_visit)(void *user, const trilha_kafka_hold *hold);
 
+/* What identifies the copy of an event that its dead letter refers to. */
+typedef struct trilha_kafka_copy_key {
+  unsigned char event_id[16];
+  unsigned char alias[16]; /* the copy's id if the log has another event under event_id */
+  trilha_text origem;
+} trilha_kafka_copy_key;
+
 typedef struct trilha_kafka_ids {
   const unsigned char (*ids)[16];
   const int64_t *sequences; /* of a forwarded event, its number in the publisher's log; else 0 */
   size_t count;
+  const trilha_kafka_copy_key *copies; /* only for `seen`; NULL: the ids are those of this log's events */
 } trilha_kafka_ids;
 
 typedef struct trilha_kafka_move {

@@ -1,6 +1,7 @@
 """A real broker for the tests, and services around it. TRILHA_TEST_KAFKA may name the folder of a running
 `tools/private-kafka start DIR --secure`; otherwise one is started on first use, or a mock if Apache Kafka does not install."""
 import atexit
+import concurrent.futures
 import contextlib
 import fcntl
 import functools
@@ -281,3 +282,26 @@ def in_order(pairs):
             return False
         highest[key] = max(int(number), highest.get(key, 0))
     return True
+
+
+def together(*cases):
+    with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
+        for future in [pool.submit(case) for case in cases]:
+            future.result()
+
+
+def on_both_stores(case):
+    """Decorator: runs case(postgres) for both values, side by side."""
+    return lambda: together(lambda: case(False), lambda: case(True))
+
+
+def run(names):
+    """As tap.run(), with a broker or the mock."""
+    try:
+        suffix = " (mock cluster)" if cluster().get("mock") else ""
+        with Service(None), Service(None, postgres=True):  # prepares the templates that threads share
+            pass
+    except tap.Skipped as reason:
+        print(f"1..0 # SKIP {reason}")
+        return
+    tap.run({name + suffix: case for name, case in names.items()})

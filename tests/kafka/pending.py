@@ -76,7 +76,7 @@ def test_a_waiting_record_that_is_discarded_or_deleted_releases_its_key_and_the_
             register(s, "1.1.0")
             assert s.rows("kafka", "set-aside", "--discard", "--code", "KAFKA_VERSION_WAITING", "--reason", "junk") == [{"discarded": 1}]
             s.ok(*ONCE)
-            assert s.orders() == ["a2", "b2"] and listed(s) == [(0, "KAFKA_RECORD_GONE", True)]
+            assert s.orders() == ["a2", "b2"] and listed(s) == [(0, "KAFKA_RECORD_GONE", True)], (s.orders(), listed(s))
             gone, = findings(s)
             assert gone["level"] == "problem" and "discarded: 1" in follow(s, gone).out and not findings(s)
             assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.set-aside.discarded'") == [("2",)]

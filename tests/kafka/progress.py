@@ -1,5 +1,4 @@
 """Unread records that do not move are a problem, whatever the cause. The cases wait for real limits, so they run side by side."""
-import concurrent.futures
 import contextlib
 import functools
 import signal
@@ -8,17 +7,11 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, unreachable, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, together, unreachable, until
 
 PATIENCE_S = 180
 STALLED_S = 25
 GATED = "cat >/dev/null; touch called; while test -e called && ! test -e go; do sleep 1; done"
-
-
-def together(*cases: Callable[[], None]) -> None:
-    with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
-        for future in [pool.submit(case) for case in cases]:
-            future.result()
 
 
 def shell(script: str, *words: str) -> tuple[str, ...]:

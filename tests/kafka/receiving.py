@@ -239,7 +239,7 @@ def test_nodes_subscriptions_and_consumers_are_fed_by_configuration_alone():
                               env={**os.environ, "TRILHA_TEST_STORE": "postgresql", "TRILHA_TEST_KAFKA_SETTINGS": json.dumps(settings)})
     if done.stdout.startswith("1..0 # SKIP"):
         tap.skip(done.stdout[12:].strip())
-    assert done.returncode == 0 and "# pass 7" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and "# pass 8" in done.stdout, done.stdout + done.stderr
 
 
 def test_a_backlog_that_is_read_ahead_keeps_order_and_drops_repeats_in_the_next_run_and_in_later_ones():

@@ -1,5 +1,7 @@
 // Run by tests/kafka, which has the broker and gives this test a new topic in TRILHA_TEST_KAFKA_SETTINGS.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'node:test';
 import { Injectable, Module, type OnModuleInit } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
@@ -167,4 +169,24 @@ test('a renamed group is ready while the previous release runs, and then continu
   await until(() => seen.length > 1);
   await settled(bus);
   assert.deepEqual(seen, ['old', 'new']);
+});
+
+test('a subscription keeps its first start, although that bus never reached a broker', async (t) => {
+  const down = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  t.after(() => down.close());
+  await once(down, 'listening');
+  const brokers = [`127.0.0.1:${(down.address() as AddressInfo).port}`];
+  const { bus: first, store } = await freshBus(t, { kafka: { ...consuming('D-10'), brokers } });
+  first.inscrever('a', 'D-10', () => undefined);
+  await until(async () => (await sql(store, 'SELECT 1 FROM core.kafka_first_start')).length > 0);
+  await first.close(0);
+  const { bus: publisher } = await freshBus(t, forwarding);
+  await publish(publisher, 'a', 10);
+  await settled(publisher);
+  const { bus } = await freshBus(t, { store, kafka: consuming('D-10') });
+  const seen: unknown[] = [];
+  bus.inscrever('a', 'D-10', (event) => void seen.push(event.payload.n));
+  await until(() => seen.length > 0);
+  await settled(bus);
+  assert.deepEqual(seen, [10]);
 });

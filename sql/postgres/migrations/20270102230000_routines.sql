@@ -23,6 +23,62 @@ CREATE OR REPLACE FUNCTION core.consumer_suspects() RETURNS TABLE (colonia text,
     WHERE s.calls > 1 GROUP BY 1, 2, 3, 4
 $$;
 
+-- source: core/kafka_note_first_start.sql c581d2a6bad2cd450d0ddf9c75a554f96967c95af2e0c92fcc7b19c64e72739f
+
+-- Stores the start of those of p_types that have no offsets yet, unless they have an earlier one. Removes the starts that no partition still needs.
+-- The npm package's subscriptions are the group 'inscrever'.
+CREATE OR REPLACE FUNCTION core.kafka_note_first_start(p_colonia text, p_subscriptions boolean, p_types jsonb, p_since_ms bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    WITH known AS (SELECT t.tipo, min(t.next_offset) >= 0 AS placed FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part)
+            WHERE t.colonia = p_colonia AND (t.grupo = 'inscrever') = p_subscriptions GROUP BY t.tipo),
+        removed AS (DELETE FROM core.kafka_first_start WHERE ctid = ANY (ARRAY(SELECT s.ctid FROM core.kafka_first_start s
+            WHERE (s.colonia, s.subscriptions) = (p_colonia, p_subscriptions) AND s.tipo IN (SELECT k.tipo FROM known k WHERE k.placed) FOR UPDATE SKIP LOCKED)))
+    INSERT INTO core.kafka_first_start AS s (colonia, subscriptions, tipo, since_ms)
+    SELECT p_colonia, p_subscriptions, n.tipo, p_since_ms FROM (SELECT jsonb_array_elements_text(p_types) EXCEPT SELECT k.tipo FROM known k) n (tipo) ORDER BY n.tipo
+    ON CONFLICT ON CONSTRAINT kafka_first_start_pkey DO UPDATE SET since_ms = p_since_ms WHERE s.since_ms > p_since_ms
+$$;
+
+-- source: core/kafka_seen.sql 12962975745917a71d5dc17c51dac23caed835c471b6dd1fd7a1c2d49ec85519
+
+-- Which of these events a group has handled. A row has either a position in p_ids, from 1, or a block of handled ids that may contain some of them:
+-- the caller compares those at a fraction of the cost. p_sequences is as for core.kafka_step.
+-- A dead letter does not name its group, so it counts only in a colony that has one. It must have the event's source (p_origins), and its id in
+-- p_event_ids or p_aliases. If those three are empty, its id in p_ids is enough.
+CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[])
+    RETURNS TABLE (ordinal bigint, block uuid[])
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    inbox text;
+BEGIN
+    IF 0 < ANY (p_sequences) THEN
+        RETURN QUERY SELECT NULL::bigint, h.event_ids
+        FROM (SELECT min(n) AS low, max(n) AS high FROM (SELECT unnest(p_sequences)) s (n) WHERE n > 0 GROUP BY n / 1024) r,
+            LATERAL (SELECT h.event_ids FROM core.kafka_handled h WHERE h.colonia = p_colonia COLLATE "C" AND h.grupo = p_grupo COLLATE "C"
+                AND h.last_sequence BETWEEN r.low AND r.high | 1023 AND h.first_sequence <= r.high OFFSET 0) h;
+    END IF;
+    IF (SELECT max(k.handled_at) FROM core.kafka_inbox k) IS NOT NULL THEN
+        inbox := core.kafka_inbox_name(p_colonia, p_grupo);
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
+        WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
+    END IF;
+    IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
+        AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids, p_event_ids, p_aliases, p_origins) WITH ORDINALITY i (id, event_id, alias, origem, n),
+            LATERAL (VALUES (coalesce(i.event_id, i.id)), (i.alias)) c (id)
+        WHERE (SELECT i.origem IS NULL OR i.origem = (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1)
+            FROM core.dead_letter_queue d WHERE d.event_id = c.id AND d.colonia = p_colonia);
+    END IF;
+END
+$$;
+
+-- For releases before 0.6.0.
+CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE (ordinal bigint, block uuid[])
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM core.kafka_seen(p_colonia, p_grupo, p_ids, p_sequences, '{}', '{}', '{}');
+END
+$$;
+
 -- source: core/lease_holder_died.sql b3db6476a1241b2339fcf9c00d53d951ce599843d4385cd7740c554457e05fd7
 
 -- Ends the lease of a holder that is known to be dead. Unlike a release, it leaves the crash for the next holder to count. After an event's third crash

@@ -6,7 +6,8 @@ SELECT core.kafka_seed_types($1::text, $2::text, $3::text, $4::text, $5::text[],
 
 -- name: claim
 -- Locks the position's row.
-SELECT c.next_offset, c.end_offset, c.attempt, c.token, coalesce(c.moved_from, -1), c.replay_until, (extract(epoch FROM c.updated_at) * 1000000)::int8,
+SELECT c.next_offset, c.end_offset, c.attempt, c.token, coalesce(c.moved_from, -1), c.replay_until,
+    (extract(epoch FROM coalesce(c.moved_at, c.updated_at)) * 1000000)::int8,
     c.anchor_offset, c.anchor_hash, c.anchor_end, c.last_offset, c.last_hash, c.member IS NOT NULL, c.in_kafka, c.problem IS NOT DISTINCT FROM 'KAFKA_OFFSET_LOST',
     coalesce(c.cluster_id, '')
 FROM core.kafka_claim($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text) c;
@@ -65,7 +66,7 @@ SELECT core.kafka_note_problem($1::text, $2::text, $3::text);
 -- name: seen
 -- No locks. Index: kafka_handled_pkey, one range for each 1,024 sequence numbers; kafka_inbox_pkey and
 -- dead_letter_queue_event_id_colonia_key, one descent for each id unless there are no such rows at all.
-SELECT s.ordinal, s.block FROM core.kafka_seen($1::text, $2::text, $3::uuid[], $4::int8[]) s;
+SELECT s.ordinal, s.block FROM core.kafka_seen($1::text, $2::text, $3::uuid[], $4::int8[], $5::uuid[], $6::uuid[], $7::text[]) s;
 
 -- name: set_aside
 -- Index: kafka_set_aside_pkey.

@@ -10,13 +10,13 @@ SELECT core.kafka_note_sources($1::text);
 -- statement: reads
 -- params: colonia text
 -- row: grupo text, topic text, tipo text, part int, next_offset int, end_offset int, anchor_offset int, anchor_hash int, last_offset int,
--- row: last_hash int, active bool, retired bool, is_source bool, is_planned bool
+-- row: last_hash int, active bool, retired bool, is_source bool, is_planned bool, moved_us int
 -- No locks. Reads the colony's rows of core.kafka_type. Index: the primary keys.
 SELECT t.grupo::text, t.topic, t.tipo, t.part, CASE WHEN t.active THEN greatest(t.next_offset, p.next_offset) ELSE t.next_offset END, p.end_offset,
     p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active::int::int8,
     EXISTS (SELECT FROM core.consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic))::int::int8,
     EXISTS (SELECT FROM core.kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic))::int::int8,
-    (NOT t.active AND p.cluster_id IS NULL)::int::int8
+    (NOT t.active AND p.cluster_id IS NULL)::int::int8, (extract(epoch FROM coalesce(p.moved_at, p.updated_at)) * 1000000)::int8
 FROM core.kafka_type t JOIN core.kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = $1::text ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry
@@ -74,10 +74,24 @@ FROM core.kafka_feed f WHERE f.colonia = $1::text;
 -- row: item int
 -- The items that the colony has handled.
 -- No locks. Index: the event ids' and the primary keys, one descent for each event. The archive may have dropped an event's id: then its number counts,
--- if the event is older than the cursor's last move.
-SELECT j.item FROM pg_catalog.jsonb_to_recordset($2::text::jsonb) j (item int8, id uuid, tipo text, passed int8, log_sequence int8, recorded timestamptz)
+-- if the event is older than the cursor's last move. The copy of another source's dead letter is another event.
+SELECT j.item FROM pg_catalog.jsonb_to_recordset($2::text::jsonb) j (item int8, id uuid, tipo text, origem text, passed int8, log_sequence int8, recorded timestamptz)
 WHERE coalesce((SELECT e.sequence_number <= j.passed OR EXISTS (SELECT FROM core.consumer_progress p
         WHERE (p.colonia, p.tipo, p.sequence_number) = ($1::text, j.tipo, e.sequence_number) AND p.finished) FROM core.event_position_of(j.id) e LIMIT 1),
     j.log_sequence BETWEEN 1 AND least(j.passed, coalesce(core.archive_horizon(), 0))
         AND NOT EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = j.log_sequence)
-        AND j.recorded <= (SELECT a.recorded_at FROM core.cursor_anchor a WHERE (a.colonia, a.tipo) = ($1::text, j.tipo)));
+        AND j.recorded <= (SELECT a.recorded_at FROM core.cursor_anchor a WHERE (a.colonia, a.tipo) = ($1::text, j.tipo)))
+    AND (SELECT j.origem <> (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1) FROM core.dead_letter_queue d WHERE d.event_id = j.id LIMIT 1) IS NOT TRUE;
+
+-- name: kafka_note_first_start
+-- statement: writes
+-- params: colonia text, subscriptions bool, types json, since_ms int
+-- Locks the types' rows in key order. Reads the colony's rows of core.kafka_type. Index: the primary keys.
+SELECT core.kafka_note_first_start($1::text, $2::int8 <> 0, $3::text::jsonb, $4::int8);
+
+-- name: kafka_first_starts
+-- statement: reads
+-- params: colonia text, subscriptions bool
+-- row: tipo text, since_ms int
+-- No locks. Index: kafka_first_start_pkey.
+SELECT s.tipo, s.since_ms FROM core.kafka_first_start s WHERE s.colonia = $1::text AND s.subscriptions = ($2::int8 <> 0);

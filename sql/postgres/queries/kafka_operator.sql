@@ -26,7 +26,8 @@ SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_off
     (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8,
     CASE WHEN z.part IS NULL THEN p.problem ELSE 'KAFKA_TOPIC_REPLACED' END, CASE WHEN z.part IS NULL THEN p.lost_records ELSE p.end_offset - p.next_offset END,
     s.first_offset, s.end_offset, s.expiring_offset, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - s.asked_at))::int8,
-    (p.updated_at > s.asked_at)::int::int8, f.code, f.reason, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - f.asked_at))::int8,
+    (p.updated_at > s.asked_at)::int::int8, coalesce(f.code, s.code), coalesce(f.reason, s.reason),
+    pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - coalesce(f.asked_at, s.asked_at)))::int8,
     w.records, w.lowest, w.version[2], (extract(epoch FROM coalesce(p.moved_at, p.updated_at, s.asked_at)) * 1e6)::int8, u.since_us,
     (SELECT pg_catalog.count(*) FROM core.consumer_lease m WHERE m.colonia = p.colonia AND m.grupo LIKE 'live kafka:%'
         AND pg_catalog.substr(m.grupo, 21, 8) = p.types_mark AND m.expires_at > pg_catalog.clock_timestamp())

@@ -33,7 +33,7 @@ INSERT OR REPLACE INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_
 
 -- name: position
 -- Index: core_kafka_position's own.
-SELECT next_offset, end_offset, attempt, token, coalesce(moved_from, -1), replay_until, updated_us, anchor_offset, anchor_hash, anchor_end, last_offset, last_hash,
+SELECT next_offset, end_offset, attempt, token, coalesce(moved_from, -1), replay_until, coalesce(moved_us, updated_us), anchor_offset, anchor_hash, anchor_end, last_offset, last_hash,
     member IS NOT NULL, in_kafka, problem IS 'KAFKA_OFFSET_LOST', coalesce(cluster_id, '')
 FROM core_kafka_position WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4;
 
@@ -100,11 +100,12 @@ INSERT INTO core_kafka_inbox (event_id, colonia, handled_us)
 VALUES (?5, iif(EXISTS (SELECT 1 FROM core_kafka_colony WHERE colonia = ?1 AND inbox_grupo = ?2), ?1, ?1 || char(31) || ?2), ?6) ON CONFLICT DO NOTHING;
 
 -- name: seen
--- Index: core_kafka_inbox's own, core_dead_letter_queue_event_id_colonia_key. ?5 the id's bytes, ?6 its text.
+-- Index: core_kafka_inbox's own, core_dead_letter_queue_event_id_colonia_key. ?5 the id's bytes, ?6 and ?7 the ids that its dead letter can have, ?8 its source or NULL.
 -- A dead letter does not name its group, so it counts only in a colony that has one.
 SELECT EXISTS (SELECT 1 FROM core_kafka_inbox WHERE event_id = ?5
         AND colonia = iif(EXISTS (SELECT 1 FROM core_kafka_colony WHERE colonia = ?1 AND inbox_grupo = ?2), ?1, ?1 || char(31) || ?2))
-    OR (EXISTS (SELECT 1 FROM core_dead_letter_queue WHERE event_id = ?6 AND colonia = ?1)
+    OR (EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id IN (?6, ?7) AND +d.colonia = ?1
+            AND (?8 IS NULL OR ?8 = (SELECT e.origem FROM core_event_log e WHERE e.event_id = d.event_id)))
         AND NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE colonia = ?1 AND grupo <> ?2));
 
 -- name: set_aside

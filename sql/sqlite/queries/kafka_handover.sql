@@ -12,7 +12,7 @@ SELECT t.grupo, t.topic, t.tipo, t.part, iif(t.active, max(t.next_offset, p.next
     p.anchor_offset, p.anchor_hash, p.last_offset, p.last_hash, t.active,
     EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (t.colonia, t.grupo, 'kafka:' || t.topic)),
     EXISTS (SELECT 1 FROM core_kafka_source s WHERE (s.colonia, s.tipo, s.topic) = (t.colonia, t.tipo, t.topic)),
-    NOT t.active AND p.cluster_id IS NULL
+    NOT t.active AND p.cluster_id IS NULL, coalesce(p.moved_us, p.updated_us)
 FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = ?1 ORDER BY t.grupo, t.topic, t.part;
 
 -- name: kafka_carry
@@ -73,11 +73,24 @@ FROM core_kafka_feed f WHERE f.colonia = ?1;
 
 -- name: kafka_passed_on_log
 -- No locks. Index: the event ids' and the primary keys, one descent for each event.
-WITH j AS MATERIALIZED (SELECT json_extract(value, '$.item') AS item, json_extract(value, '$.id') AS id, json_extract(value, '$.tipo') AS tipo,
+WITH j AS MATERIALIZED (SELECT json_extract(value, '$.item') AS item, json_extract(value, '$.id') AS id, json_extract(value, '$.tipo') AS tipo, json_extract(value, '$.origem') AS origem,
     json_extract(value, '$.passed') AS passed, json_extract(value, '$.log_sequence') AS log_sequence, json_extract(value, '$.recorded') AS recorded FROM json_each(?2))
 SELECT j.item FROM j
 WHERE coalesce((SELECT e.sequence_number <= j.passed OR EXISTS (SELECT 1 FROM core_consumer_progress p
         WHERE (p.colonia, p.tipo, p.sequence_number) = (?1, j.tipo, e.sequence_number) AND p.finished) FROM core_event_position e WHERE e.event_id = j.id),
     j.log_sequence BETWEEN 1 AND min(j.passed, (SELECT last_sequence FROM core_archive_horizon))
         AND NOT EXISTS (SELECT 1 FROM core_event_position e WHERE e.sequence_number = j.log_sequence)
-        AND j.recorded <= (SELECT a.recorded_at FROM core_cursor_anchor a WHERE (a.colonia, a.tipo) = (?1, j.tipo)));
+        AND j.recorded <= (SELECT a.recorded_at FROM core_cursor_anchor a WHERE (a.colonia, a.tipo) = (?1, j.tipo)))
+    AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = j.id AND j.origem <> (SELECT e.origem FROM core_event_log e WHERE e.event_id = d.event_id));
+
+-- name: kafka_note_first_start
+-- Needs the write transaction. Reads the colony's rows of core_kafka_type. Index: the primary keys.
+INSERT INTO core_kafka_first_start (colonia, subscriptions, tipo, since_ms) SELECT ?1, ?2, value, ?4 FROM json_each(?3)
+WHERE value NOT IN (SELECT t.tipo FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part) WHERE t.colonia = ?1 AND (t.grupo = 'inscrever') = ?2)
+ON CONFLICT DO UPDATE SET since_ms = ?4 WHERE since_ms > ?4;
+DELETE FROM core_kafka_first_start WHERE (colonia, subscriptions) = (?1, ?2) AND tipo IN (SELECT t.tipo FROM core_kafka_type t JOIN core_kafka_position p USING (colonia, grupo, topic, part)
+    WHERE t.colonia = ?1 AND (t.grupo = 'inscrever') = ?2 GROUP BY t.tipo HAVING min(t.next_offset) >= 0);
+
+-- name: kafka_first_starts
+-- No locks. Index: the primary key.
+SELECT tipo, since_ms FROM core_kafka_first_start WHERE (colonia, subscriptions) = (?1, ?2);

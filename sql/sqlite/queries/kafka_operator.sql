@@ -18,7 +18,7 @@ listed AS (SELECT colonia, grupo, topic, part FROM placed
 SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behind_since_us, coalesce(p.updated_us, s.asked_us), l.holder, l.running_sequence,
     (?22 - l.running_since_us) / 1000, iif(z.part IS NULL, p.problem, 'KAFKA_TOPIC_REPLACED'), iif(z.part IS NULL, p.lost_records, p.end_offset - p.next_offset),
     s.first_offset, s.end_offset, s.expiring_offset, (?20 - s.asked_us) / 1000000,
-    p.updated_us > s.asked_us, f.code, f.reason, (?20 - f.asked_us) / 1000000,
+    p.updated_us > s.asked_us, coalesce(f.code, s.code), coalesce(f.reason, s.reason), (?20 - coalesce(f.asked_us, s.asked_us)) / 1000000,
     (SELECT count(*) FROM (SELECT 1 FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part) LIMIT 10000)),
     (SELECT min(k.record_offset) FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)),
     (SELECT k.tipo || '@' || k.versao FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)

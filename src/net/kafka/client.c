@@ -4,9 +4,10 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/exit.h"
 #include "kafka/token.h"
 
-enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100 };
+enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100, LEAVE_MS = 5000, LEAVE_POLL_MS = 10 };
 
 static void set(rd_kafka_conf_t *conf, const char *name, const char *value, trilha_error *err) {
   char why[256];
@@ -144,6 +145,40 @@ void trilha_kafka_client_close(trilha_kafka_client *client) {
   client->renewer = NULL;
   if (client->rk != NULL) rd_kafka_destroy(client->rk);
   client->rk = NULL;
+}
+
+/* This runs none of the client's callbacks, so their owner may be gone. */
+static void *destroy_member(void *take_rk) {
+  rd_kafka_destroy_flags(take_rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+  return NULL;
+}
+
+/* librdkafka cannot destroy a member while a commit is unanswered, and retries one for minutes. Such a client is left
+ * to a thread of its own. */
+bool trilha_kafka_client_leave(trilha_kafka_client *client) {
+  const trilha_deadline end = trilha_deadline_in_ms(LEAVE_MS);
+  rd_kafka_queue_t *queue = rd_kafka_queue_new(client->rk);
+  rd_kafka_error_t *refusal = rd_kafka_consumer_close_queue(client->rk, queue);
+  while (refusal == NULL && !rd_kafka_consumer_closed(client->rk) && !trilha_deadline_passed(end)) {
+    rd_kafka_message_t *message = rd_kafka_consume_queue(queue, LEAVE_POLL_MS); /* runs the rebalance callback */
+    if (message != NULL) rd_kafka_message_destroy(message);
+  }
+  if (refusal != NULL) rd_kafka_error_destroy(refusal);
+  rd_kafka_queue_destroy(queue);
+  rd_kafka_t *rk = client->rk;
+  client->rk = NULL;
+  trilha_kafka_client_close(client);
+  const bool has_left = rd_kafka_consumer_closed(rk);
+  pthread_t thread;
+  if (!has_left && trilha_thread_start(&thread, destroy_member, rk) == 0)
+    pthread_detach(thread);
+  else
+    destroy_member(rk);
+  return has_left;
+}
+
+bool trilha_kafka_client_is_stopping(const trilha_kafka_client *client) {
+  return client->stopping != NULL && *client->stopping;
 }
 
 trilha_status trilha_kafka_fail(rd_kafka_resp_err_t code, const char *doing, trilha_error *err) {

@@ -1,4 +1,4 @@
-/* kafka/cluster: describes and creates topics, and reads their offsets. */
+/* kafka/cluster: describes and creates topics. */
 #include <stdlib.h>
 
 #include "base/diagnostics.h"
@@ -55,8 +55,9 @@ static void describe_configurations(trilha_kafka_client *admin, trilha_kafka_top
   rd_kafka_DescribeConfigs(admin->rk, asked, count, r.options, r.queue);
   size_t answered = 0;
   const rd_kafka_ConfigResource_t **resources = NULL;
-  if (request_wait(&r) == RD_KAFKA_RESP_ERR_NO_ERROR)
-    resources = rd_kafka_DescribeConfigs_result_resources(r.answer, &answered);
+  const rd_kafka_resp_err_t code = request_wait(&r);
+  if (code == RD_KAFKA_RESP_ERR__TIMED_OUT) admin->hurries_until = trilha_deadline_in_ms(TRILHA_KAFKA_HURRY_MS);
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) resources = rd_kafka_DescribeConfigs_result_resources(r.answer, &answered);
   for (size_t k = 0; k < answered; k++)
     for (size_t i = 0; i < count; i++)
       if (strcmp(rd_kafka_ConfigResource_name(resources[k]), topics[i].name) == 0)
@@ -94,7 +95,7 @@ trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_top
   return TRILHA_OK;
 }
 
-static trilha_status require_topic(const trilha_kafka_topic *topic, trilha_error *err) {
+trilha_status trilha_kafka_require_topic(const trilha_kafka_topic *topic, trilha_error *err) {
   if (topic->partitions > 0) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_TOPIC_MISSING",
                           "the topic %s does not exist, or this login may not see it; to create it, run `trilha kafka "
@@ -109,7 +110,7 @@ trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings,
   if (status == TRILHA_OK) status = trilha_kafka_describe(&admin, topics, err);
   trilha_kafka_client_close(&admin);
   for (size_t i = 0; status == TRILHA_OK && i < settings->topic_count; i++)
-    if ((needed >> i & 1) != 0) status = require_topic(&topics[i], err);
+    if ((needed >> i & 1) != 0) status = trilha_kafka_require_topic(&topics[i], err);
   return status;
 }
 
@@ -127,38 +128,6 @@ uint64_t trilha_kafka_find_compacted(const trilha_kafka_settings *settings, cons
                 &fields);
   }
   return compacted;
-}
-
-trilha_status trilha_kafka_watermarks(trilha_kafka_client *client, rd_kafka_topic_partition_list_t *list, int64_t which,
-                                      int timeout_ms, trilha_error *err) {
-  if (list->cnt == 0) return TRILHA_OK;
-  for (int i = 0; i < list->cnt; i++) list->elems[i].offset = which;
-  rd_kafka_resp_err_t code = rd_kafka_offsets_for_times(client->rk, list, timeout_ms);
-  for (int i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++) {
-    code = list->elems[i].err;
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR && which < 0 && list->elems[i].offset < 0)
-      code = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
-  }
-  return code == RD_KAFKA_RESP_ERR_NO_ERROR ? TRILHA_OK : trilha_kafka_fail(code, "reading partition offsets", err);
-}
-
-static trilha_status ask_offsets(trilha_kafka_client *client, const trilha_kafka_topic *topic, int64_t which,
-                                 int64_t *offsets, trilha_error *err) {
-  rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)topic->partitions);
-  for (int32_t i = 0; i < topic->partitions; i++) rd_kafka_topic_partition_list_add(list, topic->name, i);
-  const trilha_status status = trilha_kafka_watermarks(client, list, which, TRILHA_KAFKA_REQUEST_MS, err);
-  for (int i = 0; status == TRILHA_OK && i < list->cnt; i++)
-    if (list->elems[i].offset >= 0) offsets[list->elems[i].partition] = list->elems[i].offset;
-  rd_kafka_topic_partition_list_destroy(list);
-  return status;
-}
-
-/* For a time the end comes first, so that a record that arrives between the two requests is not skipped. */
-trilha_status trilha_kafka_topic_offsets(trilha_kafka_client *client, const trilha_kafka_topic *topic, int64_t which,
-                                         int64_t *offsets, trilha_error *err) {
-  trilha_status status = require_topic(topic, err);
-  if (status == TRILHA_OK && which >= 0) status = ask_offsets(client, topic, RD_KAFKA_OFFSET_END, offsets, err);
-  return status == TRILHA_OK ? ask_offsets(client, topic, which, offsets, err) : status;
 }
 
 static trilha_status create_topic(trilha_kafka_client *admin, const trilha_kafka_topic_settings *wanted,

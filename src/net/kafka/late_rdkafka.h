@@ -19,7 +19,7 @@
   F(rd_kafka_NewTopic_new) F(rd_kafka_NewTopic_set_config) F(rd_kafka_assign) F(rd_kafka_commit) \
   F(rd_kafka_committed) F(rd_kafka_conf_destroy) F(rd_kafka_conf_new) F(rd_kafka_conf_set) \
   F(rd_kafka_conf_set_dr_msg_cb) F(rd_kafka_conf_set_error_cb) F(rd_kafka_conf_set_log_cb) \
-  F(rd_kafka_conf_set_opaque) F(rd_kafka_conf_set_rebalance_cb) F(rd_kafka_consumer_close) \
+  F(rd_kafka_conf_set_opaque) F(rd_kafka_conf_set_rebalance_cb) \
   F(rd_kafka_consumer_poll) F(rd_kafka_destroy) F(rd_kafka_err2str) F(rd_kafka_event_destroy) \
   F(rd_kafka_event_error) F(rd_kafka_event_error_string) F(rd_kafka_fatal_error) F(rd_kafka_flush) \
   F(rd_kafka_get_watermark_offsets) F(rd_kafka_header_add) F(rd_kafka_header_get_all) F(rd_kafka_headers_destroy) \
@@ -31,6 +31,8 @@
   F(rd_kafka_ConsumerGroupDescription_member_count) F(rd_kafka_DescribeConsumerGroups) \
   F(rd_kafka_DescribeConsumerGroups_result_groups) F(rd_kafka_clusterid) F(rd_kafka_consume) \
   F(rd_kafka_consume_start) F(rd_kafka_consume_stop) F(rd_kafka_mem_free) \
+  F(rd_kafka_commit_queue) F(rd_kafka_consume_queue) F(rd_kafka_consumer_close_queue) F(rd_kafka_consumer_closed) \
+  F(rd_kafka_destroy_flags) F(rd_kafka_error_destroy) F(rd_kafka_event_topic_partition_list) \
   F(rd_kafka_topic_destroy) F(rd_kafka_topic_name) F(rd_kafka_topic_new) F(rd_kafka_topic_partition_list_add) \
   F(rd_kafka_topic_partition_list_destroy) F(rd_kafka_topic_partition_list_new) F(rd_kafka_topic_result_error) \
   F(rd_kafka_topic_result_error_string) F(rd_kafka_version) F(rd_kafka_version_str)
@@ -82,7 +84,6 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_conf_set_log_cb              (trilha_rdkafka_functions()->rd_kafka_conf_set_log_cb)
 #define rd_kafka_conf_set_opaque              (trilha_rdkafka_functions()->rd_kafka_conf_set_opaque)
 #define rd_kafka_conf_set_rebalance_cb        (trilha_rdkafka_functions()->rd_kafka_conf_set_rebalance_cb)
-#define rd_kafka_consumer_close               (trilha_rdkafka_functions()->rd_kafka_consumer_close)
 #define rd_kafka_consumer_poll                (trilha_rdkafka_functions()->rd_kafka_consumer_poll)
 #define rd_kafka_destroy                      (trilha_rdkafka_functions()->rd_kafka_destroy)
 #define rd_kafka_err2str                      (trilha_rdkafka_functions()->rd_kafka_err2str)
@@ -135,5 +136,13 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_consume_start (trilha_rdkafka_functions()->rd_kafka_consume_start)
 #define rd_kafka_consume_stop  (trilha_rdkafka_functions()->rd_kafka_consume_stop)
 #define rd_kafka_mem_free      (trilha_rdkafka_functions()->rd_kafka_mem_free)
+
+#define rd_kafka_commit_queue               (trilha_rdkafka_functions()->rd_kafka_commit_queue)
+#define rd_kafka_consume_queue              (trilha_rdkafka_functions()->rd_kafka_consume_queue)
+#define rd_kafka_consumer_close_queue       (trilha_rdkafka_functions()->rd_kafka_consumer_close_queue)
+#define rd_kafka_consumer_closed            (trilha_rdkafka_functions()->rd_kafka_consumer_closed)
+#define rd_kafka_destroy_flags              (trilha_rdkafka_functions()->rd_kafka_destroy_flags)
+#define rd_kafka_error_destroy              (trilha_rdkafka_functions()->rd_kafka_error_destroy)
+#define rd_kafka_event_topic_partition_list (trilha_rdkafka_functions()->rd_kafka_event_topic_partition_list)
 
 #endif

@@ -7,7 +7,7 @@
 
 enum { BATCH_BYTES = 1000000, REQUEST_FRAME_BYTES = 2048 };
 enum { WATCH_EVERY_MS = 50, CHECK_EVERY_MS = 5000, CHECK_AGAIN_MS = 500, CHECK_WAIT_MS = 250 };
-enum { SLOW_MS = 1000, STALL_MS = 30000, PROBE_STALL_MS = 5000, DRAIN_MS = 250 };
+enum { SLOW_MS = 1000, STALL_MS = 30000, DRAIN_MS = 250 };
 
 static bool is_needed(const trilha_kafka_link *link, size_t topic) {
   return (link->needed >> topic & 1) != 0;
@@ -187,25 +187,21 @@ static int64_t waited_ms(const trilha_kafka_link_partition *p, int64_t now_ns) {
   return p->unanswered == 0 ? 0 : (now_ns - p->sent_ns) / TRILHA_KAFKA_NS_A_MS;
 }
 
-/* A gapless owner soon sends nothing else while a batch is open, so the silence of its other topics proves nothing. */
-static bool delays_other_topics(const trilha_kafka_link *link) {
-  return link->gapless && (link->needed & (link->needed - 1)) != 0;
-}
-
-static bool has_stalled(const trilha_kafka_link *link, const trilha_kafka_link_partition *p, int64_t now_ns) {
-  const bool probes = delays_other_topics(link) && p->fault.code == RD_KAFKA_RESP_ERR__TIMED_OUT;
-  return waited_ms(p, now_ns) > link->stall_ms || (probes && waited_ms(p, now_ns) > PROBE_STALL_MS);
+/* Whether the silence of a partition need not be that of the cluster. A gapless owner holds each of its topics by
+ * itself, so it loses nothing by keeping the link for the others, even if they were idle. */
+static bool others_may_answer(const trilha_kafka_link *link, const trilha_kafka_link_partition *p, int64_t now_ns) {
+  const bool has_several_topics = (link->needed & (link->needed - 1)) != 0;
+  return (link->gapless && has_several_topics) || link->answered_ns > p->sent_ns + (now_ns - p->sent_ns) / 2;
 }
 
 /* Why the partition's open batch must be given up; 0: it may still be answered. librdkafka would retry for ever. */
 static rd_kafka_resp_err_t reason_to_abandon(trilha_kafka_link *link, trilha_kafka_link_partition *p, int64_t now_ns) {
-  const bool overdue = trilha_kafka_partition_expire(link, p, now_ns) || has_stalled(link, p, now_ns);
+  const bool overdue = trilha_kafka_partition_expire(link, p, now_ns) || waited_ms(p, now_ns) > link->stall_ms;
   if (!overdue && waited_ms(p, now_ns) < SLOW_MS) return RD_KAFKA_RESP_ERR_NO_ERROR;
   if (p->topic->found == 0) return p->topic->fault.code;
   if (p->leaderless) return RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
   if (!overdue) return RD_KAFKA_RESP_ERR_NO_ERROR;
-  if (delays_other_topics(link) || link->answered_ns > p->sent_ns + (now_ns - p->sent_ns) / 2)
-    return RD_KAFKA_RESP_ERR__TIMED_OUT;
+  if (others_may_answer(link, p, now_ns)) return RD_KAFKA_RESP_ERR__TIMED_OUT;
   trilha_error_set(&link->client.failure, TRILHA_UNAVAILABLE, "KAFKA_TIMEOUT",
                    "Kafka did not acknowledge a message in time; it may be stored, and will be sent again");
   return RD_KAFKA_RESP_ERR_NO_ERROR;

@@ -56,6 +56,18 @@ static void add_ids(trilha_pg_parameters *p, const trilha_kafka_ids *list) {
   add_numbers(p, list->sequences, list->count);
 }
 
+static void add_copy_keys(trilha_pg_parameters *p, const trilha_kafka_copy_key *keys, size_t count) {
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_uuid(p, keys[i].event_id);
+  trilha_pg_array_end(p);
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_uuid(p, keys[i].alias);
+  trilha_pg_array_end(p);
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(p, keys[i].origem);
+  trilha_pg_array_end(p);
+}
+
 static void add_type_names(trilha_pg_parameters *p, const trilha_kafka_types *types) {
   trilha_pg_array_begin(p, TRILHA_PG_TEXT, types->count);
   for (size_t i = 0; i < types->count; i++) trilha_pg_element_text(p, types->names[i]);
@@ -97,7 +109,7 @@ static trilha_status claim(trilha_store *store, const trilha_kafka_partition *pa
                                     .token = n[3],
                                     .moved_from = n[4],
                                     .replay_until = n[5],
-                                    .updated_us = n[6],
+                                    .moved_us = n[6],
                                     .anchors = {{n[7], n[8]}, n[9], {n[10], n[11]}},
                                     .unreleased = trilha_pg_get_bool(r, 0, 12),
                                     .in_kafka = trilha_pg_get_bool(r, 0, 13),
@@ -256,6 +268,7 @@ static trilha_status seen(trilha_store *store, const trilha_kafka_partition *gro
   TRILHA_PG_PARAMETERS_SCOPED p;
   begin_with_group(&p, group);
   add_ids(&p, ids);
+  add_copy_keys(&p, ids->copies, ids->copies == NULL ? 0 : ids->count);
   memset(ret_seen, 0, ids->count * sizeof *ret_seen);
   const trilha_status status = read_one(store, trilha_sql_postgres_kafka_seen, &p, &r, err);
   if (status == TRILHA_OK && PQntuples(r) > 0) mark_seen(r, ids, ret_seen);

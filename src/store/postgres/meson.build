@@ -80,6 +80,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20270101110000_lease_once.sql',
     '../../../sql/postgres/migrations/20270101230000_routines.sql',
     '../../../sql/postgres/migrations/20270101235959_needs_0_3_0.sql',
+    '../../../sql/postgres/migrations/20270102110000_kafka_first_start.sql',
     '../../../sql/postgres/migrations/20270102230000_routines.sql',
     '../../../sql/postgres/migrations/20270102235959_needs_0_3_0.sql',
   ),

@@ -139,7 +139,7 @@ static trilha_status read_position(trilha_sqlite_connection *c, const trilha_kaf
                                     .token = n[3],
                                     .moved_from = n[4],
                                     .replay_until = n[5],
-                                    .updated_us = n[6],
+                                    .moved_us = n[6],
                                     .anchors = {{n[7], n[8]}, n[9], {n[10], n[11]}},
                                     .unreleased = n[12] != 0,
                                     .in_kafka = n[13] != 0,
@@ -359,14 +359,18 @@ static trilha_status note_problem(trilha_store *store, const trilha_kafka_partit
 static trilha_status look_up(trilha_sqlite_connection *c, const trilha_kafka_partition *group,
                              const trilha_kafka_ids *list, bool *ret_seen, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
-  char text[TRILHA_UUID_TEXT_SIZE];
+  char text[TRILHA_UUID_TEXT_SIZE], alias[TRILHA_UUID_TEXT_SIZE];
   trilha_status status = prepare_for(c, trilha_sql_sqlite_kafka_seen, group, &find, err);
   for (size_t i = 0; status == TRILHA_OK && i < list->count; i++) {
     int64_t found = 0;
     bool any = false;
-    trilha_uuid_format(list->ids[i], text);
+    const trilha_kafka_copy_key *copy = list->copies == NULL ? NULL : &list->copies[i];
+    trilha_uuid_format(copy == NULL ? list->ids[i] : copy->event_id, text);
+    trilha_uuid_format(copy == NULL ? list->ids[i] : copy->alias, alias);
     sqlite3_bind_blob(find, 5, list->ids[i], sizeof list->ids[i], SQLITE_STATIC);
     trilha_sqlite_bind(find, 6, trilha_text_of(text));
+    trilha_sqlite_bind(find, 7, trilha_text_of(alias));
+    trilha_sqlite_bind(find, 8, copy == NULL ? (trilha_text){0} : copy->origem);
     status = trilha_sqlite_value(c, find, &found, &any, err);
     ret_seen[i] = found != 0;
   }

@@ -71,6 +71,8 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20270101030000_audit_tenant.sql',
     '../../../sql/sqlite/migrations/20270101110000_lease_once.sql',
     '../../../sql/sqlite/migrations/20270101235959_needs_0_3_0.sql',
+    '../../../sql/sqlite/migrations/20270102110000_kafka_first_start.sql',
+    '../../../sql/sqlite/migrations/20270102235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -131,6 +131,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_erasure_ledger; DROP TABLE core_resealed_value;"
               "DROP TABLE core_kafka_window; DROP TABLE core_kafka_source; DROP TABLE core_kafka_handover;"
               "DROP TABLE core_kafka_feed; DROP TABLE core_kafka_topic; DROP TABLE core_kafka_unread;"
+              "DROP TABLE core_kafka_first_start;"
               "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
               "DROP TABLE core_kafka_partition; DROP TABLE core_kafka_pending; DROP TABLE core_kafka_failure;"
               "DROP TABLE core_kafka_type; DROP TABLE core_kafka_earlier_type; DROP TABLE core_kafka_colony;"

@@ -1,7 +1,9 @@
 -- Which of these events a group has handled. A row has either a position in p_ids, from 1, or a block of handled ids that may contain some of them:
 -- the caller compares those at a fraction of the cost. p_sequences is as for core.kafka_step.
--- A dead letter does not name its group, so it counts only in a colony that has one.
-CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE (ordinal bigint, block uuid[])
+-- A dead letter does not name its group, so it counts only in a colony that has one. It must have the event's source (p_origins), and its id in
+-- p_event_ids or p_aliases. If those three are empty, its id in p_ids is enough.
+CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[], p_event_ids uuid[], p_aliases uuid[], p_origins text[])
+    RETURNS TABLE (ordinal bigint, block uuid[])
     LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     inbox text;
@@ -19,8 +21,18 @@ BEGIN
     END IF;
     IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
         AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
-        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
-        WHERE (SELECT true FROM core.dead_letter_queue d WHERE d.event_id = i.id AND d.colonia = p_colonia);
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids, p_event_ids, p_aliases, p_origins) WITH ORDINALITY i (id, event_id, alias, origem, n),
+            LATERAL (VALUES (coalesce(i.event_id, i.id)), (i.alias)) c (id)
+        WHERE (SELECT i.origem IS NULL OR i.origem = (SELECT e.origem FROM core.events_with_ids(ARRAY[d.event_id]) e LIMIT 1)
+            FROM core.dead_letter_queue d WHERE d.event_id = c.id AND d.colonia = p_colonia);
     END IF;
+END
+$$;
+
+-- For releases before 0.6.0.
+CREATE OR REPLACE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE (ordinal bigint, block uuid[])
+    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM core.kafka_seen(p_colonia, p_grupo, p_ids, p_sequences, '{}', '{}', '{}');
 END
 $$;

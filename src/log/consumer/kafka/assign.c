@@ -5,6 +5,8 @@
 #include "base/fault.h"
 #include "consumer/kafka/kafka_internal.h"
 
+enum { COMMIT_MS = 5000 };
+
 trilha_kafka_move trilha_kafka_next_move(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
   trilha_kafka_move move = a->at;
   move.from_offset = a->stored_next;
@@ -34,25 +36,39 @@ trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a,
   return TRILHA_OK;
 }
 
-trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list,
+trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list, int timeout_ms,
                                           trilha_error *err) {
-  rd_kafka_resp_err_t code = rd_kafka_committed(f->client.rk, list, TRILHA_KAFKA_REQUEST_MS);
+  rd_kafka_resp_err_t code = rd_kafka_committed(f->client.rk, list, timeout_ms);
   for (int i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++) code = list->elems[i].err;
   return code == RD_KAFKA_RESP_ERR_NO_ERROR ? TRILHA_OK : trilha_kafka_fail(code, "reading the group's offsets", err);
 }
 
+/* librdkafka's own synchronous commit has no time limit. */
+static bool commit_and_wait(trilha_kafka_feed *f, const rd_kafka_topic_partition_list_t *list) {
+  rd_kafka_queue_t *queue = rd_kafka_queue_new(f->client.rk);
+  const bool sent = rd_kafka_commit_queue(f->client.rk, list, queue, NULL, NULL) == RD_KAFKA_RESP_ERR_NO_ERROR;
+  rd_kafka_event_t *answer = sent ? rd_kafka_queue_poll(queue, COMMIT_MS) : NULL;
+  const rd_kafka_topic_partition_list_t *results = answer == NULL ? NULL : rd_kafka_event_topic_partition_list(answer);
+  bool done = results != NULL && rd_kafka_event_error(answer) == RD_KAFKA_RESP_ERR_NO_ERROR;
+  for (int i = 0; done && i < results->cnt; i++) done = results->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR;
+  if (answer != NULL) rd_kafka_event_destroy(answer);
+  rd_kafka_queue_destroy(queue);
+  return done;
+}
+
+/* A position that was not checked is left out, because a vanished offset is evidence for that check. */
 bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
   TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
   for (size_t i = 0; i < f->assigned_count; i++) {
     trilha_kafka_assigned *a = &f->assigned[i];
-    if (a->stored_next < 0 || a->stored_next == a->committed) continue;
+    if (a->state == TRILHA_KAFKA_UNAVAILABLE || a->stored_next < 0 || a->stored_next == a->committed) continue;
     rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number)->offset =
         a->committed = a->stored_next;
   }
   if (list->cnt == 0) return true;
-  bool done = rd_kafka_commit(f->client.rk, list, !wait) == RD_KAFKA_RESP_ERR_NO_ERROR && wait;
-  for (int i = 0; i < list->cnt; i++) done &= list->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR;
-  return done;
+  if (wait) return commit_and_wait(f, list);
+  rd_kafka_commit(f->client.rk, list, true);
+  return false;
 }
 
 trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_error *err) {
@@ -156,9 +172,23 @@ static void add_assigned(trilha_kafka_feed *f, const rd_kafka_topic_partition_t 
   f->assigned[f->assigned_count++] = (trilha_kafka_assigned){
       .at = {.partition = trilha_kafka_partition_of(f, topic, given->partition), .next_offset = -1},
       .topic = topic,
-      .state = TRILHA_KAFKA_STOPPED,
+      .state = TRILHA_KAFKA_UNAVAILABLE,
       .stored_next = -1,
       .committed = -1};
+  /* Silence counts from before the checks of the claim, since the topic may be recreated between two of them. */
+  trilha_kafka_note_delivery(&f->assigned[f->assigned_count - 1]);
+}
+
+/* A partition whose leader gives no answer stays unavailable. `first` has its first offset, or its fault. */
+static trilha_status resume_if_available(trilha_kafka_feed *f, trilha_kafka_assigned *a,
+                                         const trilha_kafka_state *stored, const rd_kafka_topic_partition_t *first,
+                                         int64_t end, trilha_error *err) {
+  trilha_error own = {0};
+  trilha_status status = trilha_kafka_partition_status(first->topic, first->partition, first->err, &own);
+  if (status == TRILHA_OK) status = trilha_kafka_resume(f, a, stored, first->offset, end, &own);
+  if (status == TRILHA_OK || strcmp(own.code, "KAFKA_PARTITION_UNAVAILABLE") != 0) return trilha_error_copy(err, &own);
+  trilha_kafka_log_unavailable(f, a, &own);
+  return TRILHA_OK;
 }
 
 /* Claims first: until then the previous holder may still advance beyond the end that is read here. */
@@ -175,7 +205,7 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state != TRILHA_KAFKA_WAITING) status = claim(f, &f->assigned[i], &found[i], err);
   if (status == TRILHA_OK) status = trilha_kafka_probe_cluster(f, err);
-  if (status == TRILHA_OK) status = trilha_kafka_read_committed(f, list, err);
+  if (status == TRILHA_OK) status = trilha_kafka_read_committed(f, list, TRILHA_KAFKA_REQUEST_MS, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) f->assigned[i].committed = list->elems[i].offset;
   if (status == TRILHA_OK)
     status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_END, TRILHA_KAFKA_REQUEST_MS, err);
@@ -184,7 +214,7 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
     status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_BEGINNING, TRILHA_KAFKA_REQUEST_MS, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state != TRILHA_KAFKA_WAITING)
-      status = trilha_kafka_resume(f, &f->assigned[i], &found[i], list->elems[i].offset, ends[i], err);
+      status = resume_if_available(f, &f->assigned[i], &found[i], &list->elems[i], ends[i], err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state == TRILHA_KAFKA_READING) status = trilha_kafka_entries_load(f, &f->assigned[i], err);
   return status;
@@ -206,7 +236,8 @@ static void replace_assignment(trilha_kafka_feed *f, rd_kafka_topic_partition_li
   trilha_error *failure = &f->client.failure;
   f->has_assignment = list != NULL && failure->status == TRILHA_OK && take(f, list, failure) == TRILHA_OK;
   const bool committed = f->has_assignment && trilha_kafka_commit(f, true);
-  for (size_t i = 0; i < f->assigned_count; i++) f->assigned[i].at.in_kafka |= committed;
+  for (size_t i = 0; i < f->assigned_count; i++)
+    f->assigned[i].at.in_kafka |= committed && f->assigned[i].committed >= 0;
   TRILHA_KAFKA_LIST_SCOPED *read = list_assigned(f, false);
   const rd_kafka_resp_err_t code = rd_kafka_assign(f->client.rk, f->has_assignment ? read : NULL);
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_fail(code, "taking partitions", failure);
@@ -230,7 +261,9 @@ static void compare_hold(void *user, const trilha_kafka_hold *hold) {
   const trilha_kafka_assigned *a = find(w->feed, &hold->partition);
   if (a == NULL) return;
   const bool waits = a->state == TRILHA_KAFKA_WAITING;
-  w->feed->must_retake |= waits ? !is_busy_elsewhere(w->feed, hold) : hold->moved;
+  /* A move from before the claim stays marked as long as its partition is unavailable. */
+  const bool moved = hold->moved && (a->state != TRILHA_KAFKA_UNAVAILABLE || hold->token != a->at.token);
+  w->feed->must_retake |= waits ? !is_busy_elsewhere(w->feed, hold) : moved;
   w->intact += waits || (hold->token == a->at.token && hold->next_offset >= a->stored_next);
 }
 

@@ -3,9 +3,9 @@
 #include "consumer/kafka/handover.h"
 #include "json/json.h"
 
-enum { NO_OFFSET = -1 };
+enum { NO_OFFSET = TRILHA_KAFKA_UNPLACED - 1 };
 
-static uint64_t own_types_in(const trilha_kafka_history *h, const char *topic) {
+uint64_t trilha_kafka_own_types_in(const trilha_kafka_history *h, const char *topic) {
   uint64_t types = 0;
   for (size_t i = 0; i < h->offset_count; i++)
     if (h->groups[h->offsets[i].group].is_own && trilha_text_is(h->offsets[i].topic, topic))
@@ -18,7 +18,8 @@ static uint64_t own_types_in(const trilha_kafka_history *h, const char *topic) {
 static bool must_read(const trilha_kafka_history *h, const trilha_kafka_offset *o) {
   if (o->retired) return false;
   if (h->groups[o->group].is_own || !trilha_has_bit(h->held, o->type)) return o->is_source || o->is_planned;
-  return o->is_planned && !trilha_has_bit(h->groups[o->group].held | own_types_in(h, o->topic.data), o->type);
+  return o->is_planned &&
+         !trilha_has_bit(h->groups[o->group].held | trilha_kafka_own_types_in(h, o->topic.data), o->type);
 }
 
 trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err) {
@@ -59,9 +60,11 @@ typedef struct progress {
   size_t topic;
   uint64_t types;
   size_t partitions;
-  int64_t *first, *end; /* by partition */
-  int64_t *next;        /* by type and partition, or NO_OFFSET */
-  uint64_t read_here;   /* the types with an offset in some partition */
+  int64_t *first, *end;        /* by partition */
+  int64_t *next;               /* by type and partition, or NO_OFFSET */
+  uint64_t read_here;          /* the types with an offset in some partition */
+  rd_kafka_resp_err_t *faults; /* by partition */
+  bool warns;                  /* of a position that cannot be verified */
   bool lost;
 } progress;
 
@@ -73,14 +76,47 @@ static trilha_status read_bounds(progress *p, trilha_error *err) {
   const size_t cells = f->consumer->options.type_count * partitions;
   trilha_arena_reset(&f->arena);
   p->first = trilha_arena_array(&f->arena, 2 * partitions + cells, sizeof *p->first);
-  if (p->first == NULL) return trilha_error_no_memory(err);
+  p->faults = trilha_arena_array(&f->arena, partitions, sizeof *p->faults);
+  if (p->first == NULL || p->faults == NULL) return trilha_error_no_memory(err);
   p->partitions = partitions;
   p->end = p->first + p->partitions;
   p->next = p->end + p->partitions;
   for (size_t i = 0; i < cells; i++) p->next[i] = NO_OFFSET;
   if (topic->partitions == 0) return TRILHA_OK;
-  const trilha_status status = trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_BEGINNING, p->first, err);
-  return status == TRILHA_OK ? trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_END, p->end, err) : status;
+  trilha_status status =
+      trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_BEGINNING, p->first, p->faults, err);
+  if (status == TRILHA_OK)
+    status = trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_END, p->end, p->faults, err);
+  for (size_t i = 0; i < partitions; i++) {
+    if (p->faults[i] == 0) continue;
+    p->first[i] = TRILHA_KAFKA_UNPLACED;
+    p->end[i] = TRILHA_KAFKA_AFTER_OLD_RECORDS - 1; /* any real offset fits */
+  }
+  return status;
+}
+
+/* Whether the broker has other records than those that another group's position counts. */
+static trilha_status is_replaced(const progress *p, const trilha_kafka_offset *o, bool *ret_replaced,
+                                 trilha_error *err) {
+  const trilha_kafka_assigned a = {
+      .at = {.partition = trilha_kafka_partition_of(p->feed, p->topic, o->partition), .anchors = o->anchors},
+      .topic = p->topic};
+  const int64_t passed = o->anchors.last.offset + 1;
+  trilha_kafka_comparison found = {0};
+  trilha_status status = TRILHA_OK;
+  *ret_replaced = passed > p->end[o->partition];
+  if (*ret_replaced || passed == 0) return TRILHA_OK;
+  if (p->faults[o->partition] == 0) {
+    status = trilha_kafka_compare_anchors(p->feed, &a, TRILHA_KAFKA_REQUEST_MS, &found, err);
+    *ret_replaced = found.both == TRILHA_KAFKA_DIFFERENT;
+    if (status != TRILHA_OK || found.both != TRILHA_KAFKA_UNKNOWN) return status;
+    status = trilha_kafka_is_rewritten(p->feed, &a, p->first[o->partition], passed, o->moved_us, ret_replaced, err);
+  }
+  if (status == TRILHA_OK && !*ret_replaced && o->active && p->warns)
+    trilha_kafka_log_unverified(p->feed, &a.at.partition, o->next,
+                                "this group continues at another one's position, and no handled record can be "
+                                "compared; if the topic was recreated meanwhile, go back with `trilha consumers move`");
+  return status;
 }
 
 static bool counts(const progress *p, const trilha_kafka_history *h, const trilha_kafka_offset *o) {
@@ -102,8 +138,7 @@ static trilha_status read_progress(progress *p, const trilha_kafka_history *h, t
     if (!counts(p, h, o)) continue;
     if (checked == NULL || checked->group != o->group || checked->partition != o->partition) {
       checked = o;
-      replaced = o->anchors.last.offset >= p->end[o->partition];
-      if (!replaced) status = trilha_kafka_anchors_differ(p->feed, p->topic, o->partition, o->anchors, &replaced, err);
+      status = is_replaced(p, o, &replaced, err);
     }
     const int64_t offset = replaced || o->next > p->end[o->partition] ? 0 : o->next;
     int64_t *next = &p->next[o->type * p->partitions + (size_t)o->partition];
@@ -142,7 +177,7 @@ trilha_status trilha_kafka_carry(trilha_kafka_feed *f, const trilha_kafka_histor
                                  trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++) {
-    progress p = {f, topic, types & trilha_kafka_types_of(f, topic)};
+    progress p = {f, topic, types & trilha_kafka_types_of(f, topic), .warns = true};
     if (p.types != 0) status = read_progress(&p, h, err);
     p.types = p.read_here;
     if (status == TRILHA_OK && p.types != 0) status = store_progress(&p, false, err);
@@ -185,9 +220,12 @@ trilha_status trilha_kafka_seed_known(trilha_kafka_feed *f, const trilha_kafka_h
   trilha_kafka_fed fed;
   trilha_status status = trilha_kafka_fed_load(f->consumer, &fed, err);
   const uint64_t known = h->known | (f->log.types & ~fed.types);
+  /* A type that comes from the log continues at its cursor, so it needs all records, whenever the consumer started. */
+  if (status == TRILHA_OK && known != h->known) status = trilha_kafka_note_start(f, known, 0, err);
   for (size_t topic = 0; status == TRILHA_OK && topic < f->settings->topic_count; topic++) {
-    progress p = {f, topic,
-                  known & trilha_kafka_types_of(f, topic) & ~own_types_in(h, f->settings->topics[topic].name)};
+    progress p = {
+        f, topic,
+        known & trilha_kafka_types_of(f, topic) & ~trilha_kafka_own_types_in(h, f->settings->topics[topic].name)};
     if (p.types == 0) continue;
     status = read_progress(&p, h, err);
     if (status == TRILHA_OK) status = store_progress(&p, f->consumer->options.from != TRILHA_FROM_NOW, err);

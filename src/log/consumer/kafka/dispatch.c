@@ -117,7 +117,8 @@ static trilha_status confirm(const trilha_call *call, void *connection, trilha_b
 static trilha_status is_recorded(const trilha_call *call, bool *ret_seen, trilha_error *err) {
   const dispatch *d = call->feed;
   const trilha_kafka_item *item = item_of(call, call->count - 1);
-  const trilha_kafka_ids id = {&item->identity, &item->log_sequence, 1};
+  const trilha_kafka_copy_key copy = trilha_kafka_copy_key_of(&item->row, item->identity);
+  const trilha_kafka_ids id = {&item->identity, &item->log_sequence, 1, &copy};
   return d->feed->op->seen(d->feed->consumer->store, &d->from->at.partition, &id, ret_seen, err);
 }
 
@@ -177,7 +178,7 @@ static trilha_status append_copy(trilha_kafka_feed *f, trilha_event_row row, tri
 }
 
 /* A dead letter refers to an event of this log, so the event is copied there first. No subscription is called. If the
- * log has another source's event under that id, the copy gets its identity as its id. */
+ * log has another source's event under that id, the copy gets its alias as its id. */
 trilha_status trilha_kafka_dead_letter(trilha_kafka_feed *f, const trilha_event_row *record,
                                        const unsigned char identity[16], trilha_failed_delivery failed,
                                        int64_t failures, trilha_error *err) {
@@ -189,7 +190,8 @@ trilha_status trilha_kafka_dead_letter(trilha_kafka_feed *f, const trilha_event_
   trilha_status status = append_copy(f, row, &copy, err);
   if (status == TRILHA_OK &&
       !(trilha_text_equal(copy.row.origem, row.origem) && trilha_text_equal(copy.row.tipo, row.tipo))) {
-    memcpy(row.event_id, identity, sizeof row.event_id);
+    const trilha_kafka_copy_key key = trilha_kafka_copy_key_of(record, identity);
+    memcpy(row.event_id, key.alias, sizeof row.event_id);
     trilha_uuid_format(row.event_id, id);
     event.event_id = id;
     status = append_copy(f, row, &copy, err);

@@ -98,6 +98,8 @@ trilha_status trilha_kafka_drop_passed_on_log(const trilha_kafka_feed *f, trilha
         list.size == 0 ? '[' : ',', i, id, (long long)f->log.cursors[__builtin_ctzll(type)].last_sequence,
         (long long)item->log_sequence, recorded);
     trilha_json_write_string(&list, item->row.tipo);
+    trilha_buffer_add_string(&list, ",\"origem\":");
+    trilha_json_write_string(&list, item->row.origem);
     trilha_buffer_add_char(&list, '}');
   }
   if (list.size > 0) trilha_buffer_add_char(&list, ']');

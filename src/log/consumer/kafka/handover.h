@@ -22,7 +22,7 @@ typedef struct trilha_kafka_offset {
   size_t group; /* its index in the history */
   size_t type;
   trilha_text topic;
-  int64_t partition, next, end;
+  int64_t partition, next, end, moved_us;
   trilha_kafka_anchors anchors;
   bool active, retired;
   bool is_source;  /* the colony has read the type in this topic */
@@ -90,7 +90,12 @@ trilha_status trilha_kafka_park_others(const trilha_kafka_history *h, uint64_t t
 /* All steps for a member that has its lease, unless it must still wait. */
 trilha_status trilha_kafka_take_over(trilha_kafka_feed *f, trilha_kafka_wait *wait, trilha_error *err);
 
+/* seed.c: gives the group the positions and types that it lacks. Needs both clients. */
+trilha_status trilha_kafka_seed(trilha_kafka_feed *f, trilha_error *err);
+
 /* carry.c */
+/* The types for which the consumer's group has offsets in the topic. */
+uint64_t trilha_kafka_own_types_in(const trilha_kafka_history *h, const char *topic);
 /* Sets f->former_types, and adds those topics to the settings. */
 trilha_status trilha_kafka_find_former_topics(trilha_kafka_feed *f, const trilha_kafka_history *h, trilha_error *err);
 /* UNAVAILABLE if another release has added such a topic since, so that the member starts again and reads it. */

@@ -43,6 +43,7 @@ static trilha_status take_offset(void *user, const trilha_sql_kafka_type_offsets
       .partition = row->part,
       .next = row->next_offset,
       .end = row->end_offset,
+      .moved_us = row->moved_us,
       .anchors = {.checked = {row->anchor_offset, row->anchor_hash}, .last = {row->last_offset, row->last_hash}},
       .active = row->active,
       .retired = row->retired,

@@ -87,7 +87,8 @@ static trilha_status fence(const trilha_call *call, bool *ret_committed, trilha_
   const trilha_status status = store_entry(f, job, true, &job->confirmed, err);
   *ret_committed = job->confirmed;
   if (status != TRILHA_OK || job->confirmed || !job->has_id) return status;
-  const trilha_kafka_ids id = {(const unsigned char(*)[16])job->entry.identity, &job->log_sequence, 1};
+  const trilha_kafka_copy_key copy = trilha_kafka_copy_key_of(job->row, job->entry.identity);
+  const trilha_kafka_ids id = {(const unsigned char(*)[16])job->entry.identity, &job->log_sequence, 1, &copy};
   return f->op->seen(f->consumer->store, &job->from->at.partition, &id, ret_committed, err);
 }
 

@@ -27,8 +27,9 @@ static inline bool trilha_kafka_is_out_of_range(rd_kafka_resp_err_t code) {
 }
 
 typedef enum trilha_kafka_progress {
-  TRILHA_KAFKA_WAITING, /* not claimed: its previous holder is still in a handler call */
-  TRILHA_KAFKA_STOPPED, /* claimed and not read: that would skip events */
+  TRILHA_KAFKA_WAITING,     /* not claimed: its previous holder is still in a handler call */
+  TRILHA_KAFKA_STOPPED,     /* claimed and not read: that would skip events */
+  TRILHA_KAFKA_UNAVAILABLE, /* claimed and not checked yet: its leader gives no answer */
   TRILHA_KAFKA_READING
 } trilha_kafka_progress;
 
@@ -61,6 +62,7 @@ typedef struct trilha_kafka_assigned {
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
   size_t pending_suspects;                     /* as `suspects`, of its pending records */
+  bool logged_unavailable;                     /* since its leader last answered */
   bool reached_end;
   bool none_pending; /* it is known to have no record that others of its key must wait for */
 
@@ -149,7 +151,7 @@ typedef struct trilha_kafka_feed {
   uint64_t configured; /* one bit for each topic that the settings give to one of its types */
   uint64_t topics;     /* those, and the former topics that can be read */
   uint64_t unreadable; /* the former topics that are gone, or that the login may not read */
-  int64_t created_ms;  /* what "from now" means, however long the first start takes */
+  int64_t created_ms;  /* what "from now" means, unless the store has an earlier start */
   char group[TRILHA_KAFKA_GROUP_SIZE];
   trilha_lease_name member;
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
@@ -217,18 +219,36 @@ int64_t trilha_kafka_session_ms(const trilha_kafka_feed *f);
  * unread record in the old topic, and reads the new one from its start like the other types. */
 #define TRILHA_KAFKA_AFTER_OLD_RECORDS INT64_MAX
 
-/* seed.c: gives the group the positions and types that it lacks. Needs both clients. */
-trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err);
+/* The offset of a new type in a partition whose leader gave no answer. Its first holder looks up the type's start. */
+enum { TRILHA_KAFKA_UNPLACED = -1 };
+
+/* first_start.c: a start is a time in milliseconds, or 0 for the oldest record. */
+/* The start that this process would choose. */
+int64_t trilha_kafka_own_start(const trilha_kafka_feed *f);
+/* Stores it for those of `types` that the colony has never read, and removes the starts that are no longer needed. */
+trilha_status trilha_kafka_note_start(const trilha_kafka_feed *f, uint64_t types, int64_t since_ms, trilha_error *err);
+/* For each of the consumer's types, the stored start, or `otherwise_ms`. */
+trilha_status trilha_kafka_read_starts(const trilha_kafka_feed *f, int64_t otherwise_ms,
+                                       int64_t ret_ms[TRILHA_CONSUMER_TYPES_MAX], trilha_error *err);
+/* Warns if retention may have deleted records between a start and the offset that was found for it. */
+void trilha_kafka_check_start(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t since_ms,
+                              int64_t offset, int64_t first);
+/* Replaces each TRILHA_KAFKA_UNPLACED among the offsets of a claimed partition. */
+trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
+                                       const trilha_kafka_types *types, trilha_error *err);
 
 /* probe.c */
 typedef struct trilha_kafka_probed {
-  int64_t hash; /* 0: no record is at the offset */
-  int64_t written_ms;
+  int64_t hash;                    /* 0: no record is at the offset */
+  int64_t next_offset, written_ms; /* of the first record from the offset on; -1 and 0: there is none */
 } trilha_kafka_probed;
 trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err);
 void trilha_kafka_probe_close(trilha_kafka_feed *f);
 trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err);
+/* As trilha_kafka_watermarks() for one partition, whose fault is an error here. */
+trilha_status trilha_kafka_probe_offset(trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t which,
+                                        int timeout_ms, int64_t *ret_offset, trilha_error *err);
 /* Reads the first of `wanted` records of one partition, and as many more as come quickly. The caller frees `held`, also
  * after an error. An item without a message is a record that the broker no longer has. */
 trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_due *due, size_t wanted,
@@ -244,11 +264,32 @@ int64_t trilha_kafka_record_hash(const rd_kafka_message_t *message, const trilha
 /* Decides where a claimed partition is read from, or stops it, and stores that. The broker has `first` to `end`. */
 trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_state *stored,
                                   int64_t first, int64_t end, trilha_error *err);
-/* If it is time, compares the partition's anchors with the broker's records, and sets must_retake if they differ. */
+
+/* anchors.c */
+enum { TRILHA_KAFKA_NO_RECORD = 0, TRILHA_KAFKA_REPLACED_RECORD = 1 }; /* hashes that no record has */
+enum { TRILHA_KAFKA_CHECK_EVERY_MS = 10000 };
+/* Whether the broker has the records that a position counts. Of two results, the higher one holds. */
+typedef enum trilha_kafka_evidence {
+  TRILHA_KAFKA_UNKNOWN,
+  TRILHA_KAFKA_SAME,
+  TRILHA_KAFKA_DIFFERENT
+} trilha_kafka_evidence;
+typedef struct trilha_kafka_comparison {
+  trilha_kafka_evidence both, last; /* by both anchors, and by the last one alone */
+} trilha_kafka_comparison;
+trilha_status trilha_kafka_compare_anchors(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
+                                           trilha_kafka_comparison *ret_found, trilha_error *err);
+/* Whether the oldest record, at `first` or later, is below `passed` and yet was written after the position had passed
+ * it. */
+trilha_status trilha_kafka_is_rewritten(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
+                                        int64_t passed, int64_t moved_us, bool *ret_rewritten, trilha_error *err);
+/* If it is time, compares the partition's anchors with the broker's records. Sets must_retake if they may differ, or if
+ * an unavailable partition answers again. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
-/* Whether the broker has other records than these anchors of another group's position. */
-trilha_status trilha_kafka_anchors_differ(trilha_kafka_feed *f, size_t topic, int64_t partition,
-                                          trilha_kafka_anchors anchors, bool *ret_differ, trilha_error *err);
+void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_error *why);
+void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
+                                 const char *text);
+void trilha_kafka_note_checked(trilha_kafka_assigned *a);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
 /* repeats.c */
@@ -256,6 +297,7 @@ void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 bool trilha_kafka_is_due(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_text type, int64_t offset);
 /* Whether the event's id is looked up and recorded. */
 bool trilha_kafka_has_id(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, const trilha_kafka_item *item);
+trilha_kafka_copy_key trilha_kafka_copy_key_of(const trilha_event_row *row, const unsigned char identity[16]);
 /* Marks the repeats as items to pass. The ids of `before`, if there is one, may not be in the store yet. */
 trilha_status trilha_kafka_drop_repeats(const trilha_kafka_feed *f, trilha_kafka_run *run,
                                         const trilha_kafka_run *before, trilha_error *err);
@@ -267,7 +309,7 @@ trilha_status trilha_kafka_open_member(trilha_kafka_feed *f, trilha_error *err);
 
 /* assign.c */
 /* Replaces each item's offset by the group's, which is negative if there is none. */
-trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list,
+trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list, int timeout_ms,
                                           trilha_error *err);
 /* Releases the partitions and claims them again, without a rebalance. */
 trilha_status trilha_kafka_retake(trilha_kafka_feed *f, trilha_error *err);

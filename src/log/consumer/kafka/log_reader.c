@@ -16,9 +16,13 @@ void trilha_kafka_log_reader_init(trilha_kafka_log_reader *r, trilha_consumer *c
   memcpy(r->after, c->positions, c->options.type_count * sizeof *r->after);
 }
 
-void trilha_kafka_log_reader_done(trilha_kafka_log_reader *r) {
+static void await_thread(trilha_kafka_log_reader *r) {
   if (r->reading_ahead) pthread_join(r->thread, NULL);
   r->reading_ahead = false;
+}
+
+void trilha_kafka_log_reader_done(trilha_kafka_log_reader *r) {
+  await_thread(r);
   r->consumer->mark = r->mark;
 }
 
@@ -133,17 +137,29 @@ static void *fill_page(void *user) {
 trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skipped, trilha_kafka_log_page *page,
                                     trilha_kafka_log_page *next, trilha_error *err) {
   const size_t types = r->consumer->options.type_count;
-  if (r->reading_ahead) pthread_join(r->thread, NULL);
+  await_thread(r);
   memcpy(r->skipped, skipped, types * sizeof *skipped);
   r->page = page;
   /* A page that was empty a moment ago does not show that the log has no more now. */
-  if (!r->reading_ahead || (page->count == 0 && r->error.status == TRILHA_OK)) fill_page(r);
-  r->reading_ahead = false;
+  if (!r->has_next_page || (page->count == 0 && r->error.status == TRILHA_OK)) fill_page(r);
+  r->has_next_page = false;
   if (r->error.status != TRILHA_OK) return trilha_error_copy(err, &r->error);
   for (size_t i = 0; page->count == 0 && i < types; i++)
     r->consumer->positions[i].last_sequence = r->after[i].last_sequence;
   if (next == NULL || (page->count < BACKLOG_ROWS && page->bytes < TRILHA_KAFKA_PAGE_BYTES / 2)) return TRILHA_OK;
   r->page = next;
-  r->reading_ahead = trilha_thread_start(&r->thread, fill_page, r) == 0;
+  r->has_next_page = r->reading_ahead = trilha_thread_start(&r->thread, fill_page, r) == 0;
   return TRILHA_OK;
+}
+
+/* Its rows leave a page that was read ahead, or they would overtake the earlier ones. */
+void trilha_kafka_log_rewind(trilha_kafka_log_reader *r, size_t type) {
+  await_thread(r);
+  r->after[type] = r->consumer->positions[type];
+  r->dense = false;
+  if (!r->has_next_page) return;
+  size_t kept = 0;
+  for (size_t i = 0; i < r->page->count; i++)
+    if (r->page->rows[i].type != type) r->page->rows[kept++] = r->page->rows[i];
+  r->page->count = kept;
 }

@@ -30,7 +30,8 @@ typedef struct trilha_kafka_log_reader {
   bool dense;                  /* at least half of the last read's range was forwarded */
   trilha_error error;
   pthread_t thread;
-  bool reading_ahead;
+  bool reading_ahead; /* the thread must be joined */
+  bool has_next_page; /* `page` is read ahead, and was not returned yet */
 } trilha_kafka_log_reader;
 
 /* Begins at the consumer's positions. */
@@ -41,5 +42,7 @@ void trilha_kafka_log_reader_done(trilha_kafka_log_reader *r);
  * was scanned. During a backlog it starts to fill `next` (may be NULL), which the next call must pass as `page`. */
 trilha_status trilha_kafka_log_read(trilha_kafka_log_reader *r, const bool *skipped, trilha_kafka_log_page *page,
                                     trilha_kafka_log_page *next, trilha_error *err) TRILHA_MUST_USE;
+/* Reads the type again from the consumer's position. */
+void trilha_kafka_log_rewind(trilha_kafka_log_reader *r, size_t type);
 
 #endif

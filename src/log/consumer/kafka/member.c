@@ -88,8 +88,14 @@ static void leave(trilha_kafka_feed *f) {
   trilha_kafka_give_up(f);
   /* An assignment that is still on its way must not be claimed. */
   trilha_error_set(&f->client.failure, TRILHA_CANCELLED, "CANCELLED", "the member leaves its group");
-  rd_kafka_consumer_close(f->client.rk);
-  trilha_kafka_client_close(&f->client);
+  if (trilha_kafka_client_leave(&f->client)) return;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", f->consumer->options.colonia);
+  trilha_fields_string(&fields, "group", f->group);
+  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.leave_unconfirmed",
+              "the group's coordinator did not answer, so other members get the partitions only after "
+              "session.timeout.ms; no event is lost",
+              &fields);
 }
 
 /* --- records ---------------------------------------------------------------------------------------------------- */
@@ -158,7 +164,8 @@ static void note_end(trilha_kafka_feed *f, trilha_kafka_assigned *a) {
 static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_assigned *a = f->held[0].from;
   size_t passed = 0, kept = 0;
-  if (f->held[0].message->err == RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_check(f, a, true);
+  const rd_kafka_message_t *next = f->held[0].message; /* the end of a partition can move its position too */
+  if (next->err == RD_KAFKA_RESP_ERR_NO_ERROR || next->offset > a->at.next_offset) trilha_kafka_check(f, a, true);
   if (f->must_retake) return TRILHA_OK;
   note_end(f, a);
   trilha_status status = trilha_kafka_read_run(f, err);
@@ -197,9 +204,10 @@ static bool is_due(trilha_deadline *at, int64_t every_ms) {
 static void check_partitions(trilha_kafka_feed *f) {
   const trilha_deadline end = trilha_deadline_in_ms(CHECKS_MS);
   rd_kafka_poll(f->probe.rk, 0);
-  for (size_t i = 0; i < f->assigned_count && !trilha_deadline_passed(end); i++) {
+  for (size_t i = 0; i < f->assigned_count && !trilha_deadline_passed(end) && trilha_deadline_passed(f->probe_at);
+       i++) {
     trilha_kafka_assigned *a = &f->assigned[f->next_checked++ % f->assigned_count];
-    if (a->state == TRILHA_KAFKA_READING) trilha_kafka_check(f, a, false);
+    if (a->state == TRILHA_KAFKA_READING || a->state == TRILHA_KAFKA_UNAVAILABLE) trilha_kafka_check(f, a, false);
   }
 }
 

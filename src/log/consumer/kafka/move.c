@@ -99,14 +99,18 @@ static trilha_status ask(trilha_kafka_client *admin, move *m, trilha_error *err)
   if (status != TRILHA_OK) return status;
   m->topic = topics[at];
   const size_t count = (size_t)m->topic.partitions;
-  if ((m->previous = trilha_arena_array(&m->arena, 4 * count, sizeof *m->previous)) == NULL)
+  rd_kafka_resp_err_t *faults = trilha_arena_array(&m->arena, count, sizeof *faults);
+  if (faults == NULL || (m->previous = trilha_arena_array(&m->arena, 4 * count, sizeof *m->previous)) == NULL)
     return trilha_error_no_memory(err);
   m->first = m->previous + count;
   m->end = m->first + count;
   m->next = m->end + count;
-  status = trilha_kafka_topic_offsets(admin, &m->topic, RD_KAFKA_OFFSET_BEGINNING, m->first, err);
-  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, &m->topic, m->which, m->next, err);
-  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, &m->topic, RD_KAFKA_OFFSET_END, m->end, err);
+  status = trilha_kafka_topic_offsets(admin, &m->topic, RD_KAFKA_OFFSET_BEGINNING, m->first, faults, err);
+  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, &m->topic, m->which, m->next, faults, err);
+  if (status == TRILHA_OK)
+    status = trilha_kafka_topic_offsets(admin, &m->topic, RD_KAFKA_OFFSET_END, m->end, faults, err);
+  for (int64_t i = 0; status == TRILHA_OK && i < m->topic.partitions; i++)
+    if (m->partition < 0 || m->partition == i) status = trilha_kafka_partition_status(m->topic.name, i, faults[i], err);
   if (status != TRILHA_OK) return status;
   m->forgets = m->partition >= m->topic.partitions; /* a topic that was recreated with fewer has nowhere to move to */
   if (m->offset < 0 || m->forgets) return TRILHA_OK;

@@ -1,101 +1,11 @@
-/* consumer/kafka/position: checks that a position still counts in the partition that the broker has, and decides where
- * a claimed partition resumes.
- *
- * A position has two anchors, each a record that it has passed. `last` follows every delivery. `checked` follows only
- * a successful check, so that records of a recreated topic that were read between two checks cannot hide the change. */
+/* consumer/kafka/position: decides where a claimed partition resumes, or that reading it would skip events. */
 #include <stdio.h>
 
 #include "base/error.h"
 #include "base/fault.h"
 #include "consumer/kafka/kafka_internal.h"
 
-/* librdkafka retries most fetch errors without reporting them, after a pause of 500 ms. So a partition is checked
- * before the first delivery after a shorter silence, and now and then anyway. */
-enum { SILENCE_MS = 400, CHECK_EVERY_MS = 10000, CHECK_TIMEOUT_MS = 2000 };
-enum { NO_RECORD = 0, UNKNOWN_RECORD = 1 }; /* hashes that no record has */
-
 static const trilha_kafka_anchors no_anchors = {.checked.offset = -1, .last.offset = -1};
-
-typedef enum evidence { SAME, UNKNOWN, DIFFERENT } evidence;
-
-static trilha_status first_offset(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
-                                  int64_t *ret_first, trilha_error *err) {
-  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
-  rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number);
-  const trilha_status status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_BEGINNING, timeout_ms, err);
-  *ret_first = list->elems[0].offset;
-  return status;
-}
-
-/* UNKNOWN: there is no anchor, or retention or compaction may have removed its record. */
-static trilha_status compare(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_kafka_anchor anchor,
-                             int timeout_ms, evidence *ret_evidence, trilha_error *err) {
-  trilha_kafka_probed found;
-  int64_t first = 0;
-  *ret_evidence = UNKNOWN;
-  if (anchor.offset < 0) return TRILHA_OK;
-  trilha_status status = trilha_kafka_probe_record(f, a, anchor.offset, timeout_ms, &found, err);
-  if (status != TRILHA_OK) return status;
-  if (found.hash != NO_RECORD) {
-    *ret_evidence = found.hash == anchor.hash ? SAME : DIFFERENT;
-    return TRILHA_OK;
-  }
-  if (anchor.hash == NO_RECORD || (f->compacted >> a->topic & 1) != 0) return TRILHA_OK;
-  status = first_offset(f, a, timeout_ms, &first, err);
-  if (anchor.offset >= first) *ret_evidence = DIFFERENT;
-  return status;
-}
-
-static trilha_status compare_both(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
-                                  evidence *ret_checked, evidence *ret_last, trilha_error *err) {
-  const trilha_kafka_anchors *anchors = &a->at.anchors;
-  const trilha_status status = compare(f, a, anchors->checked, timeout_ms, ret_checked, err);
-  *ret_last = *ret_checked;
-  if (status != TRILHA_OK || anchors->last.offset == anchors->checked.offset) return status;
-  return compare(f, a, anchors->last, timeout_ms, ret_last, err);
-}
-
-trilha_status trilha_kafka_anchors_differ(trilha_kafka_feed *f, size_t topic, int64_t partition,
-                                          trilha_kafka_anchors anchors, bool *ret_differ, trilha_error *err) {
-  const trilha_kafka_assigned a = {
-      .at = {.partition = trilha_kafka_partition_of(f, topic, partition), .anchors = anchors}, .topic = topic};
-  evidence checked = UNKNOWN, last = UNKNOWN;
-  const trilha_status status = compare_both(f, &a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
-  *ret_differ = checked == DIFFERENT || last == DIFFERENT;
-  return status;
-}
-
-static void note_checked(trilha_kafka_assigned *a) {
-  a->unstored |=
-      a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
-  a->at.anchors.checked = a->at.anchors.last;
-  a->at.anchors.checked_end = a->at.end_offset;
-}
-
-void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
-  a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
-}
-
-/* Without an answer nothing is delivered: the partition is claimed again, which repeats the check or reports the error.
- * A periodic check only tries later, so that one unreachable leader does not hold up the other partitions. */
-void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
-  evidence checked = UNKNOWN, last = UNKNOWN;
-  trilha_error error = {0};
-  const bool is_due = before_delivery ? trilha_deadline_passed(a->silent_at)
-                                      : trilha_deadline_passed(a->check_at) && trilha_deadline_passed(f->probe_at);
-  if (!is_due) return;
-  a->check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
-  const bool answered = compare_both(f, a, before_delivery ? TRILHA_KAFKA_REQUEST_MS : CHECK_TIMEOUT_MS, &checked,
-                                     &last, &error) == TRILHA_OK;
-  if (answered && checked != DIFFERENT && last != DIFFERENT)
-    note_checked(a);
-  else if (answered || before_delivery)
-    f->must_retake = true;
-  else
-    f->probe_at = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
-}
-
-/* --- resuming --------------------------------------------------------------------------------------------------- */
 
 typedef struct resumption {
   trilha_kafka_feed *feed;
@@ -105,6 +15,7 @@ typedef struct resumption {
   trilha_kafka_start_at start;
   trilha_text types[TRILHA_CONSUMER_TYPES_MAX];
   int64_t offsets[TRILHA_CONSUMER_TYPES_MAX]; /* of start.types */
+  bool places_types;                          /* one of them had no offset yet */
   trilha_error problem;
 } resumption;
 
@@ -159,24 +70,33 @@ static void resume_replaced(resumption *r) {
   }
 }
 
-/* Gives an anchor to a position that was seeded, moved or stored by release 0.2.0. Deleting a topic deletes its groups'
- * offsets, but they also expire: then the time of the record before the position shows whether it can have been read.
- */
-static trilha_status adopt_anchor(resumption *r, bool suspect, evidence *ret_evidence, trilha_error *err) {
+/* Gives an anchor to a position that was seeded, moved or stored by release 0.2.0. */
+static trilha_status adopt_anchor(resumption *r, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
-  trilha_kafka_probed found = {0};
   const int64_t offset = r->stored->next_offset - 1;
   if (offset < 0) return TRILHA_OK;
+  trilha_kafka_probed found = {.hash =
+                                   offset >= at->end_offset ? TRILHA_KAFKA_REPLACED_RECORD : TRILHA_KAFKA_NO_RECORD};
   const trilha_status status =
       offset < r->first || offset >= at->end_offset
           ? TRILHA_OK
           : trilha_kafka_probe_record(r->feed, r->a, offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
-  if (status != TRILHA_OK) return status;
-  if (offset >= at->end_offset || (suspect && found.written_ms > r->stored->updated_us / 1000)) {
-    *ret_evidence = DIFFERENT;
-    found.hash = UNKNOWN_RECORD;
-  }
   at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){offset, found.hash};
+  return status;
+}
+
+/* For a position without an anchor to compare, whose offset in Kafka has vanished. Deleting a topic does that, but
+ * offsets also expire. The anchors keep a finding, because the next commit removes this evidence. */
+static trilha_status find_replacement(resumption *r, trilha_kafka_evidence *evidence, trilha_error *err) {
+  const trilha_kafka_state *stored = r->stored;
+  trilha_kafka_move *at = &r->a->at;
+  bool replaced = stored->end_offset > at->end_offset;
+  const trilha_status status = replaced ? TRILHA_OK
+                                        : trilha_kafka_is_rewritten(r->feed, r->a, r->first, stored->next_offset,
+                                                                    stored->moved_us, &replaced, err);
+  if (status != TRILHA_OK || !replaced) return status;
+  *evidence = TRILHA_KAFKA_DIFFERENT;
+  at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){r->first, TRILHA_KAFKA_REPLACED_RECORD};
   return TRILHA_OK;
 }
 
@@ -187,7 +107,6 @@ static bool is_replay(const trilha_kafka_state *stored) {
 
 /* An operator's move accepts the topic and the cluster as they are. */
 static trilha_status resume_moved(resumption *r, bool same_records, trilha_error *err) {
-  evidence ignored = UNKNOWN;
   if (!same_records) {
     restart_at(r, r->stored->next_offset);
   } else if (is_replay(r->stored)) {
@@ -198,15 +117,17 @@ static trilha_status resume_moved(resumption *r, bool same_records, trilha_error
     if (status != TRILHA_OK) return status;
     if (reached > r->stored->next_offset && reached > r->start.replay_until) r->start.replay_until = reached;
   }
-  return same_records && r->a->at.anchors.last.offset >= 0 ? TRILHA_OK : adopt_anchor(r, false, &ignored, err);
+  return same_records && r->a->at.anchors.last.offset >= 0 ? TRILHA_OK : adopt_anchor(r, err);
 }
 
 /* The partition is read from where its most backward type is. */
 static trilha_status read_types(resumption *r, bool replaced, trilha_error *err) {
   trilha_kafka_move *at = &r->a->at;
   r->start.types = (trilha_kafka_types){r->types, r->offsets, trilha_kafka_types_in(r->feed, r->a->topic, r->types)};
-  const trilha_status status =
-      r->feed->op->type_offsets(r->feed->consumer->store, &at->partition, &r->start.types, err);
+  trilha_status status = r->feed->op->type_offsets(r->feed->consumer->store, &at->partition, &r->start.types, err);
+  for (size_t i = 0; i < r->start.types.count; i++) r->places_types |= r->offsets[i] == TRILHA_KAFKA_UNPLACED;
+  if (status == TRILHA_OK && r->places_types)
+    status = trilha_kafka_place_types(r->feed, r->a, r->first, &r->start.types, err);
   at->next_offset = INT64_MAX;
   for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
     if (replaced && r->offsets[i] == TRILHA_KAFKA_AFTER_OLD_RECORDS) r->offsets[i] = r->stored->next_offset;
@@ -225,15 +146,21 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const trilha_kafka_state *stored = r->stored;
   const bool other_cluster = stored->cluster[0] != '\0' && !trilha_text_is(r->start.cluster, stored->cluster);
   const bool moved = stored->moved_from >= 0;
-  evidence checked = UNKNOWN, last = UNKNOWN;
-  trilha_status status = compare_both(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
-  if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved)
-    status = adopt_anchor(r, stored->in_kafka && r->a->committed < 0, &last, err);
+  trilha_kafka_comparison found;
+  trilha_status status = trilha_kafka_compare_anchors(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &found, err);
+  const bool in_doubt = found.both == TRILHA_KAFKA_UNKNOWN && !other_cluster && stored->in_kafka && r->a->committed < 0;
+  if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found.both, err);
+  if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved) status = adopt_anchor(r, err);
   if (status != TRILHA_OK) return status;
   /* After a move back, only the anchor shows how long the partition was. */
   const bool is_shorter = stored->next_offset > at->end_offset || at->anchors.last.offset >= at->end_offset;
-  const bool replaced = checked == DIFFERENT || last == DIFFERENT || is_shorter;
-  const bool foreign = other_cluster && (replaced || last != SAME);
+  const bool replaced = found.both == TRILHA_KAFKA_DIFFERENT || is_shorter;
+  const bool foreign = other_cluster && (replaced || found.last != TRILHA_KAFKA_SAME);
+  if (in_doubt && !replaced && stored->end_offset > 0)
+    trilha_kafka_log_unverified(
+        r->feed, &at->partition, stored->next_offset,
+        "the group's offset in Kafka is gone, and no handled record is left to compare; reading goes on, but if the "
+        "topic was recreated, records were skipped: go back with `trilha consumers move`, or have them sent again");
   status = read_types(r, replaced, err);
   if (status != TRILHA_OK) return status;
   if (moved) return resume_moved(r, !replaced && !foreign, err);
@@ -294,7 +221,7 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   trilha_status status = identify(&r, err);
   if (status != TRILHA_OK) return status;
   check_range(&r);
-  if (r.problem.status == TRILHA_OK) note_checked(&next);
+  if (r.problem.status == TRILHA_OK) trilha_kafka_note_checked(&next);
   if (next.at.next_offset != stored->next_offset) next.crashed_attempt = next.at.attempt = 0;
   if (r.start.reset >= 0) status = trilha_kafka_lose_pending(f, a, err);
   if (status == TRILHA_OK && TRILHA_FAULT("kafka.position.before_start"))
@@ -308,9 +235,8 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   next.at.in_kafka = next.committed >= 0;
   next.suspects_end = next.at.end_offset;
   next.state = r.problem.status == TRILHA_OK ? TRILHA_KAFKA_READING : TRILHA_KAFKA_STOPPED;
-  next.check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
-  trilha_kafka_note_delivery(&next);
+  next.check_at = trilha_deadline_in_ms(TRILHA_KAFKA_CHECK_EVERY_MS);
   if (r.problem.status != TRILHA_OK) note_stopped(&r);
   *a = next;
-  return TRILHA_OK;
+  return r.places_types ? trilha_kafka_note_start(f, 0, 0, err) : TRILHA_OK;
 }

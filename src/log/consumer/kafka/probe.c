@@ -45,6 +45,7 @@ trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err) {
   if (status != TRILHA_OK) return status;
   for (const char *const *name = overrides; *name != NULL; name += 2)
     rd_kafka_conf_set(conf, name[0], name[1], NULL, 0);
+  f->probe.stopping = &f->consumer->stopping;
   f->probe.settings = f->settings;
   f->probe.diagnostics = &f->consumer->diagnostics;
   return trilha_kafka_client_open(&f->probe, RD_KAFKA_CONSUMER, conf, err);
@@ -62,11 +63,12 @@ static trilha_status describe_message(rd_kafka_message_t *message, int64_t offse
                                       trilha_error *err) {
   if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF || trilha_kafka_is_out_of_range(message->err)) return TRILHA_OK;
   if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(message->err, "checking a record", err);
+  ret_probed->next_offset = message->offset;
+  ret_probed->written_ms = rd_kafka_message_timestamp(message, NULL);
   if (message->offset != offset) return TRILHA_OK;
   trilha_kafka_headers *headers = trilha_kafka_detach_headers(message);
   if (headers == NULL) return trilha_error_no_memory(err);
-  *ret_probed =
-      (trilha_kafka_probed){trilha_kafka_record_hash(message, headers), rd_kafka_message_timestamp(message, NULL)};
+  ret_probed->hash = trilha_kafka_record_hash(message, headers);
   free(headers);
   return TRILHA_OK;
 }
@@ -82,16 +84,29 @@ trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err) {
   const int32_t partition = (int32_t)a->at.partition.number;
   rd_kafka_topic_t *topic = topic_of(f, a);
-  *ret_probed = (trilha_kafka_probed){0};
+  *ret_probed = (trilha_kafka_probed){.next_offset = -1};
+  if (trilha_kafka_client_is_stopping(&f->probe))
+    return trilha_kafka_fail(RD_KAFKA_RESP_ERR__INTR, "checking a record", err);
   if (topic == NULL) return trilha_error_no_memory(err);
   if (rd_kafka_consume_start(topic, partition, offset) != 0)
     return trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "checking a record", err);
   rd_kafka_message_t *message = rd_kafka_consume(topic, partition, timeout_ms);
   rd_kafka_consume_stop(topic, partition);
-  if (message == NULL) return trilha_kafka_fail(RD_KAFKA_RESP_ERR__TIMED_OUT, "checking a record", err);
+  if (message == NULL)
+    return trilha_kafka_partition_status(a->at.partition.topic.data, partition, RD_KAFKA_RESP_ERR__TIMED_OUT, err);
   const trilha_status status = describe_message(message, offset, ret_probed, err);
   rd_kafka_message_destroy(message);
   return status;
+}
+
+trilha_status trilha_kafka_probe_offset(trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t which,
+                                        int timeout_ms, int64_t *ret_offset, trilha_error *err) {
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
+  const rd_kafka_topic_partition_t *item =
+      rd_kafka_topic_partition_list_add(list, partition->topic.data, (int32_t)partition->number);
+  const trilha_status status = trilha_kafka_watermarks(&f->probe, list, which, timeout_ms, err);
+  *ret_offset = item->offset;
+  return status == TRILHA_OK ? trilha_kafka_partition_status(item->topic, item->partition, item->err, err) : status;
 }
 
 /* Sets *ret_message to the first record from `offset` on, or to NULL if there is none. */

@@ -15,6 +15,19 @@ bool trilha_kafka_has_id(const trilha_kafka_feed *f, const trilha_kafka_assigned
   return item->again || (f->settings->deduplicate_s != 0 && item->offset >= a->replay_until);
 }
 
+/* The identity of an event from Trilha is its id, so its alias is that id inverted, as a UUID of version 8. Dead
+ * letters refer to aliases, so this must never change. */
+trilha_kafka_copy_key trilha_kafka_copy_key_of(const trilha_event_row *row, const unsigned char identity[16]) {
+  trilha_kafka_copy_key key = {.origem = row->origem};
+  memcpy(key.event_id, row->event_id, sizeof key.event_id);
+  memcpy(key.alias, identity, sizeof key.alias);
+  if (memcmp(key.alias, key.event_id, sizeof key.alias) != 0) return key;
+  for (size_t i = 0; i < sizeof key.alias; i++) key.alias[i] ^= 0xff;
+  key.alias[6] = (key.alias[6] & 0x0f) | 0x80;
+  key.alias[8] = (key.alias[8] & 0x3f) | 0x80;
+  return key;
+}
+
 static bool is_finished(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
   const trilha_kafka_entry *entry = item->again ? NULL : trilha_kafka_entry_of(a, item);
   return entry != NULL && entry->finished;
@@ -36,6 +49,8 @@ static trilha_status drop_seen(const trilha_kafka_feed *f, trilha_kafka_run *run
   int64_t sequences[TRILHA_KAFKA_RUN_RECORDS];
   trilha_kafka_item *asked[TRILHA_KAFKA_RUN_RECORDS];
   bool seen[TRILHA_KAFKA_RUN_RECORDS];
+  trilha_kafka_copy_key *copies = trilha_arena_alloc(&run->arena, (run->count + 1) * sizeof *copies);
+  if (copies == NULL) return trilha_error_no_memory(err);
   size_t count = 0;
   for (size_t i = 0; i < run->count; i++) {
     trilha_kafka_item *item = &run->items[i];
@@ -43,10 +58,11 @@ static trilha_status drop_seen(const trilha_kafka_feed *f, trilha_kafka_run *run
     if (types != UINT64_MAX && (trilha_kafka_type_bit(f->consumer, item->row.tipo) & types) == 0) continue;
     memcpy(ids[count], item->identity, sizeof *ids);
     sequences[count] = item->log_sequence;
+    copies[count] = trilha_kafka_copy_key_of(&item->row, item->identity);
     asked[count++] = item;
   }
   if (count == 0) return TRILHA_OK;
-  const trilha_kafka_ids list = {(const unsigned char(*)[16])ids, sequences, count};
+  const trilha_kafka_ids list = {(const unsigned char(*)[16])ids, sequences, count, copies};
   const trilha_kafka_partition group = {f->consumer->options.colonia, grupo};
   const trilha_status status = f->op->seen(f->consumer->store, &group, &list, seen, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)

@@ -1,19 +1,18 @@
 /* consumer/kafka/seed: where a new group, a new type and a new partition begin. */
 #include "base/error.h"
-#include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/handover.h"
 
-/* Copies the list's offsets into an array by partition, where they are lower. */
-static bool lower_to(int64_t *offsets, const rd_kafka_topic_partition_list_t *list) {
-  bool any = false;
-  for (int i = 0; i < list->cnt; i++) {
-    const rd_kafka_topic_partition_t *found = &list->elems[i];
-    if (found->offset < 0 || found->err != RD_KAFKA_RESP_ERR_NO_ERROR) continue;
-    int64_t *offset = &offsets[found->partition];
-    if (found->offset < *offset && *offset != TRILHA_KAFKA_AFTER_OLD_RECORDS) *offset = found->offset;
-    any = true;
-  }
-  return any;
-}
+/* The types of one topic that have the same start. The arrays are by partition. */
+typedef struct seeding {
+  trilha_kafka_feed *feed;
+  size_t topic;
+  uint64_t types;
+  int64_t since_ms;
+  int64_t *group, *type; /* where a new group begins, and where a new type of an existing group does */
+  int64_t *first, *end;
+  rd_kafka_resp_err_t *faults;
+  bool continues; /* the group has offsets in Kafka */
+} seeding;
 
 static trilha_status read_positions(trilha_kafka_feed *f, size_t index, int64_t partitions, int64_t *out,
                                     trilha_error *err) {
@@ -26,31 +25,43 @@ static trilha_status read_positions(trilha_kafka_feed *f, size_t index, int64_t 
   return status;
 }
 
-/* A group that is new to this store and starts at the end continues at Kafka's offsets, if there are any: the records
- * after them were handled by nobody. Only the first start counts; after it, whatever is missing begins at the start. */
-static trilha_status read_offsets(trilha_kafka_feed *f, size_t index, const trilha_kafka_topic *topic, int64_t *group,
-                                  int64_t *type, bool *ret_continues, trilha_error *err) {
-  const bool at_end = f->consumer->options.from == TRILHA_FROM_NOW && !f->consumer->has_begun;
+/* A group that is new to this store and starts at a time continues at Kafka's offsets, if there are any: the records
+ * after them were handled by nobody. */
+static trilha_status adopt_committed(seeding *s, const trilha_kafka_topic *topic, trilha_error *err) {
   TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new((int)topic->partitions);
   for (int32_t i = 0; i < topic->partitions; i++) rd_kafka_topic_partition_list_add(list, topic->name, i);
-  /* Positions are read first, so that one beyond the end cannot be the progress of a running member. */
-  trilha_status status = at_end ? read_positions(f, index, topic->partitions, type, err) : TRILHA_OK;
-  if (status != TRILHA_OK) return status;
-  status = trilha_kafka_watermarks(&f->probe, list, at_end ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING,
-                                   TRILHA_KAFKA_REQUEST_MS, err);
-  for (int i = 0; i < list->cnt; i++) {
-    const int32_t partition = list->elems[i].partition;
-    group[partition] = list->elems[i].offset;
-    type[partition] = at_end && type[partition] > group[partition] ? TRILHA_KAFKA_AFTER_OLD_RECORDS : group[partition];
+  const trilha_status status = trilha_kafka_read_committed(s->feed, list, TRILHA_KAFKA_REQUEST_MS, err);
+  for (int i = 0; status == TRILHA_OK && i < list->cnt; i++) {
+    const rd_kafka_topic_partition_t *found = &list->elems[i];
+    if (found->offset < 0) continue;
+    if (found->offset < s->group[found->partition]) s->group[found->partition] = found->offset;
+    s->continues = true;
   }
-  if (status != TRILHA_OK || !at_end) return status;
-  for (int i = 0; i < list->cnt; i++) list->elems[i].offset = f->created_ms;
-  const rd_kafka_resp_err_t code = rd_kafka_offsets_for_times(f->probe.rk, list, TRILHA_KAFKA_REQUEST_MS);
-  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "reading partition offsets", err);
-  lower_to(group, list);
-  lower_to(type, list);
-  status = trilha_kafka_read_committed(f, list, err);
-  *ret_continues = status == TRILHA_OK && lower_to(group, list);
+  return status;
+}
+
+static trilha_status search_by_time(seeding *s, const trilha_kafka_topic *topic, trilha_error *err) {
+  trilha_kafka_feed *f = s->feed;
+  /* Positions are read first, so that one beyond the end cannot be the progress of a running member. */
+  trilha_status status = read_positions(f, s->topic, topic->partitions, s->type, err);
+  if (status == TRILHA_OK)
+    status = trilha_kafka_topic_offsets(&f->probe, topic, RD_KAFKA_OFFSET_END, s->end, s->faults, err);
+  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(&f->probe, topic, s->since_ms, s->group, s->faults, err);
+  for (int64_t i = 0; status == TRILHA_OK && i < topic->partitions; i++) {
+    const trilha_kafka_partition partition = trilha_kafka_partition_of(f, s->topic, i);
+    s->type[i] = s->type[i] > s->end[i] ? TRILHA_KAFKA_AFTER_OLD_RECORDS : s->group[i];
+    if (s->faults[i] == 0) trilha_kafka_check_start(f, &partition, s->since_ms, s->group[i], s->first[i]);
+  }
+  return status == TRILHA_OK ? adopt_committed(s, topic, err) : status;
+}
+
+static trilha_status read_offsets(seeding *s, const trilha_kafka_topic *topic, trilha_error *err) {
+  trilha_status status =
+      trilha_kafka_topic_offsets(&s->feed->probe, topic, RD_KAFKA_OFFSET_BEGINNING, s->first, s->faults, err);
+  for (int64_t i = 0; i < topic->partitions; i++) s->group[i] = s->type[i] = s->first[i];
+  if (status == TRILHA_OK && s->since_ms != 0) status = search_by_time(s, topic, err);
+  for (int64_t i = 0; i < topic->partitions; i++)
+    if (s->faults[i] != 0) s->group[i] = s->type[i] = TRILHA_KAFKA_UNPLACED;
   return status;
 }
 
@@ -65,34 +76,61 @@ static void log_continued(const trilha_kafka_feed *f, const char *topic) {
               &fields);
 }
 
-/* All records of a topic that does not exist yet will be new, so its first partition begins at 0, like any added one.
- */
-static trilha_status seed_topic(trilha_kafka_feed *f, size_t index, const trilha_kafka_topic *topic,
-                                trilha_error *err) {
-  trilha_text types[TRILHA_CONSUMER_TYPES_MAX];
+/* All records of an added partition are new, so it begins at 0. So does the first one of a topic that does not exist
+ * yet. The brokers are asked only for a type that the group lacks. */
+static trilha_status seed_types(seeding *s, const trilha_kafka_history *h, trilha_error *err) {
+  trilha_kafka_feed *f = s->feed;
+  const trilha_kafka_topic *topic = &f->described[s->topic];
   const size_t count = topic->partitions == 0 ? 1 : (size_t)topic->partitions;
-  int64_t *offsets = trilha_arena_array(&f->arena, 2 * count, sizeof *offsets);
-  if (offsets == NULL) return trilha_error_no_memory(err);
-  offsets[0] = offsets[count] = 0;
-  bool continues = false, fresh = false;
-  trilha_status status =
-      topic->partitions == 0 ? TRILHA_OK : read_offsets(f, index, topic, offsets, offsets + count, &continues, err);
-  const trilha_kafka_seeds seeds = {.topic = trilha_kafka_partition_of(f, index, 0),
-                                    .group_mark = trilha_text_of(f->member.group.hex),
-                                    .types = {types, NULL, trilha_kafka_types_in(f, index, types)},
-                                    .group_offsets = offsets,
-                                    .type_offsets = offsets + count,
-                                    .partitions = count};
+  trilha_arena_reset(&f->arena);
+  s->group = trilha_arena_array(&f->arena, 4 * count, sizeof *s->group);
+  s->faults = trilha_arena_array(&f->arena, count, sizeof *s->faults);
+  if (s->group == NULL || s->faults == NULL) return trilha_error_no_memory(err);
+  s->type = s->group + count;
+  s->first = s->type + count;
+  s->end = s->first + count;
+  const bool lacks_types = (s->types & ~trilha_kafka_own_types_in(h, topic->name)) != 0;
+  trilha_status status = lacks_types && topic->partitions > 0 ? read_offsets(s, topic, err) : TRILHA_OK;
+  trilha_text names[TRILHA_CONSUMER_TYPES_MAX];
+  trilha_kafka_seeds seeds = {.topic = trilha_kafka_partition_of(f, s->topic, 0),
+                              .group_mark = trilha_text_of(f->member.group.hex),
+                              .types.names = names,
+                              .group_offsets = s->group,
+                              .type_offsets = s->type,
+                              .partitions = count};
+  for (size_t i = 0; i < f->consumer->options.type_count; i++)
+    if (trilha_has_bit(s->types, i)) names[seeds.types.count++] = f->consumer->types[i];
+  bool fresh = false;
   if (status == TRILHA_OK) status = f->op->seed(f->consumer->store, &seeds, &fresh, err);
-  if (fresh && continues) log_continued(f, topic->name);
+  if (fresh && s->continues) log_continued(f, topic->name);
   return status;
 }
 
-trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err) {
+/* The earliest start comes first, as if each release that added a type had reached the brokers. */
+static trilha_status seed_topic(trilha_kafka_feed *f, size_t topic, const trilha_kafka_history *h,
+                                const int64_t *starts_ms, trilha_error *err) {
   trilha_status status = TRILHA_OK;
-  trilha_arena_reset(&f->arena);
-  for (size_t i = 0; status == TRILHA_OK && i < f->settings->topic_count; i++)
-    if ((f->topics >> i & 1) != 0) status = seed_topic(f, i, &topics[i], err);
-  f->consumer->has_begun |= status == TRILHA_OK;
+  for (uint64_t left = trilha_kafka_types_of(f, topic); status == TRILHA_OK && left != 0;) {
+    seeding s = {.feed = f, .topic = topic, .since_ms = INT64_MAX};
+    for (size_t i = 0; i < f->consumer->options.type_count; i++) {
+      if (!trilha_has_bit(left, i) || starts_ms[i] > s.since_ms) continue;
+      if (starts_ms[i] < s.since_ms) s.types = 0;
+      s.since_ms = starts_ms[i];
+      s.types |= (uint64_t)1 << i;
+    }
+    left &= ~s.types;
+    status = seed_types(&s, h, err);
+  }
   return status;
+}
+
+trilha_status trilha_kafka_seed(trilha_kafka_feed *f, trilha_error *err) {
+  TRILHA_KAFKA_HISTORY_SCOPED history = {0};
+  int64_t starts_ms[TRILHA_CONSUMER_TYPES_MAX];
+  trilha_status status = trilha_kafka_read_starts(f, trilha_kafka_own_start(f), starts_ms, err);
+  if (status == TRILHA_OK) status = trilha_kafka_history_load(f->consumer, &history, err);
+  for (size_t i = 0; status == TRILHA_OK && i < f->settings->topic_count; i++)
+    if (trilha_has_bit(f->topics, i)) status = seed_topic(f, i, &history, starts_ms, err);
+  f->consumer->has_begun |= status == TRILHA_OK;
+  return status == TRILHA_OK ? trilha_kafka_note_start(f, 0, 0, err) : status;
 }

@@ -161,7 +161,7 @@ static trilha_status prepare(trilha_kafka_feed *f, trilha_error *err) {
   if (status == TRILHA_OK) status = trilha_kafka_open_member(f, err);
   if (status == TRILHA_OK) status = trilha_kafka_begin_feed(f, ~f->log.types, history.known, err);
   if (status == TRILHA_OK) status = trilha_kafka_seed_known(f, &history, err);
-  return status == TRILHA_OK ? trilha_kafka_seed(f, f->described, err) : status;
+  return status == TRILHA_OK ? trilha_kafka_seed(f, err) : status;
 }
 
 void trilha_kafka_release_lease(trilha_consumer *c) {
@@ -227,9 +227,12 @@ trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err) {
   trilha_deadline expelled_at = TRILHA_NO_DEADLINE;
   trilha_kafka_wait wait = {0};
   bool had_strangers = false;
+  /* Before any wait: the process may end before it has reached the brokers. */
+  trilha_status status = trilha_kafka_note_start(f, UINT64_MAX, trilha_kafka_own_start(f), err);
+  if (status != TRILHA_OK) return status;
   for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
     obstacle o = {0};
-    trilha_status status = trilha_consumer_wait_while_paused(c, err);
+    status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
     status = try_lease(f, &wait, &o, err);
     if (status != TRILHA_OK || c->lease.token != 0) return status;

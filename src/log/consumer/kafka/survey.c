@@ -54,10 +54,10 @@ static void begin_row(survey *s, const char *topic, int64_t part, int64_t first,
                            (long long)expiring);
 }
 
-static void add_failure(survey *s, const char *topic, const trilha_error *error) {
+static void add_failure(survey *s, const char *topic, int64_t part, const trilha_error *error) {
   const trilha_text text = trilha_text_of(error->text);
   trilha_error_copy(&s->failure, error);
-  begin_row(s, topic, FAILURE_ROW, 0, 0, 0);
+  begin_row(s, topic, part, 0, 0, 0);
   trilha_buffer_add_format(&s->json, ",\"code\":\"%s\",\"reason\":", error->code);
   trilha_json_write_string(&s->json, trilha_utf8_valid(text.data, text.size) ? text : trilha_text_of(error->code));
   trilha_buffer_add_char(&s->json, '}');
@@ -66,7 +66,7 @@ static void add_failure(survey *s, const char *topic, const trilha_error *error)
 /* Asks for the offsets at ever earlier times, which needs no right to read records. An age is a lower bound: the
  * steps grow by a third, and a failed request ends the search. `before` has space for each partition's offset. */
 static void date_unread(survey *s, trilha_kafka_client *admin, const trilha_kafka_topic *t, const int64_t *end,
-                        int64_t *before) {
+                        int64_t *before, rd_kafka_resp_err_t *faults) {
   undated *positions = (undated *)(void *)s->undated.data;
   const int64_t now_us = trilha_clock_wall_us();
   const trilha_deadline deadline = trilha_deadline_in_ms(DATING_MS);
@@ -76,14 +76,15 @@ static void date_unread(survey *s, trilha_kafka_client *admin, const trilha_kafk
     bool goes_on = false;
     for (size_t i = 0; i < s->undated.size / sizeof *positions; i++) {
       undated *p = &positions[i];
-      if (strcmp(p->topic, t->name) != 0 || p->partition >= t->partitions || p->offset >= before[p->partition])
+      if (strcmp(p->topic, t->name) != 0 || p->partition >= t->partitions || faults[p->partition] != 0 ||
+          p->offset >= before[p->partition])
         continue;
       if (p->since_us == 0 || at_us >= p->due_after_us) p->since_us = at_us;
       goes_on |= earlier_us >= p->due_after_us;
     }
     at_us = earlier_us;
     if (!goes_on || trilha_deadline_passed(deadline) ||
-        trilha_kafka_topic_offsets(admin, t, at_us / 1000, before, NULL) != TRILHA_OK)
+        trilha_kafka_topic_offsets(admin, t, at_us / 1000, before, faults, NULL) != TRILHA_OK)
       return;
   }
 }
@@ -106,15 +107,21 @@ static void add_unread(survey *s, const char *topic, int64_t partition) {
 static trilha_status add_topic(survey *s, trilha_kafka_client *admin, const trilha_kafka_topic *t, trilha_error *err) {
   TRILHA_ARENA_SCOPED arena = {0};
   int64_t *first = trilha_arena_array(&arena, 4 * (size_t)t->partitions, sizeof *first);
-  if (first == NULL) return trilha_error_no_memory(err);
+  rd_kafka_resp_err_t *faults = trilha_arena_array(&arena, (size_t)t->partitions, sizeof *faults);
+  if (first == NULL || faults == NULL) return trilha_error_no_memory(err);
   int64_t *end = first + t->partitions, *aged = end + t->partitions;
   const int64_t aged_ms = trilha_clock_wall_us() / 1000 - t->retention_ms / 4 * 3;
-  trilha_status status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_BEGINNING, first, err);
+  trilha_status status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_BEGINNING, first, faults, err);
   if (status == TRILHA_OK && t->retention_ms > 0 && aged_ms > 0)
-    status = trilha_kafka_topic_offsets(admin, t, aged_ms, aged, err);
-  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_END, end, err);
-  if (status == TRILHA_OK) date_unread(s, admin, t, end, aged + t->partitions);
+    status = trilha_kafka_topic_offsets(admin, t, aged_ms, aged, faults, err);
+  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_END, end, faults, err);
+  if (status == TRILHA_OK) date_unread(s, admin, t, end, aged + t->partitions, faults);
   for (int64_t i = 0; status == TRILHA_OK && i < t->partitions; i++) {
+    trilha_error fault = {0};
+    if (trilha_kafka_partition_status(t->name, i, faults[i], &fault) != TRILHA_OK) {
+      add_failure(s, t->name, i, &fault);
+      continue;
+    }
     const int64_t by_size = t->retention_bytes >= 0 && first[i] > 0 ? first[i] + (end[i] - first[i]) / 4 : 0;
     begin_row(s, t->name, i, first[i], end[i], aged[i] > by_size ? aged[i] : by_size);
     add_unread(s, t->name, i);
@@ -138,8 +145,10 @@ static trilha_status ask(trilha_store *store, survey *s, trilha_text colonia, tr
   for (size_t i = 0; i < c.settings.topic_count; i++) {
     trilha_error error = of_all;
     if ((s->topics >> i & 1) == 0 && ((c.former >> i & 1) == 0 || topics[i].partitions == 0)) continue;
-    if (!described || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
-      add_failure(s, c.settings.topics[i].name, &error);
+    if (!described || error.status != TRILHA_OK || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
+      add_failure(s, c.settings.topics[i].name, FAILURE_ROW, &error);
+    if (strcmp(error.code, "KAFKA_UNAVAILABLE") == 0)
+      of_all = error; /* do not wait for the cluster once for each topic */
   }
   trilha_kafka_client_close(&admin);
   trilha_buffer_add_char(&s->json, ']');

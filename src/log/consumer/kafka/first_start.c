@@ -1,0 +1,81 @@
+/* consumer/kafka/first_start: keeps a new type's start in the store until the brokers have turned it into offsets. */
+#include "consumer/kafka/handover.h"
+#include "json/json.h"
+
+enum { RECENT_MS = 10000 }; /* retention is taken to keep a record at least this long */
+
+/* Only the first session counts. After it, whatever the store lacks was lost, and begins at the oldest record. */
+int64_t trilha_kafka_own_start(const trilha_kafka_feed *f) {
+  return f->consumer->options.from == TRILHA_FROM_NOW && !f->consumer->has_begun ? f->created_ms : 0;
+}
+
+trilha_status trilha_kafka_note_start(const trilha_kafka_feed *f, uint64_t types, int64_t since_ms, trilha_error *err) {
+  const trilha_consumer *c = f->consumer;
+  TRILHA_BUFFER_SCOPED names = {0};
+  trilha_buffer_add_char(&names, '[');
+  for (size_t i = 0; i < c->options.type_count; i++) {
+    if (!trilha_has_bit(types, i)) continue;
+    if (names.size > 1) trilha_buffer_add_char(&names, ',');
+    trilha_json_write_string(&names, c->types[i]);
+  }
+  trilha_buffer_add_char(&names, ']');
+  const trilha_sql_kafka_note_first_start_params params = {.colonia = c->options.colonia,
+                                                           .subscriptions = trilha_kafka_feeds_subscriptions(c),
+                                                           .types = trilha_buffer_text(&names),
+                                                           .since_ms = since_ms};
+  const trilha_status status = trilha_buffer_check(&names, err);
+  return status == TRILHA_OK ? trilha_statement_on_log(c->store, trilha_sql_kafka_note_first_start(&params), err)
+                             : status;
+}
+
+typedef struct starts {
+  const trilha_consumer *consumer;
+  int64_t *since_ms;
+} starts;
+
+static trilha_status take_start(void *user, const trilha_sql_kafka_first_starts_row *row, trilha_error *err) {
+  const starts *s = user;
+  const uint64_t type = trilha_kafka_type_bit(s->consumer, row->tipo);
+  if (type != 0) s->since_ms[__builtin_ctzll(type)] = row->since_ms;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_read_starts(const trilha_kafka_feed *f, int64_t otherwise_ms,
+                                       int64_t ret_ms[TRILHA_CONSUMER_TYPES_MAX], trilha_error *err) {
+  const trilha_consumer *c = f->consumer;
+  const trilha_sql_kafka_first_starts_params params = {.colonia = c->options.colonia,
+                                                       .subscriptions = trilha_kafka_feeds_subscriptions(c)};
+  starts found = {c, ret_ms};
+  for (size_t i = 0; i < TRILHA_CONSUMER_TYPES_MAX; i++) ret_ms[i] = otherwise_ms;
+  if (c->options.from != TRILHA_FROM_NOW) return TRILHA_OK; /* no stored start is earlier than its own */
+  return trilha_statement_on_log(c->store, trilha_sql_kafka_first_starts(&params, take_start, &found), err);
+}
+
+void trilha_kafka_check_start(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t since_ms,
+                              int64_t offset, int64_t first) {
+  const bool is_recent = since_ms == f->created_ms && trilha_clock_wall_us() / 1000 - since_ms < RECENT_MS;
+  if (since_ms == 0 || is_recent || first == 0 || offset != first) return;
+  trilha_kafka_log_unverified(
+      f, partition, offset,
+      "the partition has no record left from before this consumer's first start; reading begins at the oldest one, and "
+      "any that retention has deleted since that start must be sent again");
+}
+
+trilha_status trilha_kafka_place_types(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t first,
+                                       const trilha_kafka_types *types, trilha_error *err) {
+  int64_t starts_ms[TRILHA_CONSUMER_TYPES_MAX];
+  trilha_status status = trilha_kafka_read_starts(f, 0, starts_ms, err);
+  for (size_t i = 0; status == TRILHA_OK && i < types->count; i++) {
+    int64_t *offset = &types->offsets[i];
+    if (*offset != TRILHA_KAFKA_UNPLACED) continue;
+    const int64_t since_ms = starts_ms[trilha_consumer_type(f->consumer, types->names[i].data)];
+    *offset = first;
+    if (since_ms == 0) continue;
+    status = trilha_kafka_probe_offset(f, &a->at.partition, since_ms, TRILHA_KAFKA_REQUEST_MS, offset, err);
+    if (*offset < 0 || *offset > a->at.end_offset) *offset = a->at.end_offset;
+    const bool continues_in_kafka = a->stored_next < 0 && a->committed >= 0; /* as a new group does when it is seeded */
+    if (continues_in_kafka && a->committed < *offset) *offset = a->committed;
+    if (status == TRILHA_OK) trilha_kafka_check_start(f, &a->at.partition, since_ms, *offset, first);
+  }
+  return status;
+}

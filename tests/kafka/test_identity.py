@@ -1,0 +1,187 @@
+"""Topics, events and positions that have the name of another one: test_identity.py TRILHA."""
+import json
+import uuid
+
+from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
+from deploys import Shop
+from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
+
+UNVERIFIED = "kafka.position_unverified"
+
+
+def write_keyed(topic, key, order, kind=TYPE):
+    event = {"specversion": "1.0", "id": order, "source": "kcat", "type": kind, "payloadstate": "redigido", "data": {"pedido": order}}
+    topic.kcat("-P", "-K", "\t", "-H", "content-type=application/cloudevents+json", stdin=f"{key}\t{json.dumps(event)}\n")
+
+
+def compact_eagerly(topic):
+    for name, value in (("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", 0), ("max.compaction.lag.ms", 100)):
+        topic.configure(name, value)
+
+
+def await_compaction(topic, offset):
+    """A broker compacts only closed segments, and closes one at a write."""
+    def is_gone():
+        write_keyed(topic, "filler", "filler", "pedido.outro")
+        return offset not in [row["offset"] for row in topic.records()]
+    until(is_gone, "the compaction")
+
+
+def write_abc(topic, prefix):
+    for key in "abc":
+        write_keyed(topic, key, prefix + key)
+    return [prefix + key for key in "abc"]
+
+
+def recreate_without_offset_2(topic, s):
+    recreate(topic, s)
+    compact_eagerly(topic)
+    orders = write_abc(topic, "new")
+    write_keyed(topic, "c", "last")
+    await_compaction(topic, 2)
+    return [*orders[:2], "last"]
+
+
+def handle_old_records(topic, s):
+    """The second run leaves both anchors at offset 2."""
+    orders = write_abc(topic, "old")
+    s.ok(*ONCE)
+    s.ok(*ONCE)
+    return orders
+
+
+@on_both_stores
+def test_a_recreated_topic_is_read_whole_although_compaction_removed_the_anchor(postgres):
+    for words in ((), ("--group", "renamed")):
+        topic = Topic(1)
+        with Service(topic.settings(consume={}), postgres) as s:
+            orders = handle_old_records(topic, s) + recreate_without_offset_2(topic, s)
+            s.ok(*consume("--once", *words))
+            assert s.orders() == orders, (words, s.orders())
+
+
+def test_a_running_consumer_notices_a_recreated_topic_without_its_anchor():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        consumer = s.spawn(*consume())
+        until(lambda: [row["state"] for row in s.rows("kafka", "lag")] == ["live"], s.log)
+        with suspended(consumer):
+            orders += recreate_without_offset_2(topic, s)
+        until(lambda: "last" in s.orders(), s.log)
+        assert s.orders() == orders, s.orders()
+
+
+@on_both_stores
+def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and_retention_is_none(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), postgres) as s:
+        orders = handle_old_records(topic, s)
+        topic.delete_before(3)
+        assert s.ok(*ONCE).err == ""
+        recreate(topic, s)
+        orders += write(topic, names("new", 4))[3:]
+        topic.delete_before(3)
+        assert UNVERIFIED in s.ok(*ONCE).err and s.orders() == orders
+        assert s.ok(*ONCE).err == ""
+
+
+def test_a_topic_that_was_recreated_compacted_and_trimmed_stays_stopped_until_it_is_moved():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        orders = handle_old_records(topic, s) + recreate_without_offset_2(topic, s)[1:]
+        topic.configure("cleanup.policy", "compact,delete")
+        topic.delete_before(1)
+        assert all("KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err for _ in range(2))
+        move(s, topic)
+        s.ok(*ONCE)
+        assert s.orders() == orders, s.orders()
+
+
+def test_known_records_that_vanish_before_the_first_delivery_stop_the_partition():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        s.ok(*ONCE)
+        write(topic, names("unread", 3))
+        s.ok("kafka", "lag")
+        recreate(topic, s)
+        write(topic, ["new"])
+        assert all("KAFKA_TOPIC_REPLACED" in s.run(*ONCE).err for _ in range(2))
+        move(s, topic)
+        s.ok(*ONCE)
+        assert s.orders() == ["new"]
+
+
+def test_expired_offsets_of_a_compacted_topic_repeat_nothing():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"deduplicate_s": 0})) as s:
+        compact_eagerly(topic)
+        orders = handle_old_records(topic, s)
+        write_keyed(topic, "c", "last")
+        await_compaction(topic, 2)
+        forget_group(topic)
+        s.ok(*ONCE)
+        assert s.orders() == [*orders, "last"], s.orders()
+
+
+@on_both_stores
+def test_a_dead_letter_hides_only_the_event_of_its_own_source(postgres):
+    for words in ((), ("--concurrency", "2")):
+        topic, ids, once = Topic(1), [str(uuid.uuid4()) for _ in range(2)], consume("--from", "start", "--once", *words)
+        events = [("FAIL other", {"id": each, "source": "/other", "payloadstate": None}) for each in ids]
+        events += [("own", {"id": ids[0]}), ("FAIL own", {"id": ids[1]})]
+        with Service(topic.settings(consume={}), postgres, SCHEMA) as s:
+            for written in (events[:2], events[2:] * 2, [event for event in events if "FAIL" in event[0]]):
+                s.sql("DELETE FROM core.kafka_inbox")
+                for order, attributes in written:
+                    topic.write({"pedido": order}, **attributes)
+                s.ok(*once)
+            assert sorted(s.orders()) == sorted(order for order, _ in events), s.orders()
+            s.write("fixed", "")
+            s.ok("dlq", "reprocess", "--colony", "stock", *ONCE[ONCE.index("--exec"):])
+            assert sorted(s.orders()[4:]) == ["FAIL other", "FAIL other", "FAIL own"], s.orders()
+
+
+@on_both_stores
+def test_a_dead_letter_behind_the_colonys_cursor_hides_no_event_of_another_source(postgres):
+    with Shop(postgres, 1) as s:
+        shared = s.topic.write({"pedido": "FAIL"}, source="/other", payloadstate=None)
+        s.ok(*ONCE)
+        s.feed("log")
+        s.publish(["from the log"])
+        s.ok(*ONCE)
+        s.feed("kafka")
+        s.topic.write({"pedido": "own"}, id=shared)
+        s.ok(*ONCE)
+        assert s.orders()[-2:] == ["from the log", "own"], s.orders()
+
+
+@on_both_stores
+def test_a_dead_letter_of_another_producer_is_not_run_again_after_a_crash(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=SHORT_SESSION), postgres, SCHEMA) as s:
+        topic.write({"pedido": "FAIL"}, payloadstate=None)
+        assert s.run(*ONCE, TRILHA_FAULT="kafka.position.before_store=kill").status == -9
+        s.sql("UPDATE core.consumer_lease SET " + ("expires_at = '-infinity'" if postgres else "boot_us = 0"))
+        s.ok(*ONCE)
+        assert s.orders() == ["FAIL"] and stored(s) == 1, s.orders()
+
+
+@on_both_stores
+def test_a_type_that_is_named_like_a_partition_has_a_cursor_in_the_log(postgres):
+    with Service(None, postgres) as s:
+        for colony, kind in (("one", "kafka:lag"), ("two", "kafka:lag/0")):
+            s.write("type.json", json.dumps({"tipo": kind, "versao": "1.0.0", "schema": SCHEMA}))
+            s.ok("registry", "apply", "type.json")
+            s.publish(["a"], tipo=kind, aggregate_sequence=None)
+            s.ok("consume", "--colony", colony, "--type", kind, "--once", "--exec", "true")
+            s.ok("consumers", "move", "--colony", colony, "--type", kind, "--after", "start", "--reason", "test")
+            row, = s.rows("consumers", "list", "--colony", colony)
+            assert [row[name] for name in ("feed", "topic", "partition", "lag_events")] == ["log", None, None, 1], row
+            s.ok("consumers", "retire", colony, "--type", kind, "--reason", "test", "--yes")
+            assert not s.rows("consumers", "list")
+
+
+if __name__ == "__main__":
+    run(globals())
