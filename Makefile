@@ -280,4 +280,4 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 clean: ## remove every build folder
 	@rm -rf build build-test build-asan build-tsan build-bench build-fuzz build-clang build-deb build-portable build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
-	  tests/orm/node_modules tests/nest-new/node_modules tests/node-hosts/*/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist
+	  tests/orm/node_modules tests/nest-new/node_modules tests/node-hosts/*/node_modules tests/mounted/*/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

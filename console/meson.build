@@ -9,6 +9,7 @@ console_files = files(
   'src/core/api.js',
   'src/core/dialog.js',
   'src/core/json.js',
+  'src/core/login.js',
   'src/core/plot.js',
   'src/core/state.js',
   'src/core/time.js',

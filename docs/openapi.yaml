@@ -2567,6 +2567,10 @@ components:
         all_tenants: {type: boolean}
         tenants: {type: array, items: {type: string}}
         lists_sources: {type: boolean}
+        capabilities:
+          description: '`log`: the routes of the event log answer. `service`: the host is Trilha''s own program, with plots and sessions.'
+          type: array
+          items: {type: string}
         sources: {type: array, items: {$ref: '#/components/schemas/Source'}}
         version: {type: string}
     GaugeSeries:

@@ -1,4 +1,4 @@
-// The frame around the screens: navigation, login, preferences and keyboard.
+// The frame around the screens: navigation, preferences and keyboard.
 /** @import { ComponentChildren as Children } from './vendor/preact.js' */
 /** @import { Me } from './records.js' */
 /** @import { Resource } from './core/api.js' */
@@ -6,22 +6,18 @@ import { logActions } from './actions/log.js';
 import { outboxActions } from './actions/outbox.js';
 import { repairActions } from './actions/repairs.js';
 import { serviceActions } from './actions/service.js';
-import {
-  ApiError,
-  ONCE,
-  V1,
-  get,
-  isLoading,
-  post,
-  refreshAll,
-  refreshDue,
-  tracking,
-  transientError,
-  use,
-  useLoaded,
-} from './core/api.js';
+import { ApiError, ONCE, V1, isLoading, refreshAll, refreshDue, tracking, transientError, use } from './core/api.js';
 import { closeDialog, defineActions, dialogView, openDialog, restoreDraft, saveDraft } from './core/dialog.js';
-import { ROOT, href, redraw, screenName, state, stored, toast } from './core/state.js';
+import {
+  checkLogin,
+  isUnverified,
+  logOut,
+  loginEnded,
+  loginFailure,
+  loginFailureText,
+  loginPrompt,
+} from './core/login.js';
+import { has, href, redraw, screenName, seesLog, state, stored } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
 import { t } from './core/words.js';
 import { deadLetter, deadLetters } from './screens/dead-letters.js';
@@ -39,7 +35,7 @@ import { render } from './vendor/preact.js';
 
 /** A screen with a `label` is in the menu, and "g" then `key` opens it. Another is shown `under` one that is.
  * @typedef {{ name: string, draw: () => Children, label?: string, key?: string, group?: string,
- *   under?: string, allTenants?: boolean, source?: boolean }} Screen */
+ *   under?: string, allTenants?: boolean, source?: boolean, log?: boolean, service?: boolean }} Screen */
 
 /** @returns {Screen[]} */
 function screens() {
@@ -60,125 +56,60 @@ function screens() {
     { name: 'workers', draw: workers, label: 'Workers', key: 'w', group: 'Outbox', source: true, allTenants: true },
     { name: 'tenants', draw: tenants, label: 'Tenants', key: 'n', group: 'Outbox', source: true },
     { name: 'inbox', draw: inbox, label: 'Inbox', key: 'i', group: 'Outbox', source: true },
-    { name: 'events', draw: eventList, label: t('Events', 'Eventos'), key: 'e', group: log, allTenants: true },
-    { name: 'dead-letters', draw: deadLetters, label: 'Dead letters', key: 'd', group: log, allTenants: true },
+    {
+      name: 'events',
+      draw: eventList,
+      label: t('Events', 'Eventos'),
+      key: 'e',
+      group: log,
+      log: true,
+      allTenants: true,
+    },
+    {
+      name: 'dead-letters',
+      draw: deadLetters,
+      label: 'Dead letters',
+      key: 'd',
+      group: log,
+      log: true,
+      allTenants: true,
+    },
     {
       name: 'consumers',
       draw: consumers,
       label: t('Consumers', 'Consumidores'),
       key: 'c',
       group: log,
+      log: true,
       allTenants: true,
     },
-    { name: 'types', draw: types, label: t('Types', 'Tipos'), key: 't', group: log },
-    { name: 'service', draw: service, label: t('Service', 'Serviço'), key: 's', group: system, allTenants: true },
+    { name: 'types', draw: types, label: t('Types', 'Tipos'), key: 't', group: log, log: true },
+    {
+      name: 'service',
+      draw: service,
+      label: t('Service', 'Serviço'),
+      key: 's',
+      group: system,
+      log: true,
+      service: true,
+      allTenants: true,
+    },
     { name: 'audit', draw: audit, label: t('Audit trail', 'Auditoria'), key: 'a', group: system, allTenants: true },
     { name: 'lane', draw: lane, under: 'lanes', source: true },
     { name: 'message', draw: message, under: 'messages', source: true },
-    { name: 'event', draw: event, under: 'events', allTenants: true },
-    { name: 'trace', draw: trace, under: 'events', allTenants: true },
-    { name: 'dead-letter', draw: deadLetter, under: 'dead-letters', allTenants: true },
+    { name: 'event', draw: event, under: 'events', log: true, allTenants: true },
+    { name: 'trace', draw: trace, under: 'events', log: true, allTenants: true },
+    { name: 'dead-letter', draw: deadLetter, under: 'dead-letters', log: true, allTenants: true },
     { name: 'find', draw: find },
   ];
 }
 
 /** @param {Screen} screen */
+const exists = (screen) => (!screen.log || has('log')) && (!screen.service || has('service'));
+/** @param {Screen} screen */
 const allowed = (screen) =>
-  (!screen.allTenants || state.me.all_tenants) && (!screen.source || state.me.sources.length > 0);
+  exists(screen) && (!screen.allTenants || state.me.all_tenants) && (!screen.source || state.me.sources.length > 0);
 const menu = () => screens().filter((screen) => screen.label && allowed(screen));
-const loginFailure = new URLSearchParams(location.search).get('login_failed');
-
-function loginFailureText() {
-  switch (loginFailure) {
-    case 'link':
-      return t('This link was already used, or is wrong.', 'Este link já foi usado ou está errado.');
-    case 'provider':
-      return t(
-        'The identity provider refused the login or did not answer.',
-        'O provedor de identidade recusou o login ou não respondeu.',
-      );
-    case 'state':
-      return t(
-        'The login took too long, or began in another browser.',
-        'O login demorou demais ou começou em outro navegador.',
-      );
-    case 'role':
-      return t(
-        'Your account has no role for this console. Ask its administrator.',
-        'Sua conta não tem um papel neste console. Fale com o administrador.',
-      );
-    case 'tenants':
-      return t(
-        'The tenant claim of your account is not a name, a number or a list of them. Ask the administrator.',
-        'A claim de tenant da sua conta não é um nome, um número nem uma lista deles. Fale com o administrador.',
-      );
-    default:
-      return t(
-        'The provider’s token was not accepted. The server’s log says why.',
-        'O token do provedor não foi aceito. O log do servidor explica o motivo.',
-      );
-  }
-}
-
-/** "link" under `trilha console`, otherwise "oidc". */
-async function loginMethod() {
-  const response = await fetch(`${ROOT}/console/login-method`).catch(() => undefined);
-  if (!response?.ok) throw new ApiError(response?.status ?? 0);
-  return (await response.text()).trim();
-}
-
-function loginPrompt() {
-  const method = useLoaded('login method', loginMethod, ONCE);
-  const onClick = () => {
-    stored('sessionStorage', 'route', location.hash);
-    saveDraft();
-  };
-  if (method.data === 'link')
-    return e(
-      'p',
-      t('Press Enter in the terminal of ', 'Tecle Enter no terminal do '),
-      code('trilha console'),
-      t(' and open the new link.', ' e abra o novo link.'),
-    );
-  return (
-    (method.data || method.error) && [
-      h('a.button.primary', { href: `${ROOT}/console/login`, onClick }, t('Log in', 'Entrar')),
-      h(
-        'a.button',
-        { href: `${ROOT}/console/login?account=another`, onClick },
-        t('Use another account', 'Usar outra conta'),
-      ),
-    ]
-  );
-}
-
-/** If no instance knows the session, only a new login helps during an outage. @param {ApiError} [error] */
-const isUnverified = (error) => error?.code === 'LOGIN_UNVERIFIED';
-
-const loginEnded = () =>
-  state.loggedOut &&
-  h(
-    'div.banner.warn',
-    { role: 'alert' },
-    e(
-      'span',
-      e('strong', t('Your login has ended.', 'Sua sessão terminou.')),
-      t(' This page and what you typed are kept.', ' Esta página e o que você digitou ficam guardados.'),
-    ),
-    loginPrompt(),
-  );
-
-async function logOut() {
-  /** The provider's page that ends its session too. @type {{ location?: string }} */
-  let next = {};
-  try {
-    next = await post('/console/logout', {});
-  } catch (error) {
-    if (error instanceof ApiError && error.status !== 401) return toast(error.summary);
-  }
-  for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
-  location.replace(next.location ?? `${ROOT}/console/`);
-}
 
 /** @param {'language' | 'theme'} name @param {string} label @param {string[][]} options */
 function preference(name, label, options) {
@@ -251,7 +182,7 @@ function sidebar(current) {
       e(
         'div.preferences',
         button(t('Shortcuts', 'Atalhos'), () => openDialog('shortcuts'), 'quiet'),
-        button(t('Log out', 'Sair'), logOut, 'quiet'),
+        (has('service') || state.token) && button(t('Log out', 'Sair'), logOut, 'quiet'),
       ),
     ),
   );
@@ -311,16 +242,30 @@ const noTenant = () => [
   ),
 ];
 
+const noOutbox = () => [
+  heading(t('No outbox to show', 'Nenhum outbox para mostrar')),
+  card(
+    null,
+    empty(
+      t(
+        'The application has no outbox for your login. With a database for each tenant, it must list each database with its tenants.',
+        'A aplicação não tem outbox para o seu login. Com um banco por tenant, ela precisa listar cada banco com seus tenants.',
+      ),
+    ),
+  ),
+];
+
 /** @param {Screen} [screen] */
 function content(screen) {
   const { all_tenants: all, tenants: names } = state.me;
   if (!all && names.length === 0 && (screen?.source || screen?.name === 'find')) return noTenant();
+  if (!has('service') && state.me.sources.length === 0 && (screen?.source || !seesLog())) return noOutbox();
   if (screen && allowed(screen)) return screen.draw();
   return [
     heading(t('Not available', 'Indisponível')),
     card(
       null,
-      !screen
+      !screen || !exists(screen)
         ? empty(t('The console has no such page.', 'O console não tem esta página.'))
         : screen.allTenants && !state.me.all_tenants
           ? failure(new ApiError(403))
@@ -339,7 +284,7 @@ function page() {
       e('h1', brand()),
       state.loggedOut
         ? [loginFailure && h('p.failure', { role: 'alert' }, loginFailureText()), loginPrompt(), preferences()]
-        : [loaded(me, () => null), isUnverified(me.error) && loginPrompt()],
+        : [loaded(me, () => null), (isUnverified(me.error) || me.error?.status === 403) && loginPrompt()],
     );
   state.me = me.data;
   if (first) resume();
@@ -439,17 +384,6 @@ function shortcuts() {
       ),
     ],
   };
-}
-
-/** A login or logout in another tab changes the cookie for this one too. */
-function checkLogin() {
-  get(`${V1}/me`).then((/** @type {Me} */ me) => {
-    if (me.subject !== state.me.subject && (state.loggedOut || state.me.subject)) return location.reload();
-    if (!state.loggedOut) return;
-    state.loggedOut = false;
-    for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
-    refreshAll();
-  }, redraw);
 }
 
 state.draw = () => {

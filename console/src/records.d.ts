@@ -58,6 +58,7 @@ export interface Me {
   all_tenants: boolean;
   tenants: string[];
   lists_sources: boolean;
+  capabilities?: string[];
   sources: string[];
   version: string;
 }

@@ -1,7 +1,7 @@
 // Only compiled, by the oldest and the newest TypeScript.
 import type { TransactionHost } from '@nestjs-cls/transactional';
 import type { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
-import { EventBusModule, EventBusOperatorModule } from 'trilha/nestjs';
+import { EventBusModule, EventBusOperatorModule, TrilhaConsoleModule } from 'trilha/nestjs';
 import {
   type Delivery,
   Inbox,
@@ -33,3 +33,10 @@ OutboxModule.register({ schema: 'shop', isGlobal: true });
 OutboxModule.register({});
 // @ts-expect-error it needs jwt
 EventBusOperatorModule.forRoot({ allow: [] });
+
+TrilhaConsoleModule.register({
+  access: ({ user }: { user: { email: string; tenant?: string } }) =>
+    user.tenant
+      ? { user: user.email, role: 'viewer', tenants: [user.tenant] }
+      : { user: user.email, role: 'operator', allTenants: true },
+});

@@ -16,6 +16,8 @@ DIST = pathlib.Path(sys.argv[1]).resolve()
 README = (ROOT / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)[:3]
 PROGRAM = re.findall(r"(?s)```csharp\n(.*?)```", README)[0]
+VERSION = re.findall(r"Trilha.Relay --version (\S+)", CREATE)[0]
+MORE_PACKAGES = f"dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '10.*'; dotnet add package Trilha.AspNetCore --version {VERSION}"
 OUTPUT = "bin/Debug/net10.0"
 
 
@@ -24,7 +26,7 @@ def template() -> pathlib.Path:
     """The commands that download run on Linux, and fill the Windows user's package cache. Windows unpacks Trilha's own packages."""
     folder, cache = new_folder("modelo"), DIST.parent / "nuget-cache"
     sdk = on_linux(ROOT / "tools/install-dotnet").strip()
-    on_linux("bash", "-ec", f"{CREATE}dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '10.*'", cwd=folder,
+    on_linux("bash", "-ec", CREATE + MORE_PACKAGES, cwd=folder,
              PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(DIST), NUGET_PACKAGES=str(cache), DOTNET_CLI_HOME=str(folder),
              DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1")
     for path in [*cache.glob("trilha*"), folder / "Shop/obj"]:
@@ -135,6 +137,28 @@ def test_webhooks_are_verified_against_a_file_or_the_root_store() -> None:
         for name in ("unknown", "pinned"):
             app.prints(f'"destination":"{name}","code":"WEBHOOK_TLS"')
             assert not receivers[name][1]
+
+
+def test_the_mounted_console_shows_a_dead_letter_and_retries_it() -> None:
+    shop = Shop("sqlite")
+    source = shop.folder / "Program.cs"
+    edit(source, "var app =", 'builder.Services.AddAuthorizationBuilder().AddPolicy("anyone", p => p.RequireAssertion(_ => true)); var app =')
+    edit(source, "app.Run();", 'app.MapTrilhaConsole("/trilha", "anyone", _ => ConsoleAccess.ForAllTenants(ConsoleRole.Operator, "ana")); app.Run();')
+    edit(source, "message.Total)", 'File.Exists("fixed") ? message.Total : throw new MessageRejectedException("no tax id"))')
+    shop.dotnet("build")
+    with shop.start() as app:
+        address = app.prints(r"listening on: (\S+)\n")[1]
+
+        def fetch(path: str, *options: str) -> str:
+            return on_linux("curl", "-sfL", "--noproxy", "*", "-H", f"Origin: {address}", *options, address + path)
+
+        assert "<title>Trilha</title>" in fetch("/trilha")
+        fetch("/orders?total=12", "-X", "POST")
+        app.until(lambda: "lanes_dead" in fetch("/trilha/api/v1/overview"))
+        [lane] = json.loads(fetch("/trilha/api/v1/outbox/shop/lanes"))["linhas"]
+        (shop.folder / "fixed").touch()
+        fetch(f"/trilha/api/v1/outbox/shop/messages/{lane['message_id']}/retry", "--json", '{"destination": "shop", "reason": "fixed"}')
+        assert app.until(lambda: json.loads(fetch("/invoices")))[0]["total"] == 12
 
 
 def test_the_tool_passes_on_arguments_input_and_status() -> None:

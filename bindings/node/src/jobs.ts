@@ -26,6 +26,8 @@ class Semaphore {
 const QUERIES_MAX = 8;
 /** Checks of an outbox that does not answer must not use up the queries' threads. */
 const CHECKS_MAX = 8;
+/** The same for the console. Its requests without a user need no database, so they have their own threads too. */
+const CONSOLE_MAX = 8;
 const REDELIVERIES_MAX = 32;
 /** These wait for handlers, which may need a query to finish: they must not use up the queries' threads. */
 const REDELIVERIES = ['reprocess', 'redeliver'];
@@ -36,12 +38,19 @@ interface Running {
   onPart: ((part: unknown) => void) | undefined;
 }
 
+function argumentsOf(job: string, options: object): string[] {
+  if (job === 'open') return toArguments(options);
+  return ['json', job === 'answerConsole' ? JSON.stringify(options) : toJobJson(options)];
+}
+
 export class Jobs {
   readonly #addon: Addon;
   readonly #handle: Handle;
   readonly #queries = new Semaphore(QUERIES_MAX);
   readonly #redeliveries = new Semaphore(REDELIVERIES_MAX);
   readonly #checks = new Semaphore(CHECKS_MAX);
+  readonly #console = new Semaphore(CONSOLE_MAX);
+  readonly #anonymousConsole = new Semaphore(CONSOLE_MAX);
   readonly #running = new Map<number, Running>();
   #lastToken = 0;
   #unfinished = 0;
@@ -62,13 +71,15 @@ export class Jobs {
     return () => !running.some(([token]) => this.#running.has(token));
   }
 
+  #threadsFor(job: string, options: object): Semaphore {
+    if (REDELIVERIES.includes(job)) return this.#redeliveries;
+    if (job === 'answerConsole') return 'user' in options ? this.#console : this.#anonymousConsole;
+    return job === 'checkHealth' ? this.#checks : this.#queries;
+  }
+
   async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
-    const flat = ['job', job, ...(job === 'open' ? toArguments(options) : ['json', toJobJson(options)])];
-    const threads = REDELIVERIES.includes(job)
-      ? this.#redeliveries
-      : job === 'checkHealth'
-        ? this.#checks
-        : this.#queries;
+    const flat = ['job', job, ...argumentsOf(job, options)];
+    const threads = this.#threadsFor(job, options);
     this.#unfinished++;
     try {
       await threads.acquire();

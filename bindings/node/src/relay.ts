@@ -1,4 +1,5 @@
 // The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
+import { noteOutbox } from './console/outboxes.js';
 import type { Delivery } from './delivery.js';
 import { type Payload, withToJson } from './dto.js';
 import { TrilhaError, invalidArgument } from './errors.js';
@@ -200,6 +201,7 @@ export class RunningRelay extends RunningWorker implements Relay {
     });
     this.#session = session;
     session.addOutbox(flat.url, options.schema);
+    noteOutbox(session, flat.url, options.schema, options.retention);
     this.#location = { url: flat.url, schema: options.schema };
     this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
   }

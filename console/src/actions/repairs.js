@@ -7,7 +7,7 @@ import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
 import { count, deadLetters, events, lanes, messages, number, t } from '../core/words.js';
-import { oldFields, oldMembers } from './outbox.js';
+import { oldFields, oldMembers, outboxActions } from './outbox.js';
 
 /** Reveals a message's error texts and answers, which is audited. Returns them as JSON text. @param {Values} v */
 export const revealAnswers = async (v) =>
@@ -244,6 +244,19 @@ export const repairActions = {
     ),
     confirm: t('Reveal', 'Revelar'),
     run: async () => ({ next: 'answers', values: { answers: await revealAnswers(v) } }),
+  }),
+  // The same dialog as Retry, with the revealed error in it.
+  errorAndRetry: (v) => ({
+    ...outboxActions.retry(v),
+    title: t('Read the error, and retry', 'Ler o erro e repetir'),
+    async preview() {
+      const answers = await revealAnswers({ ...v, reason: 'read the error in the console' });
+      const audited = t(
+        'An error may hold personal data, so this access was audited.',
+        'Um erro pode conter dados pessoais, por isso este acesso foi auditado.',
+      );
+      return { possible: true, body: [answersView(answers, false), e('small', audited)] };
+    },
   }),
   answers: (v) => ({
     title: t('Answers and error texts', 'Respostas e textos de erro'),

@@ -2,7 +2,7 @@
 /** @import { Page } from '../records.js' */
 /** @import { Parameters } from './state.js' */
 import { parseAnswer } from './json.js';
-import { ROOT, queryString, redraw, state } from './state.js';
+import { ROOT, has, queryString, redraw, state } from './state.js';
 import { localText } from './texts.js';
 import { t } from './words.js';
 
@@ -10,6 +10,7 @@ import { t } from './words.js';
 /** @typedef {Resource<unknown> & { load: () => Promise<unknown>, everyMs: number, dueAt: number, busy: boolean, outdated: boolean, version?: string }} Entry */
 
 export const V1 = '/api/v1';
+export const FOREIGN_ANSWER = 'FOREIGN_ANSWER';
 export const PAGE_ROWS = 50;
 /** For lists whose every request writes an audit row. */
 export const ONCE = Infinity;
@@ -29,6 +30,16 @@ function outage(code) {
       return t('The database is unavailable.', 'O banco de dados está indisponível.');
     case 'LOGIN_UNVERIFIED':
       return t('Your login cannot be verified now.', 'Não é possível verificar seu login agora.');
+    case FOREIGN_ANSWER:
+      return t(
+        'Something other than Trilha answered. Your login may have ended.',
+        'A resposta não veio da Trilha. Sua sessão pode ter terminado.',
+      );
+    case 'STORE_DENIED':
+      return t(
+        'The database login lacks a duty: reader to view, or operator to repair.',
+        'Falta uma função ao login do banco: reader para consultar, ou operator para reparar.',
+      );
     case 'SOURCE_UNAVAILABLE':
       return t('The database of this source is unavailable.', 'O banco de dados desta fonte está indisponível.');
     case 'OUTBOX_NOT_INSTALLED':
@@ -108,15 +119,34 @@ const timeoutMs = (url) =>
       ? OVERVIEW_TIMEOUT_MS
       : TIMEOUT_MS;
 
+/** @param {Response} response */
+const isJson = (response) => Boolean(response.headers.get('Content-Type')?.includes('json'));
+
+/** A NestJS guard that returns false answers 403, also when the login has expired. @param {Response} response */
+const isRefusedByApplication = (response) =>
+  response.status === 403 && !has('service') && !response.headers.has('Trilha-Console');
+
+/** A login page, or an application's wrapper around an error, can have status 200.
+ * @param {string} url @param {Response} response @param {unknown} body */
+function isFromTrilha(url, response, body) {
+  if (url === `${V1}/me`) return 'all_tenants' in Object(body);
+  return isJson(response) && (has('service') || response.headers.has('Trilha-Console'));
+}
+
 /** @template T @param {string} url @param {RequestInit} [options] @returns {Promise<T>} */
 async function request(url, options) {
   let response, text;
   try {
     response = await fetch(ROOT + url, {
       cache: 'no-store',
+      redirect: 'manual',
       signal: AbortSignal.timeout(timeoutMs(url)),
       ...options,
-      headers: { 'Accept-Language': state.language, ...options?.headers },
+      headers: {
+        'Accept-Language': state.language,
+        ...(state.token && { Authorization: `Bearer ${state.token}` }),
+        ...options?.headers,
+      },
     });
     text = await response.text();
   } catch {
@@ -124,8 +154,15 @@ async function request(url, options) {
   }
   const skewMs = Date.parse(response.headers.get('Date') ?? '') + 500 - Date.now();
   state.skewMs = Math.abs(skewMs) > 5000 ? skewMs : 0;
-  if (response.status === 401) state.loggedOut = true;
-  const body = response.headers.get('Content-Type')?.includes('json') ? parseAnswer(text) : {};
+  // The API never redirects, so a redirect comes from the login of an application or a proxy.
+  if (response.status === 401 || response.type === 'opaqueredirect' || isRefusedByApplication(response)) {
+    state.loggedOut = true;
+    state.wantsToken ||= /\bBearer\b/i.test(response.headers.get('WWW-Authenticate') ?? '');
+    throw new ApiError(401);
+  }
+  const body = isJson(response) ? parseAnswer(text) : {};
+  if (response.ok && url.startsWith('/api/') && !isFromTrilha(url, response, body))
+    throw new ApiError(502, FOREIGN_ANSWER);
   if (response.ok) return /** @type {T} */ (body);
   const problem = /** @type {{ code?: string, detail?: string, tally?: { done: number } }} */ (body);
   throw new ApiError(response.status, problem.code, localText(problem.detail) ?? undefined, problem.tally?.done);

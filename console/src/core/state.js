@@ -25,12 +25,20 @@ export const state = {
   shortcuts: stored('localStorage', 'shortcuts') !== 'off',
   live: true,
   loggedOut: false,
+  /** For an application that takes only bearer tokens. */
+  token: stored('sessionStorage', 'token'),
+  wantsToken: false,
   menuOpen: false,
   toast: '',
   /** The server's clock minus the browser's. */
   skewMs: 0,
   draw: () => {},
 };
+
+/** An instance before 0.6.0 lists no capabilities, and has them all. @param {'log' | 'service'} capability */
+export const has = (capability) => state.me.capabilities?.includes(capability) ?? true;
+/** The log holds the events of all tenants. */
+export const seesLog = () => has('log') && state.me.all_tenants;
 
 let drawing = false,
   toastTimer = 0;

@@ -43,7 +43,7 @@ export const prose = (text) =>
 export const errorText = (text) =>
   prose(
     localText(text)?.replace(/: \w+ `trilha outbox show ID --answers[^`]*`$/, () =>
-      t(': reveal it on the message’s page', ': revele-o na página da mensagem'),
+      t(': an operator can reveal it', ': um operador pode revelá-lo'),
     ),
   );
 /** @param {string} name a state of the API */

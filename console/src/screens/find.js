@@ -3,7 +3,7 @@
 /** @import { ComponentChildren as Children } from '../vendor/preact.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, V1, use, useSearch } from '../core/api.js';
-import { href, query, state } from '../core/state.js';
+import { href, query, seesLog, state } from '../core/state.js';
 import { card, code, e, empty, failure, heading, link, loaded, shortId, table } from '../core/view.js';
 import { events, t } from '../core/words.js';
 import { useEvent, useTrace } from './events.js';
@@ -123,11 +123,11 @@ function outboxes(text) {
 
 /** @param {string} text */
 function results(text) {
-  const { all_tenants: all, sources } = state.me;
+  const { sources } = state.me;
   const searches = [
-    ...(all && ABBREVIATED_ID.test(text) ? [eventsById(text), traces(text)] : []),
+    ...(seesLog() && ABBREVIATED_ID.test(text) ? [eventsById(text), traces(text)] : []),
     ...(sources.length > 0 ? [outboxes(text)] : []),
-    ...(all ? [eventsByKey(text)] : []),
+    ...(seesLog() ? [eventsByKey(text)] : []),
   ];
   const hits = searches.flatMap((search) => search.hits),
     waiting = searches.some(({ resource }) => !resource.data && !resource.error);

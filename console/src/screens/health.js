@@ -3,8 +3,8 @@
 /** @import { Resource } from '../core/api.js' */
 import { V1, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { href, state } from '../core/state.js';
-import { badge, code, e, errorText, link, note, prose } from '../core/view.js';
+import { has, href, state } from '../core/state.js';
+import { badge, code, e, errorText, h, link, note, prose } from '../core/view.js';
 import { age, heldBecause, now, relative, t } from '../core/words.js';
 
 const LANE_STATUS = new Map([
@@ -15,8 +15,10 @@ const LANE_STATUS = new Map([
 ]);
 const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' };
 
-/** @param {string} [points] how many samples the plots need @returns {Resource<Overview>} */
-export const useOverview = (points = '1') => use(`${V1}/overview`, { points }, 3000, state.language);
+/** The service answers from memory, but an application asks its databases each time.
+ * @param {string} [points] how many samples the plots need @returns {Resource<Overview>} */
+export const useOverview = (points = '1') =>
+  use(`${V1}/overview`, { points }, has('service') ? 3000 : 15_000, state.language);
 
 /** The screen that has the details. @param {Finding} finding */
 function details({ kind, source, destination, tenant, colonia, instance, code: cause }) {
@@ -25,7 +27,7 @@ function details({ kind, source, destination, tenant, colonia, instance, code: c
   if (source && destination) return href('lanes', { source, tenant, destination, status, code: status && cause });
   if (source && kind === 'inbox_conflict') return href('inbox', { source });
   if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
-  if (instance) return href('service');
+  if (instance && has('service')) return href('service');
   return colonia ? href('consumers') : undefined;
 }
 
@@ -65,9 +67,9 @@ function remedy(finding, name) {
     case 'retire_consumer':
       return actionButton(t('Retire', 'Aposentar'), 'retireConsumer', colony, 'danger');
     case 'start_part':
-      return actionButton(t('Start', 'Iniciar'), 'startPart', where);
+      return has('service') && actionButton(t('Start', 'Iniciar'), 'startPart', where);
     case 'reload_instance':
-      return actionButton(t('Reload', 'Recarregar'), 'reloadInstance', where);
+      return has('service') && actionButton(t('Reload', 'Recarregar'), 'reloadInstance', where);
     default:
       return null;
   }
@@ -81,7 +83,9 @@ export function findingRow(finding) {
   const target = details(finding),
     subject = subjectOf(finding),
     rest = finding.text.slice(finding.headline.length + '. '.length),
-    buttons = finding.actions.map(({ name }) => remedy(finding, name)).filter(Boolean);
+    buttons = finding.actions.map(({ name }) => remedy(finding, name)).filter(Boolean),
+    toMessages =
+      target?.startsWith(href('lanes')) && h('a.button', { href: target }, t('Show messages', 'Ver mensagens'));
   return e(
     `li.issue.${TONES[finding.level]}`,
     e(
@@ -96,7 +100,7 @@ export function findingRow(finding) {
       rest && e('div', prose(rest)),
       buttons.length === 0 && note(code(finding.fix)),
     ),
-    buttons.length > 0 && e('div.tools', buttons),
+    (toMessages || buttons.length > 0) && e('div.tools', toMessages, buttons),
   );
 }
 

@@ -27,7 +27,7 @@ import {
 } from '../core/view.js';
 import { age, messages, t } from '../core/words.js';
 import { heldReason, nextTry } from './health.js';
-import { laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
+import { canRetry, laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
 /** @param {string} source @param {BlockedGroup} group @param {string} [tenant] */
 const groupHref = (source, group, tenant) =>
@@ -60,6 +60,16 @@ function groupButtons(source, group) {
       (group.code === 'TENANT_PAUSED'
         ? link(href('tenants', { source }), t('Open the tenants', 'Ver os tenants'))
         : link(href('workers', { source }), t('Open the destination', 'Ver o destino'))),
+  ];
+}
+
+/** @param {string} source @param {OutboxLane} lane */
+function headButtons(source, lane) {
+  if (!lane.message_id || !canRetry(lane)) return null;
+  const values = { source, id: lane.message_id, destination: lane.destination };
+  return [
+    actionButton(t('Show error', 'Ver erro'), 'errorAndRetry', values),
+    actionButton(t('Retry', 'Repetir'), 'retry', values),
   ];
 }
 
@@ -164,6 +174,7 @@ export function laneList() {
             value: (lane) => lane.head_at,
             show: (lane) => age(lane.head_at),
           },
+          { title: '', kind: 'actions', show: (lane) => headButtons(source, lane) },
         ],
         t('No lane has work.', 'Nenhuma faixa tem mensagens.'),
         (lane) => lane.place,

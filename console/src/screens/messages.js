@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, here, href, pick, query, state, stored } from '../core/state.js';
+import { currentSource, currentTenant, here, href, pick, query, seesLog, state, stored } from '../core/state.js';
 import {
   badge,
   card,
@@ -59,16 +59,21 @@ export const tenantFilter = () => (state.me.all_tenants ? [{ name: 'tenant', lab
 export const laneHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
   href('lane', { source, tenant: tenant_id, aggregate_type, aggregate_key });
 
-/** @param {string} source @param {string} id @param {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null }} head @param {boolean} withCorrect */
+/** @typedef {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null }} Head */
+
+/** A failure during an outage uses no attempt, and so leaves its message Pending. @param {Head} head */
+export const canRetry = ({ status, due_at, next_attempt_at }) =>
+  status === 'DeadLettered' ||
+  status === 'Failed' ||
+  (status === 'Pending' && Date.parse(due_at ?? next_attempt_at ?? '') > now());
+
+/** @param {string} source @param {string} id @param {Head} head @param {boolean} withCorrect */
 export function repairButtons(source, id, head, withCorrect) {
   const { destination, status } = head,
-    due = head.due_at ?? head.next_attempt_at,
-    // A failure during an outage uses no attempt, and so leaves its message Pending.
-    inBackoff = status === 'Failed' || (status === 'Pending' && Date.parse(due ?? '') > now());
-  const values = { source, id, destination },
+    values = { source, id, destination },
     waits = ['Pending', 'Failed', 'DeadLettered'].includes(status);
   return [
-    (status === 'DeadLettered' || inBackoff) && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
+    canRetry(head) && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
     withCorrect && waits && actionButton(t('Reveal answer', 'Revelar resposta'), 'revealAnswers', values),
     withCorrect && waits && actionButton(t('Correct', 'Corrigir'), 'correct', values),
     status !== 'Pending' && actionButton(t('Reconcile', 'Conciliar'), 'reconcile', values),
@@ -311,7 +316,7 @@ export function message() {
           [
             t('Correlation id', 'Id de correlação'),
             link(
-              state.me.all_tenants
+              seesLog()
                 ? href('trace', { id: one.correlation_id })
                 : href('messages', { source, tenant: one.tenant_id, correlation_id: one.correlation_id }),
               code(one.correlation_id),

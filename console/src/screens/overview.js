@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { outbox, use } from '../core/api.js';
 import { labels, plot, rate, series } from '../core/plot.js';
-import { here, href, query, state } from '../core/state.js';
+import { has, here, href, query, state } from '../core/state.js';
 import { card, e, failure, h, heading, link, loaded, table } from '../core/view.js';
 import { count, duration, events, number, stateName, t } from '../core/words.js';
 import { findingRow, useOverview } from './health.js';
@@ -130,7 +130,10 @@ function sourceTile(one, plotted) {
     `a.tile.${one.state === 'fine' && one.warnings > 0 ? 'warn' : TONES[one.state]}`,
     {
       key: one.source,
-      href: one.destinations ? here({ source: open ? null : one.source }) : href('lanes', { source: one.source }),
+      href:
+        one.destinations && has('service')
+          ? here({ source: open ? null : one.source })
+          : href('lanes', { source: one.source }),
       title: one.source,
       'aria-current': plotted,
     },
@@ -177,7 +180,7 @@ function destinationTable(sources) {
 function sourcesCard(sources) {
   const open = sources.find((one) => one.source === query().source && one.destinations);
   const few = sources.length <= SOURCES_LISTED ? sources.filter((one) => one.destinations?.length) : [];
-  const plotted = open ?? few.find((one) => one.state === 'broken') ?? few.at(0);
+  const plotted = has('service') && (open ?? few.find((one) => one.state === 'broken') ?? few.at(0));
   const listed = sources.filter((one) => sources.length <= SOURCES_LISTED || one.state !== 'fine' || one.warnings > 0);
   return card(
     t('Sources', 'Fontes'),
@@ -189,7 +192,8 @@ function sourcesCard(sources) {
       plotted && sourcePlots(plotted.source),
       destinationTable(open ? [open] : listed),
     ],
-    state.me.all_tenants &&
+    has('service') &&
+      state.me.all_tenants &&
       !open &&
       sources.length > 1 &&
       e('span.note', t('Choose a source for its plots.', 'Escolha uma fonte para ver os gráficos.')),
@@ -231,7 +235,8 @@ export function overview() {
     heading(
       t('Overview', 'Visão geral'),
       null,
-      state.me.all_tenants &&
+      has('service') &&
+        state.me.all_tenants &&
         e(
           'div.segments',
           RANGES.map(([value, label]) =>

@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, href, pick, query, state } from '../core/state.js';
+import { currentSource, currentTenant, has, href, pick, query, state } from '../core/state.js';
 import {
   badge,
   card,
@@ -233,12 +233,12 @@ function logTrail() {
 
 export function audit() {
   const source = currentSource(),
-    ofLog = !source || query().view === 'log';
+    ofLog = has('log') && (!source || query().view === 'log');
   return [
     heading(
       t('Audit trail', 'Auditoria'),
       t('Who did what, and why.', 'Quem fez o quê, e por quê.'),
-      source && tabs(['', 'Outbox'], ['log', t('Event log', 'Log de eventos')]),
+      source && has('log') && tabs(['', 'Outbox'], ['log', t('Event log', 'Log de eventos')]),
       !ofLog && scope(),
     ),
     ofLog

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Options;
 
 namespace Purchasing;
 
-/// <summary>Stands in for a real login: it believes the header <c>X-User: ROLE@TENANT</c>, and only in development.</summary>
+/// <summary>Stands in for a real login: it believes the header <c>X-User: ROLE@TENANT</c> or the same as a bearer token, and only in development.</summary>
 internal sealed class DemoLogin(
     IOptionsMonitor<AuthenticationSchemeOptions> options,
     ILoggerFactory loggers,
@@ -21,10 +21,19 @@ internal sealed class DemoLogin(
         ["operator"] = "operate",
     };
 
+    private string ClaimedUser =>
+        Request.Headers["X-User"].FirstOrDefault() ?? Request.Headers.Authorization.ToString().Replace("Bearer ", "");
+
+    protected override Task HandleChallengeAsync(AuthenticationProperties properties)
+    {
+        Response.Headers.WWWAuthenticate = "Bearer";
+        return base.HandleChallengeAsync(properties);
+    }
+
     protected override Task<AuthenticateResult> HandleAuthenticateAsync() =>
         Task.FromResult(
             environment.IsDevelopment()
-            && Request.Headers["X-User"].ToString().Split('@') is [var role, var tenant]
+            && ClaimedUser.Split('@') is [var role, var tenant]
             && Permissions.TryGetValue(role, out var permission)
                 ? AuthenticateResult.Success(
                     new(

@@ -69,6 +69,9 @@ outbox.MapPost("/{id}/retry", (Guid id, string destination, string reason) =>
     OwnMessages().RetryAsync(id, destination, Caller.Required.Name, reason)
 );
 
+app.MapTrilhaConsole("/trilha", "operator", http =>
+    ConsoleAccess.ForTenants(ConsoleRole.Operator, [http.User.FindFirstValue("tenant")])
+);
 app.MapTrilhaAuditLogs("operator", http => http.User.FindFirstValue("tenant"));
 app.MapTrilhaReceipts("/erp/receipts", "purchasing", "erp", app.Configuration["Erp:Secret"]);
 app.MapHealthChecks("/health/ready", new() { Predicate = check => check.Tags.Contains("ready") });

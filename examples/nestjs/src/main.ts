@@ -5,6 +5,7 @@ import { Module, type Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { EventBusModule } from 'trilha/nestjs';
 import { CaptureModule, CaptureService } from './capture.module.js';
+import { ConsoleModule, TOKEN } from './console.module.js';
 import { NormalisationModule } from './normalisation.module.js';
 import { OrdersModule } from './orders.module.js';
 import { PrioritisationModule } from './prioritisation.module.js';
@@ -27,16 +28,28 @@ async function main(names: string[]): Promise<void> {
     .filter(([name]) => names.length === 0 || names.includes(name))
     .map(([, colony]) => colony);
 
-  @Module({ imports: [PrismaModule, EventBusModule.forRoot({ store, migrate: true, types: 'types' }), ...colonies] })
+  @Module({
+    imports: [
+      PrismaModule,
+      EventBusModule.forRoot({ store, migrate: true, types: 'types' }),
+      ConsoleModule,
+      ...colonies,
+    ],
+  })
   class AppModule {}
 
   await createTables();
-  const app = await NestFactory.createApplicationContext(AppModule, {
+  const app = await NestFactory.create(AppModule, {
     logger: names.length === 0 ? ['fatal'] : ['warn'],
     abortOnError: false,
   });
+  await app.init();
   if (names.length === 0) return tour(app).finally(() => app.close());
   app.enableShutdownHooks();
+  if (process.env.CONSOLE_PORT) {
+    await app.listen(process.env.CONSOLE_PORT, '127.0.0.1');
+    console.log(`console: ${await app.getUrl()}/trilha, with the token ${TOKEN}`);
+  }
   console.log(`ready: ${names.join(', ')}`);
   if (!names.includes('capture')) return;
   for await (const line of createInterface({ input: process.stdin })) {

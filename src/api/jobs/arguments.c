@@ -8,12 +8,12 @@
 
 /* The arguments that may have several values. */
 static const char LISTS[] =
-    "credentialProcess destinations files maxInFlight routes sources tipos where "
+    "credentialProcess destinations files headers maxInFlight outboxes.tenants routes sources tenantIds tipos where "
     "webhooks.allowNetworks webhooks.headers webhooks.secrets";
 /* Those that may be objects. */
 static const char OBJECTS[] = "erasures retention";
 /* Those that are lists of objects. */
-static const char OBJECT_LISTS[] = "webhooks";
+static const char OBJECT_LISTS[] = "outboxes webhooks";
 
 typedef struct trilha_job_argument {
   const char *name;

@@ -26,15 +26,31 @@ static bool has_answered(const trilha_picture *picture) {
   return true;
 }
 
+trilha_doctor_options trilha_job_health_options(const trilha_job *job, trilha_picture *picture) {
+  return (trilha_doctor_options){.log = job->handle,
+                                 .without_outboxes = true,
+                                 .without_databases = true,
+                                 .without_brokers = true,
+                                 .old_transaction_s = -1,
+                                 .quick = true,
+                                 .visit = trilha_picture_add,
+                                 .user = picture};
+}
+
+void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options *options,
+                             const trilha_doctor_outbox *where, trilha_outbox *outbox, const trilha_error *error) {
+  trilha_doctor_run_outbox(options, where, outbox, error);
+  const bool purges = trilha_hosted_check(job->caller.async, options, where);
+  if (!purges && outbox != NULL && has_answered(options->user)) check_purged(job, options, where, outbox);
+}
+
 static void check_outbox(const trilha_job *job, const trilha_doctor_options *options,
                          const trilha_doctor_outbox *where) {
   const trilha_outbox_options opening = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_outbox *outbox = NULL;
   trilha_error error = {0};
   error.status = trilha_outbox_open(&opening, &outbox, &error);
-  trilha_doctor_run_outbox(options, where, outbox, &error);
-  const bool purges = trilha_hosted_check(job->caller.async, options, where);
-  if (!purges && outbox != NULL && has_answered(options->user)) check_purged(job, options, where, outbox);
+  trilha_job_check_outbox(job, options, where, outbox, &error);
   trilha_outbox_close(outbox);
 }
 
@@ -44,17 +60,8 @@ static trilha_status check_health(trilha_job *job, trilha_error *error) {
   const char *url = trilha_job_string(job, "url");
   const bool of_server = trilha_job_flag(job, "server");
   trilha_picture picture = {0};
-  const trilha_doctor_options options = {.store_url = !of_server    ? NULL
-                                                      : url != NULL ? url
-                                                                    : job->caller.store_url,
-                                         .log = job->handle,
-                                         .without_outboxes = true,
-                                         .without_databases = true,
-                                         .without_brokers = true,
-                                         .old_transaction_s = -1,
-                                         .quick = true,
-                                         .visit = trilha_picture_add,
-                                         .user = &picture};
+  trilha_doctor_options options = trilha_job_health_options(job, &picture);
+  if (of_server) options.store_url = url != NULL ? url : job->caller.store_url;
   const char *schema = trilha_job_string(job, "schema");
   const trilha_doctor_outbox where = {.name = schema == NULL ? "default" : schema, .url = url, .schema = schema};
   const trilha_status status = trilha_error_copy(error, &job->invalid);

@@ -4,6 +4,7 @@
 
 #include "async/async.h"
 #include "base/error.h"
+#include "doctor/picture.h"
 #include "jobs/jobs.h"
 #include "trilha/purge.h"
 #include "view/object.h"
@@ -30,7 +31,7 @@ typedef struct trilha_job_kind {
 /* Each ends with a zero item. */
 extern const trilha_job_kind trilha_consumer_jobs[], trilha_dead_letter_jobs[], trilha_event_jobs[],
     trilha_health_jobs[], trilha_outbox_jobs[], trilha_setup_jobs[], trilha_subject_jobs[], trilha_metrics_jobs[],
-    trilha_repair_jobs[], trilha_retention_jobs[], trilha_grant_jobs[];
+    trilha_repair_jobs[], trilha_retention_jobs[], trilha_grant_jobs[], trilha_console_jobs[];
 
 /* Sends `job->out` ahead of the result, and empties it. */
 trilha_status trilha_job_send_part(trilha_job *job, trilha_error *err);
@@ -66,6 +67,14 @@ bool trilha_job_is_object(const trilha_job *job, const char *name);
 trilha_outbox_options trilha_job_outbox_options(trilha_job *job);
 /* Call it after reading the other arguments, because it reports their failure too. The outbox closes with the job. */
 trilha_status trilha_job_open_outbox(trilha_job *job, trilha_error *error) TRILHA_MUST_USE;
+
+/* --- health.c: these only read the job, so several threads may call them --- */
+
+/* For quick checks that add their findings to `picture`. */
+trilha_doctor_options trilha_job_health_options(const trilha_job *job, trilha_picture *picture);
+/* Checks an outbox and this process's relays of it. The caller has opened the outbox, or failed to with `error`. */
+void trilha_job_check_outbox(const trilha_job *job, const trilha_doctor_options *options,
+                             const trilha_doctor_outbox *where, trilha_outbox *outbox, const trilha_error *error);
 
 /* --- retention.c --- */
 

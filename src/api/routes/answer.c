@@ -19,6 +19,8 @@ static const char *title_of(unsigned status) {
       return "Method Not Allowed";
     case 409:
       return "Conflict";
+    case 413:
+      return "Content Too Large";
     case 415:
       return "Unsupported Media Type";
     case 422:
@@ -123,6 +125,16 @@ void trilha_answer_error(trilha_call *call, const trilha_error *error) {
   const char *detail = status < 500 ? error->text : NULL; /* the text of a server error may name hosts and paths */
   if (strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0)
     detail = "this source's outbox is missing or outdated: run `trilha outbox install` on its database and schema";
+  if (detail == NULL && strcmp(error->code, "STORE_DENIED") == 0)
+    detail =
+        "the database login lacks a privilege: as the owner, grant it the duty reader to view, and operator to repair";
+  TRILHA_BUFFER_SCOPED advised = {0};
+  if (detail != NULL && !call->host->is_service && strstr(detail, "`trilha ") != NULL) {
+    trilha_advice advice = call->advice;
+    advice.schema = trilha_api_source_named(call, call->operands[0]).schema;
+    trilha_advice_add_text(&advised, &advice, trilha_text_of(detail));
+    if (advised.failed == TRILHA_OK) detail = trilha_buffer_text(&advised).data;
+  }
   trilha_answer_problem(call->answer, status, error->code, detail);
   if (status == 503) trilha_http_answer_header_add(call->answer, "Retry-After", "1");
 }

@@ -20,7 +20,7 @@ trilha_finding_style trilha_api_finding_style(const trilha_call *call) {
 /* No host keeps findings by tenant, so this asks the database. */
 static void check_tenants(trilha_call *call, const trilha_api_source *source, trilha_picture *picture) {
   const trilha_token_identity *identity = &call->caller.identity;
-  const trilha_doctor_options options = {.visit = trilha_picture_add, .user = picture};
+  const trilha_doctor_options options = {.advice = call->advice, .visit = trilha_picture_add, .user = picture};
   const trilha_doctor_outbox where = {
       .name = source->name.data, .schema = source->schema, .is_declared = call->host->is_service};
   trilha_outbox *outbox = NULL;

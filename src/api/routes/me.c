@@ -16,6 +16,10 @@ static void write_caller(trilha_buffer *out, const trilha_call *call) {
   trilha_api_source source;
   for (size_t i = 0; call->host->source_at(call, i, &source); i++) trilha_view_item(out, source.name);
   trilha_view_close_array(out);
+  trilha_view_open_array(out, "capabilities");
+  if (call->log != NULL) trilha_view_item(out, TRILHA_TEXT("log"));
+  if (call->host->is_service) trilha_view_item(out, TRILHA_TEXT("service"));
+  trilha_view_close_array(out);
   trilha_view_string(out, "version", trilha_version());
 }
 

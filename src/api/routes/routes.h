@@ -37,6 +37,7 @@ typedef struct trilha_call {
   trilha *log; /* NULL: there is no event log, and its routes answer 404 */
   const trilha_error_map *errors;
   trilha_diagnostics diagnostics;
+  trilha_advice advice; /* fits the commands and options in findings and errors to the host */
   const trilha_http_request *request;
   trilha_http_answer *answer;
   trilha_caller caller;
@@ -121,6 +122,9 @@ bool trilha_api_lists_sources(trilha_call *call);
 /* *tenant: what the request names, absent: none; the only one of a token for one. Without any, of all tenants at once:
  * `action` (NULL: nothing is shown) is written to the audit trail first. */
 bool trilha_api_tenant(trilha_call *call, trilha_text *tenant, const char *action);
+/* Writes the audit row of such a view. */
+trilha_status trilha_api_write_view(trilha *log, const trilha_caller *caller, trilha_text source, const char *action,
+                                    trilha_error *error) TRILHA_MUST_USE;
 /* NOT_FOUND (MESSAGE_NOT_FOUND) for the path's message when it is another tenant's. */
 trilha_status trilha_api_check_message(trilha_call *call, trilha_outbox *outbox, trilha_error *error) TRILHA_MUST_USE;
 

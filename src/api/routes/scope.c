@@ -19,25 +19,30 @@ bool trilha_api_lists_sources(trilha_call *call) {
   return call->caller.identity.lists_sources || forbid(call);
 }
 
-/* Before anything is shown: what cannot be written down is not seen. */
-bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *action) {
+trilha_status trilha_api_write_view(trilha *log, const trilha_caller *caller, trilha_text source, const char *action,
+                                    trilha_error *error) {
   char address[TRILHA_ADDRESS_SIZE];
-  trilha_error error = {0};
-  trilha_address_format(&call->caller.client, address);
+  trilha_address_format(&caller->client, address);
   const trilha_audit_pair pairs[] = {{"address", trilha_text_of(address)}, {"tenants", TRILHA_TEXT("all")}};
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("outbox"),
                                     .entity_id = source,
                                     .change_type = TRILHA_TEXT("Accessed"),
                                     .action = trilha_text_of(action),
-                                    .user = trilha_text_of(call->caller.identity.subject),
+                                    .user = trilha_text_of(caller->identity.subject),
                                     .pairs = pairs,
                                     .pair_count = sizeof pairs / sizeof pairs[0]};
+  return trilha_audit_write(log, &entry, error);
+}
+
+/* Before anything is shown: what cannot be written down is not seen. */
+bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *action) {
+  trilha_error error = {0};
   if (trilha_api_source_named(call, source).name.data == NULL) return true; /* 404 comes of it */
   if (call->log == NULL) {
     call->host->log_view(call, source, action);
     return true;
   }
-  if (trilha_audit_write(call->log, &entry, &error) == TRILHA_OK) return true;
+  if (trilha_api_write_view(call->log, &call->caller, source, action, &error) == TRILHA_OK) return true;
   trilha_api_write_failed(call, TRILHA_API_LOG, &error);
   return false;
 }

@@ -36,7 +36,7 @@ typedef struct trilha_serve_local {
 } trilha_serve_local;
 
 typedef struct trilha_serve_options {
-  trilha *handle;                  /* outlives the server; NULL: no event log, and so without_api */
+  trilha *handle;                  /* outlives the server; NULL: no event log, and so local or without_api */
   trilha_config *config;           /* retained */
   const trilha_serve_local *local; /* NULL: a service; otherwise it outlives the server */
   trilha_diagnostics diagnostics;

@@ -59,12 +59,13 @@ class Browser:
 
 
 @contextlib.contextmanager
-def local_console(*words, config=None):
+def local_console(*words, config=None, only_outbox=None):
+    where = ("--store", only_outbox) if only_outbox else ()
     with Store() as store:
         if config:
             store.write("trilha.yaml", config)
-        assert store.run("outbox", "install", "--schema", "my_billing").status == 0
-        process = store.start("console", *words, stderr="console.log")
+        assert store.run("outbox", "install", "--schema", "my_billing", *where).status == 0
+        process = store.start("console", *words, *where, stderr="console.log")
         try:
             link = program.read_lines(process, 1)[0].decode()
             yield store, process, link, link.partition("/console/")[0]
@@ -148,6 +149,22 @@ def test_the_link_works_once_and_shows_the_outboxes_of_the_store():
         assert second.call(origin + "/console/logout", "", Origin=origin).status == 204
         second.cookies = cookies
         assert second.call(origin + "/api/events").status == 401 and first.call(origin + "/api/events").status == 200
+
+
+def test_a_database_with_only_an_outbox_needs_no_event_log():
+    with local_console(only_outbox="sqlite:outbox.db") as (store, _, link, origin):
+        browser, outbox = Browser(), origin + "/api/v1/outbox/my-billing"
+        browser.follow(link)
+        assert browser.call(origin + "/api/v1/me").json()["capabilities"] == ["service"]
+        overview = browser.call(origin + "/api/v1/overview").json()
+        assert (overview["problems"], overview["log"], [row["source"] for row in overview["sources"]]) == (0, None, ["my-billing"]), overview
+        assert browser.call(origin + "/api/v1/findings").status == 200
+        lists = ("lanes", "messages", "tenants", "inbox", "inbox/conflicts", "delayed")
+        assert {browser.call(f"{outbox}/{name}").status for name in lists} == {200}
+        assert (store.path / "console.log").read_text(encoding="utf-8").count("console.viewed") == len(lists)
+        assert store.run("outbox", "route", "*", "erp", "--store", "sqlite:outbox.db", "--schema", "my_billing").status == 0
+        assert browser.call(outbox + "/destinations/erp/pause", {"reason": "test"}, Origin=origin).status == 200
+        assert {browser.call(f"{origin}/api/{path}").status for path in ("events", "v1/event-types", "v1/gauges", "v1/log")} == {404}
 
 
 def test_a_file_without_sources_keeps_its_other_sections():

@@ -111,6 +111,8 @@ internal sealed class RelayService(
 
     public bool HasWebhook(string destination) => options.Value.Webhooks.ContainsKey(destination);
 
+    public RelayHandle? Handle => started?.Handle;
+
     public bool Reads(RelaySource source) =>
         started?.Relays.Values.Any(relay => relay.Schema == source.Schema && relay.Url == RelayPlan.UrlOf(source))
         == true;

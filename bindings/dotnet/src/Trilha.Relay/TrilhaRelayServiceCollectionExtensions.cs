@@ -32,6 +32,7 @@ public static class TrilhaRelayServiceCollectionExtensions
             ServiceDescriptor.Singleton<IPostConfigureOptions<RelayOptions>, RelayConfiguration>()
         );
         services.TryAddSingleton<OutboxJobs>();
+        services.TryAddSingleton<IConsoleJob, ConsoleJob>();
         services.TryAddSingleton<IOutboxJobs>(provider => provider.GetRequiredService<OutboxJobs>());
         services.TryAddSingleton(provider => new TrilhaOperator(provider.GetRequiredService<OutboxJobs>()));
         return services.AddHostedService<OutboxMetrics>();

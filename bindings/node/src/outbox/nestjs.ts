@@ -8,6 +8,7 @@ import {
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { completionOf } from '../completion.js';
+import { noteOutbox } from '../console/outboxes.js';
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { whenDatabaseAnswers } from '../nestjs/database-wait.js';
@@ -101,6 +102,7 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, bus: EventBusServi
   const { session, declared } = bus;
   const url = urlOf(options, bus);
   declared.outboxSchemas.add(options.schema);
+  noteOutbox(session, url, options.schema);
   outbox.attach(bus, { url, busDestination: (options.relay || undefined)?.busDestination });
   outbox.testNow = () => session.test.now?.();
   for (const part of ['install', 'relay'] as const) {

@@ -39,7 +39,8 @@ static bool is_state_change(const char *name) {
  * May be called from any thread of the library: it only reads what does not change and writes one whole line. */
 static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   const trilha_cli *cli = user;
-  bool detail = diagnostic->level < TRILHA_WARNING && !is_state_change(diagnostic->name);
+  const bool is_audit = strcmp(diagnostic->name, "console.viewed") == 0; /* it stands in for an audit row */
+  bool detail = diagnostic->level < TRILHA_WARNING && !is_audit && !is_state_change(diagnostic->name);
   if (!cli->verbose && (detail || is_told_by_verb(cli, diagnostic->name))) return;
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);
@@ -51,7 +52,7 @@ static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   trilha_cli_escape(&line, trilha_buffer_text(&completed));
   add_styled(&line, cli, "\033[0m");
   trilha_buffer_add_format(&line, " (%s", diagnostic->name);
-  bool fields = cli->verbose || !cli->err.terminal; /* a person sees what it is, a log file with what */
+  bool fields = cli->verbose || is_audit || !cli->err.terminal; /* a person sees what it is, a log file with what */
   for (size_t i = 0; fields && i < diagnostic->field_count; i++) {
     trilha_buffer_add_format(&line, " %s=", diagnostic->fields[i].name);
     trilha_cli_escape(&line, diagnostic->fields[i].text);

@@ -13,6 +13,7 @@
 #include "doctor/doctor.h"
 #include "os/os.h"
 #include "serve/serve.h"
+#include "sources/declaration.h"
 #include "view/object.h"
 
 enum { NAME_SIZE = 64, PORT_MOST = 65535, TYPED_SIZE = 256 };
@@ -84,6 +85,19 @@ static void wait_for_end(trilha_cli *cli, trilha_serve *server, trilha_os_signal
   }
 }
 
+/* *ret_log stays NULL for an installation that has only outboxes. */
+static trilha_status open_log(const trilha_config *config, const trilha_options *options, trilha **ret_log,
+                              trilha_error *error) {
+  trilha_declaration declaration;
+  trilha_status status = trilha_declaration_init(&declaration, config, error);
+  declaration.options.declared.without_log = false; /* serve.event_log is a setting of the service */
+  const bool has_log = status == TRILHA_OK && trilha_doctor_expects_log(&declaration.options);
+  trilha_declaration_done(&declaration);
+  if (!has_log) return status;
+  status = trilha_open(options, ret_log, error);
+  return status == TRILHA_OK ? trilha_cli_use_kafka(*ret_log, config, error) : status;
+}
+
 static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_config *config,
                          trilha_os_signals *signals) {
   trilha_options options = trilha_cli_options(cli);
@@ -94,8 +108,7 @@ static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_co
   trilha_error error = {0};
   options.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data;
   if (options.keyring == NULL) options.keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data;
-  trilha_status status = trilha_open(&options, &serving.handle, &error);
-  if (status == TRILHA_OK) status = trilha_cli_use_kafka(serving.handle, config, &error);
+  trilha_status status = open_log(config, &options, &serving.handle, &error);
   if (status == TRILHA_OK) status = find_sources(config, &error);
   serving.config = config;
   if (status == TRILHA_OK) status = trilha_serve_start(&serving, &server, &error);

@@ -86,6 +86,47 @@ public static class TrilhaEndpointRouteBuilderExtensions
     {
         var host = HostOf(endpoints);
         ArgumentNullException.ThrowIfNull(tenant);
+        CheckPolicy(endpoints, policy, nameof(MapTrilhaAuditLogs));
+        var route = endpoints.MapGet(
+            pattern,
+            new AuditEndpoint(host, TrilhaAudit.ModuleOf(host, module).Name, tenant).QueryAsync
+        );
+        Enforce(route, policy);
+        return route.WithTags("Audit").Produces<AuditPage>().ProducesProblem(StatusCodes.Status400BadRequest);
+    }
+
+    /// <summary>Serves the web console, in which operators find and repair failed messages. It needs <c>AddTrilhaRelay</c> or <c>AddTrilhaOperator</c>.</summary>
+    /// <param name="endpoints">The application.</param>
+    /// <param name="pattern">The route, such as <c>/trilha</c>.</param>
+    /// <param name="policy">The name of a registered authorization policy. It guards all data, even in a group that allows anonymous callers. The static files are anonymous.</param>
+    /// <param name="access">Returns the role and tenants of a user who meets the policy. Null refuses the request.</param>
+    public static IEndpointConventionBuilder MapTrilhaConsole(
+        this IEndpointRouteBuilder endpoints,
+        [StringSyntax("Route")] string pattern,
+        string policy,
+        Func<HttpContext, ConsoleAccess?> access
+    )
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        ArgumentNullException.ThrowIfNull(access);
+        CheckPolicy(endpoints, policy, nameof(MapTrilhaConsole));
+        var job = endpoints.ServiceProvider.GetService<IConsoleJob>()
+            ?? throw new InvalidOperationException(
+                "MapTrilhaConsole needs AddTrilhaOperator() or AddTrilhaRelay(), of the package Trilha.Relay."
+            );
+        ConsoleEndpoint console = new(job, access);
+        const string Rest = "{**" + ConsoleEndpoint.RestOfPath + "}";
+        string[] reads = [HttpMethods.Get, HttpMethods.Head];
+        var group = endpoints.MapGroup(pattern).ExcludeFromDescription();
+        group.MapMethods("", reads, console.AnswerRootAsync).AllowAnonymous();
+        group.MapMethods("/console/" + Rest, reads, console.AnswerFileAsync).AllowAnonymous();
+        Enforce(group.MapGet("/console/login", ConsoleEndpoint.ReturnFromLoginAsync), policy);
+        Enforce(group.Map("/api/" + Rest, console.AnswerApiAsync), policy);
+        return group;
+    }
+
+    private static void CheckPolicy(IEndpointRouteBuilder endpoints, string policy, string call)
+    {
         if (
             string.IsNullOrWhiteSpace(policy)
             || endpoints
@@ -97,18 +138,20 @@ public static class TrilhaEndpointRouteBuilderExtensions
         )
         {
             throw new InvalidOperationException(
-                $"MapTrilhaAuditLogs needs an authorization policy, and there is none named \"{policy}\". Add it with AddAuthorizationBuilder().AddPolicy."
+                $"{call} needs an authorization policy, and there is none named \"{policy}\". Add it with AddAuthorizationBuilder().AddPolicy."
             );
         }
-        var route = endpoints
-            .MapGet(pattern, new AuditEndpoint(host, TrilhaAudit.ModuleOf(host, module).Name, tenant).QueryAsync)
-            .RequireAuthorization(policy);
+    }
+
+    // A group's AllowAnonymous would otherwise override the policy.
+    private static void Enforce(IEndpointConventionBuilder route, string policy)
+    {
+        route.RequireAuthorization(policy);
         route.Finally(endpoint =>
         {
             foreach (var bypass in endpoint.Metadata.OfType<IAllowAnonymous>().ToList())
                 endpoint.Metadata.Remove(bypass);
         });
-        return route.WithTags("Audit").Produces<AuditPage>().ProducesProblem(StatusCodes.Status400BadRequest);
     }
 
     private static TrilhaHost HostOf(IEndpointRouteBuilder endpoints)

@@ -51,8 +51,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         var all = (JsonObject)JsonSerializer.SerializeToNode(arguments, JsonSerializerOptions.Web)!;
         var url = RelayPlan.UrlOf(source);
         (all["url"], all["schema"]) = (url, source.Schema);
-        if (relay?.Reads(source) != true)
-            await Passwords.PushAsync(host, Options, source, cancellationToken).ConfigureAwait(false);
+        await RenewPasswordAsync(source, cancellationToken).ConfigureAwait(false);
         await calls.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
@@ -64,6 +63,12 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
         {
             calls.Release();
         }
+    }
+
+    public async Task RenewPasswordAsync(RelaySource source, CancellationToken cancellationToken)
+    {
+        if (relay?.Reads(source) != true)
+            await Passwords.PushAsync(host, Options, source, cancellationToken).ConfigureAwait(false);
     }
 
     public async Task<IReadOnlyList<string>> FindDelaysAsync()
@@ -131,7 +136,7 @@ internal sealed class OutboxJobs(TrilhaHost host, IOptions<RelayOptions> options
     public void Dispose() => calls.Dispose();
 
     // A database that does not answer must not take the thread pool from requests.
-    private static Task<T> RunBlocking<T>(Func<T> work) =>
+    public static Task<T> RunBlocking<T>(Func<T> work) =>
         Task.Factory.StartNew(
             work,
             CancellationToken.None,

@@ -8,6 +8,9 @@ public sealed record RelaySource(string Schema, string ConnectionString)
     /// <summary>The destinations to deliver to. The default follows the module's routes; for another process's outbox it is every module whose <c>Handle</c> names a message.</summary>
     public IReadOnlyList<string>? Destinations { get; init; }
 
+    /// <summary>The tenants whose users see this source in the console. Without it, one of several databases with the same schema is shown only to users of all tenants.</summary>
+    public IReadOnlyList<string>? Tenants { get; init; }
+
     /// <summary>Returns the schema, because the connection string may hold a password.</summary>
     public override string ToString() => Schema;
 }

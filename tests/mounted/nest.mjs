@@ -1,0 +1,80 @@
+// A NestJS application with the console. application.mjs describes its settings and routes.
+import 'reflect-metadata';
+import { existsSync, writeFileSync } from 'node:fs';
+import { UnauthorizedException, VersioningType } from '@nestjs/common';
+import { APP_GUARD, NestFactory } from '@nestjs/core';
+import helmet from 'helmet';
+import { EventBusModule, EventBusService, TrilhaConsoleModule } from 'trilha/nestjs';
+import { OutboxModule } from 'trilha/outbox/nestjs';
+
+const settings = JSON.parse(process.argv[2]), DAY_MS = 86_400_000;
+
+function bill({ payload: { key } }) {
+  if (!existsSync(`fixed-${key}`)) throw Object.assign(new Error('the customer has no tax id'), { permanent: key.startsWith('dead') });
+  writeFileSync(`billed-${key}`, '');
+}
+
+class StaffGuard {
+  canActivate(context) {
+    const request = context.switchToHttp().getRequest();
+    const who = settings.bearer ? request.headers.authorization?.replace('Bearer ', '') : request.headers.cookie?.replace('who=', '');
+    if (!who) throw new UnauthorizedException();
+    request.user = who.split(':');
+    return ['operator', 'viewer', 'clerk'].includes(request.user[1]);
+  }
+}
+
+function access({ user: [user, role, tenant] = [] }) {
+  if (role === 'clerk') return undefined;
+  if (role !== 'operator' && role !== 'viewer') return { user: 'unguarded', role: 'operator', allTenants: true };
+  return tenant === '*' ? { user, role, allTenants: true } : { user, role, tenants: [tenant] };
+}
+
+async function adapter() {
+  if (settings.host === 'fastify') return new (await import('@nestjs/platform-fastify')).FastifyAdapter();
+  const { default: express } = await import('express');
+  const server = express();
+  if (settings.parser) server.use(express[settings.parser]({ type: 'application/json' }));
+  return new (await import('@nestjs/platform-express')).ExpressAdapter(server);
+}
+
+const imports = [
+  EventBusModule.forRoot({ store: settings.url, eventLog: Boolean(settings.log) }),
+  OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers: { shop: bill }, initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS } : false }),
+  TrilhaConsoleModule.register({
+    guards: settings.bearer || settings.without === 'policy' ? [] : [StaffGuard],
+    access: settings.without === 'access' ? undefined : access,
+    loginUrl: settings.bearer ? undefined : '/app/login',
+    outboxes: settings.outboxes?.map((outbox) => ({ ...outbox, schema: 'outbox_shop' })),
+  }),
+];
+const providers = settings.bearer ? [{ provide: APP_GUARD, useClass: StaffGuard }] : [];
+const app = await NestFactory.create({ module: class Shop {}, imports, providers }, await adapter(), {
+  abortOnError: false, rawBody: settings.parser === 'raw', bodyParser: settings.parser !== 'text' });
+app.setGlobalPrefix('app', { exclude: settings.unprefixed ? ['trilha'] : [] });
+app.enableVersioning({ type: VersioningType.URI, defaultVersion: '2' });
+app.enableCors({ origin: true, credentials: true });
+app.use(helmet({ contentSecurityPolicy: { useDefaults: false, directives: { defaultSrc: ["'none'"] } } }));
+
+const server = app.getHttpAdapter();
+const redirect = (reply, to) => reply.status(302).header('Location', to).send('');
+if (!settings.bearer) {
+  app.useGlobalFilters({
+    catch(error, context) {
+      const reply = context.switchToHttp().getResponse();
+      return error.status === 401 ? redirect(reply, '/app/login') : reply.status(error.status ?? 500).send(String(error));
+    },
+  });
+}
+server.get('/app/login', (_, reply) => reply.header('Content-Type', 'text/html').send('<a href="session?who=ana:operator:*&back=trilha">Continue as ana</a>'));
+server.get('/app/session', ({ query: { who, back } }, reply) => {
+  if (!settings.bearer) reply.header('Set-Cookie', `who=${who}; Path=/`);
+  return back ? redirect(reply, back) : reply.send({ accessToken: who });
+});
+server.get('/app/probe', async (_, reply) => {
+  const bus = app.get(EventBusService);
+  await bus.outboxOperator({ url: settings.url, schema: 'outbox_shop' }).lanes();
+  return reply.send((await bus.health(60_000)).status);
+});
+await app.listen(0, '127.0.0.1');
+console.log(`listening on: ${await app.getUrl()}`);

@@ -1,0 +1,145 @@
+// The mounted console in headless Chromium. With TRILHA_SCREENSHOTS=FOLDER it saves what it sees.
+import assert from 'node:assert/strict';
+import { existsSync, writeFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import { TIMEOUT_MS, launchBrowser, show, until } from '../program/console/site.mjs';
+import { Application, HOST, OPERATOR, OUTBOX, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
+
+const browser = shared(async () => {
+  const launched = await launchBrowser();
+  cleanups.push(() => launched.close());
+  return launched;
+});
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const link = (scope, name) => scope.getByRole('link', { name, exact: true });
+const see = (scope, text) => scope.getByText(text).first().waitFor();
+const save = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${HOST}-${name}.png` });
+
+/** Opens `url` with the cookie of `who`, if one is given. A script's error fails the case. */
+async function inPage(app, who, use, url = app.root) {
+  const page = await (await browser()).newPage({ locale: 'en', viewport: { width: 1366, height: 768 } }), errors = [];
+  page.on('pageerror', (error) => errors.push(error)).setDefaultTimeout(TIMEOUT_MS);
+  try {
+    if (who) {
+      const [name, value] = (await app.logIn(who)).cookie.split('=');
+      await page.context().addCookies([{ name, value, url: app.origin }]);
+    }
+    await page.goto(url);
+    await use(page);
+    assert.deepEqual(errors, []);
+  } catch (error) {
+    await save(page, 'failure');
+    throw error;
+  } finally {
+    await page.close();
+  }
+}
+
+/** The first two clicks from the overview. They lead to the dialog of Retry. */
+async function beginRetry(page, key, choice = 'Retry') {
+  await link(page, 'Show messages').waitFor();
+  await save(page, `${key}-1-overview`);
+  await link(page, 'Show messages').click();
+  const row = page.getByRole('row').filter({ hasText: `order / ${key}` });
+  assert.match(await row.innerText(), /shop\.order\.placed/);
+  assert.doesNotMatch(await page.content(), /no tax id/);
+  await save(page, `${key}-2-messages`);
+  await button(row, choice).click();
+  if (choice === 'Show error') await see(page.locator('dialog'), 'the customer has no tax id');
+  await page.getByLabel('Reason').fill('tax id added');
+  await save(page, `${key}-3-retry`);
+  writeFileSync(`fixed-${key}`, '');
+}
+
+const confirm = (page) => button(page.locator('dialog'), 'Retry').click();
+
+async function finishRetry(page, app, key, id, alsoAudited = []) {
+  assert.ok(!existsSync(`billed-${key}`));
+  await confirm(page);
+  await see(page, 'Queued for delivery');
+  await until(async () => (await app.statusOf(id)) === 'Dispatched');
+  assert.ok(existsSync(`billed-${key}`));
+  assert.deepEqual((await app.get(`${OUTBOX}/messages/${id}/operations`)).linhas.map((row) => `${row.user}: ${row.reason}`).sort(), [...alsoAudited, 'ana: tax id added']);
+}
+
+async function repair(app, who, key, url) {
+  const id = await app.fail('acme', key);
+  await inPage(app, who, async (page) => {
+    await beginRetry(page, key, 'Show error');
+    await finishRetry(page, app, key, id, ['ana: read the error in the console']);
+  }, url);
+}
+
+export default {
+  three_clicks_retry_a_message_that_is_still_failing: async () => repair(await shop(), OPERATOR, 'failing'),
+
+  async three_clicks_retry_a_tenants_dead_letter_behind_a_stripping_proxy_with_two_replicas() {
+    const app = await shop(), replicas = [app, await Application.start(app.database)];
+    let count = 0;
+    const port = await listen(createServer((incoming, response) => {
+      if (!incoming.url.startsWith('/outer/')) return response.writeHead(404).end();
+      const target = new URL(replicas[count++ % 2].origin + incoming.url.slice('/outer'.length));
+      const options = { method: incoming.method, headers: { ...incoming.headers, host: target.host }, agent: false };
+      incoming.pipe(request(target, options, (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on('error', () => response.destroy()));
+    }));
+    await repair(app, 'ana:operator:acme', 'dead', `http://127.0.0.1:${port}/outer/app/trilha`);
+  },
+
+  async an_action_that_trilha_did_not_answer_is_not_reported_and_its_draft_outlasts_the_login() {
+    const app = await shop(), id = await app.fail('acme', 'expired');
+    await inPage(app, OPERATOR, async (page) => {
+      await button(page, 'Live').click(); // so that the retry, and no poll, meets the redirect
+      await beginRetry(page, 'expired');
+      for (const answer of [{ contentType: 'text/html', body: '<h1>Log in</h1>' }, { json: { success: false } }]) {
+        await page.route('**/retry', (route) => route.fulfill(answer), { times: 1 });
+        await confirm(page);
+        await see(page.locator('dialog form[aria-busy=false]'), 'Something other than Trilha answered');
+      }
+      await page.context().clearCookies();
+      await confirm(page);
+      await see(page.locator('dialog'), 'Your login has ended');
+      await save(page, 'expired-4-login');
+      assert.deepEqual([await page.getByText('Queued for delivery').count(), await app.statusOf(id)], [0, 'Failed']);
+      await link(page.locator('dialog'), 'Log in').click();
+      await link(page, 'Continue as ana').click();
+      assert.equal(await page.getByLabel('Reason').inputValue(), 'tax id added');
+      await finishRetry(page, app, 'expired', id);
+    });
+  },
+
+  async a_bearer_host_asks_for_a_token_that_stays_out_of_urls() {
+    const app = await bearerShop(), id = await app.fail('acme', 'bearer'), token = (await app.logIn(OPERATOR)).authorization.split(' ')[1];
+    await inPage(app, null, async (page) => {
+      const urls = [];
+      page.on('request', (sent) => urls.push(decodeURIComponent(sent.url())));
+      await page.getByLabel('Access token').fill('wrong');
+      await save(page, 'bearer-0-token');
+      await page.keyboard.press('Enter');
+      await see(page, 'did not accept the last token');
+      await page.getByLabel('Access token').fill(token);
+      await button(page, 'Log in').click();
+      await beginRetry(page, 'bearer');
+      await finishRetry(page, app, 'bearer', id);
+      assert.ok(!(urls.join() + (await page.evaluate(() => JSON.stringify(localStorage)))).includes(token));
+      await button(page, 'Log out').click();
+      await see(page, 'Only this tab keeps it');
+    });
+  },
+
+  async every_screen_of_the_menu_loads_and_those_of_an_absent_log_are_hidden() {
+    for (const app of HOST === 'aspnet' ? [await shop()] : [await shop(), await shopWithLog()]) {
+      writeFileSync('fixed-listed', '');
+      const id = app.database.enqueue('acme', 'listed');
+      await inPage(app, 'vera:viewer:*', async (page) => {
+        const failures = [];
+        page.on('response', (answer) => answer.status() >= 400 && failures.push(answer.url()));
+        await link(page, 'Lanes').waitFor();
+        const screens = await page.locator('nav a').evaluateAll((links) => links.map(({ hash }) => hash.slice('#/'.length)));
+        const ofLog = app.settings.log ? ['events', 'dead-letters', 'consumers', 'types'] : [];
+        assert.deepEqual(screens, ['', 'lanes', 'messages', 'delayed', 'workers', 'tenants', 'inbox', ...ofLog, 'audit']);
+        for (const screen of [...screens, 'audit?view=log', 'find?id=listed', `message?id=${id}`]) await show(page, screen);
+        assert.deepEqual(failures, []);
+      });
+    }
+  },
+};
