@@ -96,8 +96,9 @@ class Side(contextlib.ExitStack):
 
     def start(self, variables: dict[str, str]) -> None:
         project = PROJECTS[self.library]
+        observer = f"{self.login};Port={self.server.url.port};Application Name=observer"
         self.process = self.spawn([self.server.dotnet, self.server.build / f"dotnet-bench/bin/{project}/release/{project}.dll"],
-                                  variables | {"BENCH_DATABASE": self.login, "BENCH_MODE": self.mode})
+                                  variables | {"BENCH_DATABASE": self.login, "BENCH_OBSERVER": observer, "BENCH_MODE": self.mode})
 
     def stop(self) -> None:
         self.process.communicate(timeout=TIMEOUT_S)

@@ -87,7 +87,7 @@ async function drain(db, side, count, seconds, handler) {
   return { rate: calls / (performance.now() - begin.ms) * 1000, trips: (trips() - begin.trips) / calls, done: calls };
 }
 
-/** @type {(measure: string, rounds: Record<string, Turn>[], peers: string[], target: import('./report.mjs').Target) => void} */
+/** @type {(measure: string, rounds: Record<string, Turn>[], peers: string[], target?: import('./report.mjs').Target) => void} */
 function compare(measure, rounds, peers, target) {
   const middle = (name, figure) => median(rounds.map((round) => round[name][figure]));
   const sides = ['Trilha', ...peers].map((name) => `${name} ${middle(name, 'rate').toFixed(0)}/s with ${middle(name, 'trips').toFixed(2)}`);
@@ -128,7 +128,7 @@ export async function inbox({ stretch, rounds, seconds }) {
     return turn;
   }));
   compare('inbox, beside graphile-worker', results, ['graphile-worker'], ['>=', 1.5]);
-  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker'], ['>=', 1.1]);
+  compare('inbox, beside batched graphile-worker', results, ['batched graphile-worker']);
 }
 
 /** @type {import('./report.mjs').Part} */

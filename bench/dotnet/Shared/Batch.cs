@@ -14,11 +14,15 @@ public sealed class Batch(int size)
     /// <summary>The timestamp at which the last handler started.</summary>
     public Task<long> LastStart => lastStart.Task;
 
+    /// <summary>Each handler that starts frees a slot of it.</summary>
+    public SemaphoreSlim? Backlog { get; init; }
+
     public void Release() => released.SetResult();
 
     public async Task ApplyAsync(Charge charge, Shop db)
     {
         await released.Task;
+        Backlog?.Release();
         if (Interlocked.Increment(ref started) == size)
             lastStart.SetResult(Stopwatch.GetTimestamp());
         (await db.Accounts.SingleAsync(account => account.Id == charge.Account)).Charges++;

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using Npgsql;
 
 namespace Bench;
 
@@ -54,6 +55,12 @@ public abstract class Side
                         ["release"] => Task.FromResult(Release()),
                         ["drain"] => DrainAsync(),
                         ["latency"] => LatencyAsync(),
+                        ["request"] => RequestAsync(),
+                        ["flow", var count, var callers, var backlog] => FlowAsync(
+                            int.Parse(count),
+                            int.Parse(callers),
+                            int.Parse(backlog)
+                        ),
                         _ => throw new ArgumentException($"unknown command: {line}"),
                     }
                 )
@@ -145,6 +152,37 @@ public abstract class Side
         var start = Stopwatch.GetTimestamp();
         Release();
         return Stopwatch.GetElapsedTime(start, await Batch.Current.LastStart).TotalSeconds;
+    }
+
+    // Saves single messages while handlers run. Callers wait at a full backlog, so a side cannot put off its handling.
+    private async Task<double> FlowAsync(int count, int callers, int backlogMax)
+    {
+        SemaphoreSlim backlog = new(backlogMax);
+        Batch.Current = new(count) { Backlog = backlog };
+        Release();
+        ParallelOptions options = new() { MaxDegreeOfParallelism = callers };
+        await Parallel.ForEachAsync(Charges(1, count), options, async (charge, token) =>
+        {
+            await backlog.WaitAsync(token);
+            await SaveAsync([charge]);
+        });
+        await Batch.Current.LastStart;
+        return count;
+    }
+
+    // Returns the milliseconds from the start of a save until others can see its handler's effect.
+    // A trigger's notification shows that moment, on a connection without delays.
+    private async Task<double> RequestAsync()
+    {
+        await using NpgsqlConnection observer = new(Environment.GetEnvironmentVariable("BENCH_OBSERVER"));
+        await observer.OpenAsync();
+        await using NpgsqlCommand listen = new("LISTEN charged", observer);
+        await listen.ExecuteNonQueryAsync();
+        Batch.Current = new(1);
+        Release();
+        var clock = Stopwatch.StartNew();
+        await Task.WhenAll(observer.WaitAsync(), SaveAsync(Charges(1, 1)));
+        return clock.Elapsed.TotalMilliseconds;
     }
 
     // Returns the milliseconds from the end of a save to the start of its handler.
