@@ -1532,8 +1532,8 @@ BEGIN
     SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
     FROM "billing".outbox_routing r WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := "billing".outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
-    minimum := greatest(minimum, coalesce(nullif(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint,
-        "billing".outbox_identity_notice()));
+    minimum := greatest(minimum, coalesce("billing".outbox_identity_planned(),
+        nullif(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint, "billing".outbox_identity_notice()));
     INSERT INTO "billing".outbox_aggregate AS k (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
     VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum, clock_timestamp(), targets, targets)
     ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = greatest(k.last_sequence + 1, minimum),
@@ -2000,6 +2000,21 @@ BEGIN
         RETURNING next_sequence)
     SELECT coalesce((SELECT r.next_sequence FROM recorded r), (SELECT s.minimum FROM seen s), 1) INTO minimum;
     RETURN set_config(setting, minimum::text, false);
+END
+$$;
+CREATE FUNCTION billing.outbox_identity_planned() RETURNS bigint
+    LANGUAGE plpgsql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+BEGIN
+    -- This may be a standby, whose sessions outlive its promotion.
+    IF current_setting('transaction_read_only')::boolean THEN RETURN NULL; END IF;
+    -- A record that is not older than this transaction may be its own. After a wraparound an old one can look so too, which only costs time.
+    RETURN (SELECT greatest(t.minimum_sequence, (SELECT max(c.next_sequence) FROM "billing".outbox_identity_change c)) FROM "billing".outbox_state t
+        WHERE "billing".outbox_identity_known() = "billing".outbox_restore_identity()
+            AND NOT EXISTS (SELECT FROM "billing".outbox_identity_change c WHERE age(c.xmin) <= 0)
+            AND NOT EXISTS (SELECT FROM "billing".outbox_restore_step s WHERE age(s.xmin) <= 0));
 END
 $$;
 CREATE FUNCTION billing.outbox_identity_unanswered(p_current text) RETURNS TABLE(previous text, newest_at timestamp with time zone)
@@ -3368,6 +3383,15 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE PROCEDURE billing.outbox_report_transaction()
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RAISE INFO SQLSTATE 'TL900' USING MESSAGE = concat_ws(' ', pg_current_xact_id(), extract(epoch FROM pg_postmaster_start_time()), pg_backend_pid(),
+        current_setting('synchronous_standby_names') <> '');
+END
+$$;
 CREATE FUNCTION billing.outbox_require_standby() RETURNS boolean
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4031,6 +4055,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_identity_known()', '', 'EXECUTE', ''),
     ('function', 'outbox_identity_unanswered(text)', '', 'EXECUTE', ''),
     ('function', 'outbox_identity_notice()', '', 'EXECUTE', ''),
+    ('function', 'outbox_identity_planned()', '', 'EXECUTE', ''),
     ('function', 'outbox_jump_target(bigint)', '', 'EXECUTE', ''),
     ('function', 'outbox_newest_write()', '', 'EXECUTE', ''),
     ('table', 'outbox_renumbered', 'operator', 'SELECT', ''),
@@ -4090,6 +4115,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_suspects()', 'relay,operator,reader', 'EXECUTE', ''),
     ('function', 'outbox_audit_write(text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_require_standby()', 'producer,consumer', 'EXECUTE', ''),
+    ('function', 'outbox_report_transaction()', 'producer,consumer', 'EXECUTE', ''),
     ('function', 'outbox_tenant_audit_write(text, text, text, text, text, text, jsonb)', 'producer,consumer', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         false AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha

@@ -15,6 +15,8 @@ foreach store : stores_of_tests
   test('lifecycle-drill-' + store, python, args : [files('drill.py'), exe_trilha, '--store', store, '--messages', '40', '--controls'],
     suite : ['lifecycle', 'plain'], depends : exe_trilha, timeout : 600)
 endforeach
-# It starts its own PostgreSQL server and PgBouncer.
+# Each starts its own PostgreSQL server and PgBouncer.
 test('lifecycle-unattended', python, args : [files('test_unattended.py'), exe_trilha], protocol : 'tap', suite : ['lifecycle', 'plain'],
   depends : exe_trilha, timeout : 600, priority : 1)
+test('lifecycle-old-sessions', python, args : [files('test_old_sessions.py'), exe_trilha], protocol : 'tap', suite : ['lifecycle', 'plain'],
+  depends : exe_trilha, timeout : 300)

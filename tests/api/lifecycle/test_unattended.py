@@ -54,6 +54,10 @@ class Server:
         self.control("resume")
 
     def fail_over(self):
+        self.start_standby()
+        self.promote()
+
+    def start_standby(self):
         self.control("crash")
         self.data.rename(tempfile.mkdtemp(dir=self.home))
         (self.home / "standby").rename(self.data)
@@ -61,6 +65,8 @@ class Server:
         with open(self.data / "postgresql.auto.conf", "a", encoding="utf-8") as settings:
             settings.write("wal_retrieve_retry_interval = 10\n")
         self.control("resume")
+
+    def promote(self):
         assert postgres.query(self.direct, "SELECT pg_promote()") == [("t",)]
 
 

@@ -53,6 +53,7 @@ public static class TrilhaEntityFrameworkServiceCollectionExtensions
             );
         }
 
+        services.AddScoped<IInterceptor, ReportRequest.Interceptor>();
         services.Replace(ServiceDescriptor.Singleton<IRelationalTransactionFactory, OutboxTransactionFactory>());
         services.Decorate<IDbContextTransactionManager>(
             (inner, provider) => new JoiningTransactionManager((IRelationalTransactionManager)inner, Link(provider))

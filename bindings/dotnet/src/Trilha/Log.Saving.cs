@@ -40,7 +40,7 @@ internal static partial class Log
     [LoggerMessage(
         104,
         LogLevel.Warning,
-        "A {EntityType} is saved again without its {MessageType}, which was rolled back to a savepoint. "
+        "An entity of type {EntityType} is saved again without its {MessageType}, which was rolled back to a savepoint. "
             + "After that rollback, call ChangeTracker.Clear() and load the entities again."
     )]
     public static partial void SavedWithoutMessage(this ILogger logger, string entityType, string messageType);
@@ -84,8 +84,16 @@ internal static partial class Log
     [LoggerMessage(
         109,
         LogLevel.Warning,
-        "A {EntityType} changed again after each save, so its transaction commits without the last change. "
+        "An entity of type {EntityType} changed again after each save, so its transaction commits without the last change. "
             + "Make that change before the save; or set the property's OriginalValue too, if it is not meant to be stored."
     )]
     public static partial void ChangedAfterEverySave(this ILogger logger, string entityType);
+
+    [LoggerMessage(
+        360,
+        LogLevel.Warning,
+        "The database refused {Schema}.outbox_report_transaction, so the save is repeated without it, in one more round trip. "
+            + "Apply the pending migrations, and check that the role has the producer duty."
+    )]
+    public static partial void SaveRepeatedWithoutReport(this ILogger logger, string schema);
 }

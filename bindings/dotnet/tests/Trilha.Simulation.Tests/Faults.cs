@@ -28,6 +28,26 @@ public sealed class CommitFaults(Dice dice) : DbTransactionInterceptor
 
     public void KillSoon() => armed = true;
 
+    /// <summary>A transaction interceptor keeps a save from sending its messages with COMMIT. A logger gets the same events, and does not.</summary>
+    public void AddTo(DbContextOptionsBuilder options, bool asInterceptor)
+    {
+        if (asInterceptor)
+        {
+            options.AddInterceptors(this);
+            return;
+        }
+        options.LogTo(
+            (id, _) => id == RelationalEventId.TransactionCommitting || id == RelationalEventId.TransactionCommitted,
+            data =>
+            {
+                if (data is TransactionEndEventData ended)
+                    TransactionCommitted(ended.Transaction, ended);
+                else if (data is TransactionEventData ending)
+                    TransactionCommitting(ending.Transaction, ending, default);
+            }
+        );
+    }
+
     public override InterceptionResult TransactionCommitting(
         DbTransaction transaction,
         TransactionEventData eventData,

@@ -97,7 +97,7 @@ public class ManagedWorkTests
         db.SavedChanges += (_, _) => order.Name = afterEverySave ? order.Name + "b" : "b";
         await db.ExecuteInTransactionAsync(_ => Task.FromResult(db.Add(order)));
         Assert.Equal(["b"], app.Orders);
-        Assert.Equal(afterEverySave, app.Logged("Warning: A Order changed again"));
+        Assert.Equal(afterEverySave, app.Logged("Warning: An entity of type Order changed again"));
     }
 
     [Fact]

@@ -252,12 +252,14 @@ public class ProcessTests
         public void Dispose() => process.Kill();
     }
 
-    private sealed class OwnServer : IDisposable
+    internal sealed class OwnServer : IDisposable
     {
-        public OwnServer() =>
+        public OwnServer(params string[] options) =>
             Database = new(
                 Store.Postgres,
-                TestDatabase.FromUrl(Run("start", "--no-fsync", "--owner", $"{Environment.ProcessId}"))
+                TestDatabase.FromUrl(
+                    Run("start", ["--no-fsync", "--owner", $"{Environment.ProcessId}", .. options]).Split('\n')[0]
+                )
             );
 
         public string Folder { get; } = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());

@@ -78,7 +78,7 @@ public class ReadinessTests
         using PostgresProxy proxy = new(TestDatabase.Server);
         await using App app = new(Store.Postgres) { Settings = proxy.Settings };
         await app.SendAsync(new Exported("opens the connection"));
-        Assert.Equal(3, await proxy.CountAsync(() => app.Db().Save(Order.Approved("a"))));
+        Assert.Equal(2, await proxy.CountAsync(() => app.Db().Save(Order.Approved("a"))));
     }
 
     [Theory, EveryCase]

@@ -4,8 +4,8 @@ public class RoundTripTests
 {
     [Theory]
     [InlineData(0, false, 1)]
-    [InlineData(1, false, 3)]
-    [InlineData(100, false, 3)]
+    [InlineData(1, false, 2)]
+    [InlineData(100, false, 2)]
     [InlineData(0, true, 4)]
     [InlineData(100, true, 4)]
     public async Task A_save_takes_a_fixed_number_of_round_trips(int messages, bool inTransaction, int expected)

@@ -23,6 +23,9 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
     /// <summary>Set during the save that Trilha makes just before its commit.</summary>
     public bool IsFinalSave { get; set; }
 
+    /// <summary>Set during a save whose messages may be sent with COMMIT.</summary>
+    public ReportRequest? ReportRequest { get; private set; }
+
     /// <summary>Null for the InMemory provider.</summary>
     public IRelationalConnection? Connection { get; } =
         dialect is null ? null : context.GetService<IRelationalConnection>();
@@ -252,6 +255,35 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                 "A save with messages or events needs a transaction, but AutoTransactionBehavior is Never. Call BeginTransaction, or use WhenNeeded."
             );
         }
+        using var request = ReportRequest.TryCreate(context, producer, Connection!.DbConnection);
+        ReportRequest = request;
+        try
+        {
+            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (request?.WasRefusedWith(error) == true)
+        {
+            // An older backup was restored, or the role has changed. The rows have rolled back, and no mapper has run.
+            TransactionReport.NoteOffer(Connection.DbConnection, Module.Schema, isOffered: false);
+            producer.Host.Logger.SaveRepeatedWithoutReport(Module.Schema);
+            TrackedEntities.DiscardGeneratedValues(entries);
+            ReportRequest = null;
+            return await SaveAndCommitAsync(batch, entries, saveRows, async, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            ReportRequest = null;
+        }
+    }
+
+    private async Task<int> SaveAndCommitAsync(
+        SaveBatch batch,
+        IList<IUpdateEntry> entries,
+        Func<Task<int>> saveRows,
+        bool async,
+        CancellationToken cancellationToken
+    )
+    {
         var transaction = (OutboxTransaction)(
             async
                 ? await Connection!.BeginTransactionAsync(cancellationToken).ConfigureAwait(false)
@@ -260,15 +292,12 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
         try
         {
             var rows = await saveRows().ConfigureAwait(false);
-            await producer
-                .WriteAsync(
-                    NewSession(async, cancellationToken),
-                    transaction.Record,
-                    Map(batch.Durable, entries),
-                    batch.Events,
-                    WriteEnd.Commit
-                )
-                .ConfigureAwait(false);
+            var (session, outgoing) = (NewSession(async, cancellationToken), Map(batch.Durable, entries));
+            var write =
+                ReportRequest?.Report is { } report && PostgresCommit.CanSendAsSql(session.Transaction)
+                    ? producer.WriteAtCommitAsync(session, transaction.Record, outgoing, batch.Events, report)
+                    : producer.WriteAsync(session, transaction.Record, outgoing, batch.Events, WriteEnd.Commit);
+            await write.ConfigureAwait(false);
             dueEvents = await transaction.CommitAndReleaseAsync(async, cancellationToken).ConfigureAwait(false);
             Pending.Saved(batch, transaction.Record);
             return rows;

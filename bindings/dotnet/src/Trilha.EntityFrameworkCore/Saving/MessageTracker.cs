@@ -114,7 +114,7 @@ internal sealed class MessageTracker(TrackedEntities entities, EntityEvents even
             }
         );
 
-    /// <summary>Begins anew. Every message must have ended.</summary>
+    /// <summary>Forgets all messages and their entities. Every message must have ended.</summary>
     public void Reset()
     {
         if (Messages.FirstOrDefault() is { } left)

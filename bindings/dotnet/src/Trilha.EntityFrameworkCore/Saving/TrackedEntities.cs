@@ -22,6 +22,13 @@ internal sealed class TrackedEntities(DbContext context)
 
     public static object EntityOf(IUpdateEntry entry) => ((InternalEntityEntry)entry).Entity;
 
+    /// <summary>Does what EF Core does between two attempts of a save.</summary>
+    public static void DiscardGeneratedValues(IEnumerable<IUpdateEntry> entries)
+    {
+        foreach (var entry in entries)
+            ((InternalEntityEntry)entry).DiscardStoreGeneratedValues();
+    }
+
     public IUpdateEntry EntryOf(object entity) => context.Entry(entity).GetInfrastructure();
 
     /// <summary>Returns null also if the values do not fit the key.</summary>

@@ -32,6 +32,46 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
         WriteEnd end
     )
     {
+        var needsMark = record is not null && events.Count > 0 && end != WriteEnd.Commit;
+        var request = RequestFor(session, outgoing) with
+        {
+            Mark = needsMark ? TransactionRecord.NewMark() : null,
+            ReleasesSavepoint = end == WriteEnd.ReleaseSavepoint,
+            ProbesReport = end == WriteEnd.Commit && !TransactionReport.IsOffered(session.Connection, Module.Schema),
+        };
+        record?.Involve(this, enqueues: outgoing.Messages.Count > 0);
+        var result = await session.Dialect.WriteAsync(session, request).ConfigureAwait(false);
+        Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.Routes.Zip(result.Routes));
+        if (result.FoundReport)
+            TransactionReport.NoteOffer(session.Connection, Module.Schema, isOffered: true);
+        Host.Recorder?.Add(Module, outgoing.Messages);
+        if (record is null)
+            PostCommitEvent.ReportUndelivered(events);
+        record?.Wrote(result.State, request.Mark, events);
+    }
+
+    /// <summary>Leaves the write to the record's commit, which must come next.</summary>
+    public Task WriteAtCommitAsync(
+        Session session,
+        TransactionRecord record,
+        Outgoing outgoing,
+        IReadOnlyList<PostCommitEvent> events,
+        TransactionReport report
+    )
+    {
+        var request = RequestFor(session, outgoing);
+        FinalWrite write = new(new(request, selectsState: false), Module.Schema, report, session.CancellationToken)
+        {
+            RoutesChecked = states =>
+                Module.Checks.NoteRoutes(Host.Logger, session.Connection, request.Routes.Zip(states)),
+        };
+        record.Involve(this, enqueues: outgoing.Messages.Count > 0);
+        record.WriteAtCommit(write, events);
+        return PlanCache.KeepAsync(session, report.BackendId);
+    }
+
+    private WriteRequest RequestFor(Session session, Outgoing outgoing)
+    {
         var messages = outgoing.Messages;
         // An enqueue locks its aggregate, so a fixed order keeps two saves from deadlocking. The sort is stable.
         List<OutgoingMessage> immediate =
@@ -43,30 +83,9 @@ internal sealed record Producer(TrilhaHost Host, ModuleDefinition Module)
                 .ThenBy(message => message.Aggregate.Key, StringComparer.Ordinal),
         ];
         List<OutgoingMessage> delayed = [.. messages.Where(message => message.Headers.DueAt is not null)];
-        long? mark =
-            record is not null && events.Count > 0 && end != WriteEnd.Commit ? TransactionRecord.NewMark() : null;
 
         Module.Checks.ReportLosses(Host.Logger, messages.SelectMany(message => message.Losses));
         var routes = Module.Checks.RoutesToCheck(session.Connection, messages);
-
-        record?.Involve(this, enqueues: messages.Count > 0);
-        var (state, routeStates) = await session
-            .Dialect.WriteAsync(
-                session,
-                Module,
-                routes,
-                immediate,
-                delayed,
-                outgoing.Audit,
-                outgoing.RootRows,
-                mark,
-                end == WriteEnd.ReleaseSavepoint
-            )
-            .ConfigureAwait(false);
-        Module.Checks.NoteRoutes(Host.Logger, session.Connection, routes.Zip(routeStates));
-        Host.Recorder?.Add(Module, messages);
-        if (record is null)
-            PostCommitEvent.ReportUndelivered(events);
-        record?.Wrote(state, mark, events);
+        return new(Module, routes, immediate, delayed, outgoing.Audit) { RootRows = outgoing.RootRows };
     }
 }

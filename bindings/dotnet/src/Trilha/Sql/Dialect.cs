@@ -13,10 +13,10 @@ internal abstract class Dialect
     public const string Savepoint = "trilha_save";
     protected const string ResetConfirmation = "'delete all messages'";
 
-    public static readonly Dialect Postgres = new PostgresDialect();
+    public static readonly PostgresDialect Postgres = new();
     public static readonly Dialect Sqlite = new SqliteDialect();
 
-    protected static readonly Column[] MessageColumns =
+    public static readonly Column[] MessageColumns =
     [
         new("tenant_id", "text", message => message.Headers.TenantId),
         new("aggregate_type", "text", message => message.Aggregate.Type),
@@ -31,7 +31,7 @@ internal abstract class Dialect
         new("traceparent", "text", message => message.Headers.TraceParent),
     ];
 
-    protected static readonly Column[] DelayedColumns =
+    public static readonly Column[] DelayedColumns =
     [
         .. MessageColumns,
         new("due_at", "timestamptz", message =>
@@ -75,19 +75,8 @@ internal abstract class Dialect
     public virtual Task<List<string>> FindUnbuiltIndexesAsync(Session session, string schema) =>
         Task.FromResult<List<string>>([]);
 
-    /// <summary>Enqueues and audits in list order, and sets the mark if one is given. The result has the mark from before.</summary>
-    /// <remarks>If one of the routes is missing, it writes nothing and throws NO_ROUTE.</remarks>
-    public abstract Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
-        Session session,
-        ModuleDefinition module,
-        List<Route> routes,
-        List<OutgoingMessage> immediate,
-        List<OutgoingMessage> delayed,
-        List<AuditRow> audit,
-        string? rootRows,
-        long? mark,
-        bool releaseSavepoint
-    );
+    /// <summary>Throws NO_ROUTE if one of the request's routes is missing.</summary>
+    public abstract Task<WriteResult> WriteAsync(Session session, WriteRequest request);
 
     public abstract Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key);
 
@@ -142,5 +131,5 @@ internal abstract class Dialect
             : identity;
     }
 
-    protected sealed record Column(string Name, string Type, Func<OutgoingMessage, string?> Value);
+    internal sealed record Column(string Name, string Type, Func<OutgoingMessage, string?> Value);
 }

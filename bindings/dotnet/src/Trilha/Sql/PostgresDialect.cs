@@ -8,12 +8,12 @@ internal sealed class PostgresDialect : Dialect
     public const string ServerStart = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
 
     // The mark is a setting local to the transaction, so ROLLBACK TO restores it and RELEASE keeps it.
-    private const string State =
+    public const string State =
         $"SELECT pg_catalog.current_setting('trilha.dotnet_mark', true), pg_catalog.pg_current_xact_id_if_assigned()::text, {ServerStart}, pg_catalog.pg_backend_pid()";
 
     // Only a DO block can skip a query that the login may not run. It returns nothing, so it leaves its result in a local setting.
     private const string AnswerSetting = "'trilha.dotnet_answer'";
-    private const string Answer = $"SELECT pg_catalog.current_setting({AnswerSetting}, true)";
+    public const string Answer = $"SELECT pg_catalog.current_setting({AnswerSetting}, true)";
 
     public override string Name => "postgresql";
 
@@ -82,68 +82,12 @@ internal sealed class PostgresDialect : Dialect
         return rows.ConvertAll(row => (string)row[0]);
     }
 
-    public override async Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
-        Session session,
-        ModuleDefinition module,
-        List<Route> routes,
-        List<OutgoingMessage> immediate,
-        List<OutgoingMessage> delayed,
-        List<AuditRow> audit,
-        string? rootRows,
-        long? mark,
-        bool releaseSavepoint
-    )
+    public override async Task<WriteResult> WriteAsync(Session session, WriteRequest request)
     {
-        List<string> statements = [];
-        List<object> parameters = [];
-        AddEnqueue("outbox_enqueue", MessageColumns, immediate);
-        AddEnqueue("outbox_enqueue_delayed", DelayedColumns, delayed);
-        if (audit.Count > 0)
-        {
-            statements.Add(
-                $"{State}, count({Prefix(module.Schema)}outbox_tenant_audit_write(a ->> 0, a ->> 1, a ->> 2, a ->> 3, a ->> 4, a ->> 5, (a ->> 6)::jsonb)) "
-                    + $"FROM pg_catalog.json_array_elements({Parameter(AuditRow.ToJson(audit))}::json) a"
-            );
-        }
-        if (statements.Count == 0)
-            statements.Add(State);
-        if (rootRows is not null)
-            statements.Insert(0, RootLock.Sql(Parameter(rootRows)));
-        if (mark is { } next)
-            statements.Add($"SELECT pg_catalog.set_config('trilha.dotnet_mark', {Parameter(next)}::text, true)");
-        if (routes.Count > 0)
-            statements = [CheckRoutesSql(module.Schema, routes, refuse: true), .. statements, Answer];
-        if (releaseSavepoint)
-            statements.Add($"RELEASE SAVEPOINT {Savepoint}");
-        var rows = await CallAsync(session, string.Join(";\n", statements), parameters).ConfigureAwait(false);
-        return (StateOf(rows[0]), routes.Count > 0 ? RouteStatesOf(rows[^1]) : []);
-
-        string Parameter(object? value)
-        {
-            parameters.Add(value ?? DBNull.Value);
-            return $"@p{parameters.Count - 1}";
-        }
-
-        void AddEnqueue(string function, Column[] columns, List<OutgoingMessage> messages)
-        {
-            if (messages.Count == 0)
-                return;
-            // The server plans the statement for each save, which takes far longer with arrays.
-            if (messages is [var only])
-            {
-                statements.Add($"{State} FROM {Call(column => Parameter(column.Value(only)))}");
-                return;
-            }
-            var arrays = string.Join(
-                ", ",
-                columns.Select(column => Parameter(messages.Select(column.Value).ToArray()))
-            );
-            var names = string.Join(", ", columns.Select(column => column.Name));
-            statements.Add($"{State}, count({Call(column => $"m.{column.Name}")}) FROM unnest({arrays}) m({names})");
-
-            string Call(Func<Column, string> value) =>
-                $"{Prefix(module.Schema)}{function}(origin => '{module.Name}', {string.Join(", ", columns.Select(column => $"{column.Name} => {value(column)}::{column.Type}"))})";
-        }
+        PostgresWrite write = new(request, selectsState: true);
+        var rows = await CallAsync(session, string.Join(";\n", write.Statements), write.Parameters)
+            .ConfigureAwait(false);
+        return new(StateOf(rows[0]), write.RouteStatesIn(rows), write.FindsReportIn(rows));
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>
@@ -176,7 +120,7 @@ internal sealed class PostgresDialect : Dialect
         StateOf((await session.QueryAsync(State).ConfigureAwait(false))[0]);
 
     public override Task CommitAsync(Session session, string schema, TransactionState state) =>
-        PostgresCommit.RunAsync(session, $"SELECT {Prefix(schema)}outbox_require_standby()", state);
+        PostgresCommit.RunAsync(session, schema, state, finalWrite: null);
 
     // Npgsql's connections are not thread-safe, so another session ends this one. A role may do that to its own.
     public override async Task AbortAsync(Session session, TransactionState state, Task handler)
@@ -191,7 +135,7 @@ internal sealed class PostgresDialect : Dialect
     }
 
     // The server refuses, so that the rest of the batch does not run. An outbox of 0.5.0 has only outbox_routes.
-    private string CheckRoutesSql(string schema, List<Route> routes, bool refuse)
+    public string CheckRoutesSql(string schema, List<Route> routes, bool refuse)
     {
         var (withHistory, current) = ($"{Prefix(schema)}outbox_route_states()", $"{Prefix(schema)}outbox_routes()");
         return $"""
@@ -217,7 +161,7 @@ internal sealed class PostgresDialect : Dialect
         string ArrayOf(Func<Route, string> item) => $"ARRAY[{string.Join(", ", routes.Select(item))}]";
     }
 
-    private static RouteState[] RouteStatesOf(object[] answer) =>
+    public static RouteState[] RouteStatesOf(object[] answer) =>
         [.. ((string)answer[0]).Split(' ').Select(Enum.Parse<RouteState>)];
 
     // The first row begins with the state. The server computes a select list after the functions in FROM and in aggregates.

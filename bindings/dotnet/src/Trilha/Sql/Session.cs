@@ -31,7 +31,13 @@ internal sealed record Session(
     /// <summary>Runs statements with the parameters @p0, @p1 and so on, and returns the rows of all of them.</summary>
     public async Task<List<object[]>> QueryAsync(string sql, params IReadOnlyList<object> parameters)
     {
-        using var command = Connection.CreateCommand();
+        using var command = CreateCommand(sql, parameters);
+        return await QueryAsync(command).ConfigureAwait(false);
+    }
+
+    public DbCommand CreateCommand(string sql, IReadOnlyList<object> parameters)
+    {
+        var command = Connection.CreateCommand();
         command.CommandText = sql;
         if (Transaction is not null)
             command.Transaction = Transaction;
@@ -44,6 +50,11 @@ internal sealed record Session(
             parameter.Value = value;
             command.Parameters.Add(parameter);
         }
+        return command;
+    }
+
+    public async Task<List<object[]>> QueryAsync(DbCommand command)
+    {
         try
         {
             List<object[]> rows = [];

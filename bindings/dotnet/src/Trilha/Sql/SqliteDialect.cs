@@ -52,18 +52,9 @@ internal sealed class SqliteDialect : Dialect
             .ConfigureAwait(false)
             is [];
 
-    public override async Task<(TransactionState State, RouteState[] Routes)> WriteAsync(
-        Session session,
-        ModuleDefinition module,
-        List<Route> routes,
-        List<OutgoingMessage> immediate,
-        List<OutgoingMessage> delayed,
-        List<AuditRow> audit,
-        string? rootRows,
-        long? mark,
-        bool releaseSavepoint
-    )
+    public override async Task<WriteResult> WriteAsync(Session session, WriteRequest request)
     {
+        var (module, routes, immediate, delayed, audit) = request;
         var states =
             routes.Count == 0 ? [] : await RequireRoutesAsync(session, module.Schema, routes).ConfigureAwait(false);
         await EnqueueAsync(session, module, "outbox_enqueue", MessageColumns, immediate).ConfigureAwait(false);
@@ -79,15 +70,15 @@ internal sealed class SqliteDialect : Dialect
                 .ConfigureAwait(false);
         }
         var state = StateOf(
-            mark is { } next
+            request.Mark is { } next
                 ? await session
                     .QueryAsync($"{ReadMark};\nREPLACE INTO temp.trilha_mark (one, mark) VALUES (1, @p0)", next)
                     .ConfigureAwait(false)
                 : []
         );
-        if (releaseSavepoint)
+        if (request.ReleasesSavepoint)
             await session.QueryAsync($"RELEASE SAVEPOINT {Savepoint}").ConfigureAwait(false);
-        return (state, states);
+        return new(state, states);
     }
 
     public override async Task<bool> CancelDelayedAsync(Session session, string schema, string tenant, string key) =>

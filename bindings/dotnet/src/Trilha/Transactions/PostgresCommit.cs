@@ -28,29 +28,39 @@ internal static class PostgresCommit
         Aborted,
     }
 
-    public static async Task RunAsync(Session session, string requireStandby, TransactionState state)
+    /// <summary>False for an interceptor's or a profiler's wrapper, which must see the call of Commit.</summary>
+    public static bool CanSendAsSql(DbTransaction? transaction) =>
+        transaction?.GetType().FullName == "Npgsql.NpgsqlTransaction";
+
+    public static async Task RunAsync(Session session, string schema, TransactionState state, FinalWrite? finalWrite)
     {
+        var requireStandby = $"SELECT {session.Dialect.Prefix(schema)}outbox_require_standby()";
+        var commitSql = $"{requireStandby};\nCOMMIT";
         var recoveryTime = await ReadRecoveryTimeAsync(session, state.ServerStart!).ConfigureAwait(false);
-        using StandbyWatch watch = new(session.Connection);
+        using ServerNotices notices = new(session.Connection);
         try
         {
-            if (session.Transaction!.GetType().FullName == "Npgsql.NpgsqlTransaction")
+            if (finalWrite is not null)
             {
-                await session.QueryAsync($"{requireStandby};\nCOMMIT").ConfigureAwait(false);
+                await finalWrite.SendAsync(session, commitSql, notices).ConfigureAwait(false);
+            }
+            else if (CanSendAsSql(session.Transaction))
+            {
+                await session.QueryAsync(commitSql).ConfigureAwait(false);
             }
             else
             {
-                // An interceptor's or a profiler's wrapper must see the call.
                 await session.QueryAsync(requireStandby).ConfigureAwait(false);
                 if (session.Async)
-                    await session.Transaction.CommitAsync().ConfigureAwait(false);
+                    await session.Transaction!.CommitAsync().ConfigureAwait(false);
                 else
-                    session.Transaction.Commit();
+                    session.Transaction!.Commit();
             }
         }
         catch (Exception lost) when (session.Connection.State != ConnectionState.Open)
         {
-            var outcome = await ResolveAsync(session, requireStandby, state, recoveryTime).ConfigureAwait(false);
+            var outcome = await ResolveAsync(session, requireStandby, state, recoveryTime, finalWrite?.Report)
+                .ConfigureAwait(false);
             if (outcome == Outcome.Committed)
                 return;
             RecoveryTimes.TryRemove(state.ServerStart!, out _);
@@ -63,7 +73,7 @@ internal static class PostgresCommit
                 lost
             );
         }
-        if (watch.WaitWasCancelled)
+        if (notices.StandbyWaitWasCancelled)
         {
             throw new TrilhaException(
                 "COMMIT_UNKNOWN",
@@ -98,7 +108,8 @@ internal static class PostgresCommit
         Session lost,
         string requireStandby,
         TransactionState state,
-        string? recoveryTime
+        string? recoveryTime,
+        TransactionReport? writer
     )
     {
         if (state.Id is null || lost.Connection is not ICloneable original)
@@ -121,6 +132,8 @@ internal static class PostgresCommit
                 var outcome = await AskAsync(session, requireStandby, state, recoveryTime).ConfigureAwait(false);
                 if (outcome != Outcome.InProgress)
                     return outcome;
+                if (writer is not null)
+                    await EndIfWaitingAsync(session, writer).ConfigureAwait(false);
             }
             catch (Exception error)
             {
@@ -134,6 +147,27 @@ internal static class PostgresCommit
                 Thread.Sleep(ResolvePause);
         }
         return Outcome.Unknown;
+    }
+
+    // A backend does not notice that its client has gone while it waits for a lock, and would commit at any later time.
+    // One that waits for the standby has committed, and is left alone.
+    private static async Task EndIfWaitingAsync(Session session, TransactionReport writer)
+    {
+        const string Sql = $"""
+            SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
+            WHERE pid = @p0 AND backend_xid = @p1::xid8::xid AND {PostgresDialect.ServerStart} = @p2
+                AND wait_event_type IN ('Lock', 'Client')
+            """;
+        try
+        {
+            await session
+                .QueryAsync(Sql, writer.BackendId, writer.State.Id!, writer.State.ServerStart!)
+                .ConfigureAwait(false);
+        }
+        catch (TrilhaException)
+        {
+            // The server refuses this login the function. The transaction may still end by itself in time.
+        }
     }
 
     private static async Task<Outcome> AskAsync(
@@ -156,10 +190,10 @@ internal static class PostgresCommit
             case "aborted": // if this server reused the id, our transaction had not reached its disk
                 return Outcome.Aborted;
             case "committed" when unbroken:
-                using (StandbyWatch watch = new(session.Connection))
+                using (ServerNotices notices = new(session.Connection))
                 {
                     await session.QueryAsync(requireStandby).ConfigureAwait(false);
-                    return watch.WaitWasCancelled ? Outcome.Unknown : Outcome.Committed;
+                    return notices.StandbyWaitWasCancelled ? Outcome.Unknown : Outcome.Committed;
                 }
             default:
                 return Outcome.Unknown;

@@ -38,6 +38,7 @@ internal sealed class TransactionRecord
     private readonly List<TransactionSpan> spans = [new()];
     private string? schema; // null while Trilha has done nothing in the transaction
     private TransactionState? state;
+    private FinalWrite? finalWrite;
     private int sharers;
 
     private TransactionRecord(Dialect dialect, DbConnection connection, DbTransaction transaction, bool adopted)
@@ -132,13 +133,20 @@ internal sealed class TransactionRecord
             unmarked.AddRange(events);
     }
 
+    /// <summary>Takes a write that <see cref="CommitAsync"/> will send. No other code may get the chance to commit.</summary>
+    public void WriteAtCommit(FinalWrite write, IReadOnlyList<PostCommitEvent> events)
+    {
+        finalWrite = write;
+        Wrote(write.Report.State, mark: null, events);
+    }
+
     public void Doom()
     {
         if (IsActive)
             Status = TransactionStatus.Doomed;
     }
 
-    /// <summary>Commits, and returns the events that are due. A COMMIT that has been sent is not cancelled.</summary>
+    /// <summary>Commits, and returns the events that are due. Once COMMIT is sent, only a final write can be cancelled.</summary>
     public async Task<IReadOnlyList<PostCommitEvent>> CommitAsync(bool async, CancellationToken cancellationToken)
     {
         if (Status == TransactionStatus.Doomed || Joined.Count > 0)
@@ -150,7 +158,7 @@ internal sealed class TransactionRecord
         }
         if (schema is null || !IsActive || HasEnded(Transaction))
         {
-            if (IsManaged && schema is not null)
+            if ((IsManaged && schema is not null) || finalWrite is not null)
                 throw EndedEarly();
             if (async)
                 await Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
@@ -168,7 +176,10 @@ internal sealed class TransactionRecord
         var due = SurvivingEvents(state.Mark);
         try
         {
-            await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
+            if (finalWrite is null)
+                await dialect.CommitAsync(session, schema, state).ConfigureAwait(false);
+            else
+                await PostgresCommit.RunAsync(session, schema, state, finalWrite).ConfigureAwait(false);
         }
         catch (TrilhaException error) when (error.Code == "COMMIT_UNKNOWN")
         {
@@ -183,6 +194,7 @@ internal sealed class TransactionRecord
         Status = TransactionStatus.Committed;
         foreach (var producer in enqueuers)
             producer.Host.Relay?.Wake(producer.Module, connection);
+        finalWrite?.Committed();
         return due;
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Npgsql;
@@ -15,6 +16,7 @@ public sealed class PostgresProxy : IDisposable
 {
     private readonly TcpListener listener = new(IPAddress.Loopback, 0);
     private readonly int serverPort;
+    private readonly ConcurrentQueue<TcpClient> clients = [];
     private Plan? plan;
     private int roundTrips;
 
@@ -37,6 +39,13 @@ public sealed class PostgresProxy : IDisposable
     /// <summary>Cuts the next COMMIT, and runs <paramref name="meanwhile"/> before the client notices.</summary>
     public void CutNext(Cut cut, Action? meanwhile = null) => plan = new(cut, meanwhile);
 
+    /// <summary>Cuts the connections that exist now.</summary>
+    public void CutAll()
+    {
+        foreach (var client in clients)
+            client.Dispose();
+    }
+
     public async Task<int> CountAsync(Func<Task> work)
     {
         roundTrips = 0;
@@ -58,6 +67,7 @@ public sealed class PostgresProxy : IDisposable
         using TcpClient client = accepted,
             server = new() { NoDelay = true };
         client.NoDelay = true;
+        clients.Enqueue(client);
         await server.ConnectAsync(IPAddress.Loopback, serverPort);
         Plan? taken = null;
         await Task.WhenAny(

@@ -1,0 +1,59 @@
+using System.Data;
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+
+namespace Trilha;
+
+/// <summary>Asks for a <see cref="TransactionReport"/> together with a save's rows, so that its messages can be sent with COMMIT.</summary>
+internal sealed class ReportRequest(DbConnection connection, string schema) : IDisposable
+{
+    private readonly ServerNotices notices = new(connection);
+    private bool isSent;
+
+    /// <summary>Null if no batch could carry the request, or if an interceptor replaced that batch.</summary>
+    public TransactionReport? Report => notices.Report;
+
+    /// <summary>Returns null where the messages need a round trip of their own.</summary>
+    public static ReportRequest? TryCreate(DbContext context, Producer producer, DbConnection connection)
+    {
+        if (!TransactionReport.IsOffered(connection, producer.Module.Schema))
+            return null;
+        // The tests' recorder must get each message under its aggregate's lock, and before a relay can deliver it.
+        if (producer.Host.Recorder is not null)
+            return null;
+        // Such an interceptor may read the messages before the commit, or commit by itself.
+        if (context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null)
+            return null;
+        return new(connection, producer.Module.Schema);
+    }
+
+    public bool WasRefusedWith(Exception error) =>
+        isSent && Report is null && TransactionReport.IsRefusal(error, schema);
+
+    public void Dispose() => notices.Dispose();
+
+    private void AddTo(DbCommand batch)
+    {
+        if (isSent)
+            return;
+        // Npgsql refuses output parameters in a command of several statements.
+        if (batch.Parameters.Cast<DbParameter>().Any(parameter => parameter.Direction != ParameterDirection.Input))
+            return;
+        // The call has no result set and comes last, so the provider reads its own results as usual.
+        batch.CommandText += $"{TransactionReport.CallSql(schema)};{Environment.NewLine}";
+        isSent = true;
+    }
+
+    /// <summary>As one of EF Core's own services, it runs before the application's interceptors.</summary>
+    internal sealed class Interceptor(ContextLink link) : DbCommandInterceptor
+    {
+        public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)
+        {
+            if (eventData.CommandSource == CommandSource.SaveChanges)
+                link.UsedOutbox?.ReportRequest?.AddTo(result);
+            return result;
+        }
+    }
+}

@@ -1,0 +1,62 @@
+namespace Trilha;
+
+/// <summary>A write that is sent together with COMMIT. If one of its statements fails, the server skips the rest.</summary>
+/// <remarks>
+/// An enqueue may wait for its aggregate's lock, so the caller must be able to cancel it. But cancelling the wait for
+/// a synchronous standby would make the outcome unknown. So the server is asked to cancel only after a grace period,
+/// and only if the write has not reported its end. Its answer is read in any case, and decides the outcome.
+/// </remarks>
+internal sealed class FinalWrite(
+    PostgresWrite write,
+    string schema,
+    TransactionReport report,
+    CancellationToken cancellationToken
+)
+{
+    private static readonly TimeSpan CancelGrace = TimeSpan.FromMilliseconds(250);
+
+    private RouteState[] routeStates = [];
+
+    public TransactionReport Report => report;
+
+    public required Action<RouteState[]> RoutesChecked { get; init; }
+
+    /// <summary>Passes on the result of the routes' check, which is empty if the answer was lost.</summary>
+    public void Committed() => RoutesChecked(routeStates);
+
+    public async Task SendAsync(Session session, string commitSql, ServerNotices notices)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        List<string> statements = [.. write.Statements];
+        if (report.HasStandby && cancellationToken.CanBeCanceled)
+            statements.Add(TransactionReport.CallSql(schema));
+        statements.Add(commitSql);
+
+        using var command = session.CreateCommand(string.Join(";\n", statements), write.Parameters);
+        using CancellationTokenSource grace = new();
+        using var graceEnd = grace.Token.Register(CancelUnlessCommitting);
+        using var graceStart = cancellationToken.Register(() => grace.CancelAfter(CancelGrace));
+        try
+        {
+            routeStates = write.RouteStatesIn(await session.QueryAsync(command).ConfigureAwait(false));
+        }
+        catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
+        {
+            // The driver has not seen the caller's token.
+            throw new OperationCanceledException(error.Message, error.InnerException, cancellationToken);
+        }
+
+        void CancelUnlessCommitting()
+        {
+            try
+            {
+                if (notices.Report is null)
+                    command.Cancel();
+            }
+            catch (InvalidOperationException)
+            {
+                // The connection has just broken, which ends the command too. On a timer's thread, this would end the process.
+            }
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using System.Collections.Concurrent;
+using System.Data.Common;
+using System.Globalization;
+
+namespace Trilha;
+
+/// <summary>What outbox_report_transaction says of a transaction. With it, a lost answer to COMMIT can be resolved.</summary>
+internal sealed record TransactionReport(TransactionState State, int BackendId, bool HasStandby)
+{
+    public const string SqlState = "TL900";
+    private const string Procedure = "outbox_report_transaction";
+
+    // The answer depends on the login too. No module holds it, because UseTrilha may define one for each context.
+    private static readonly ConcurrentDictionary<(string ConnectionString, string Schema), bool> Offers = new();
+
+    /// <summary>Whether this outbox was last seen to let the connection call the procedure.</summary>
+    public static bool IsOffered(DbConnection connection, string schema) =>
+        Offers.GetValueOrDefault((connection.ConnectionString, schema));
+
+    public static void NoteOffer(DbConnection connection, string schema, bool isOffered) =>
+        Offers[(connection.ConnectionString, schema)] = isOffered;
+
+    public static string CallSql(string schema) => $"CALL {Signature(schema)}";
+
+    /// <summary>Selects true if the call would work. Outboxes before 0.6.0 lack the procedure.</summary>
+    public static string ProbeSql(string schema) =>
+        $"SELECT pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('{Signature(schema)}'), 'EXECUTE')";
+
+    public static TransactionReport? Parse(string notice) =>
+        notice.Split(' ') is [var id, var serverStart, var backendId, var hasStandby, ..]
+            ? new(new(Mark: 0, id, serverStart), int.Parse(backendId, CultureInfo.InvariantCulture), hasStandby == "t")
+            : null;
+
+    /// <summary>Whether the procedure or its schema was missing or forbidden.</summary>
+    public static bool IsRefusal(Exception? error, string schema) =>
+        error switch
+        {
+            null => false,
+            DbException { SqlState: "42883" or "3F000" or "42501", Message: var text } => text.Contains(
+                Procedure,
+                StringComparison.Ordinal
+            ) || text.Contains(schema, StringComparison.Ordinal),
+            _ => IsRefusal(error.InnerException, schema),
+        };
+
+    private static string Signature(string schema) => $"{Dialect.Postgres.Prefix(schema)}{Procedure}()";
+}
