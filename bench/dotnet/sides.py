@@ -108,6 +108,9 @@ class Side(contextlib.ExitStack):
         self.process.stdin.write(" ".join(map(str, words)).encode() + b"\n")
         return read_number(self.process)
 
+    def execute(self, sql: str) -> None:
+        postgres.query(self.url, sql)
+
     def number(self, sql: str) -> float:
         return float(postgres.query(self.url, sql)[0][0] or 0)
 
