@@ -112,6 +112,7 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         outbox.ask(f"""UPDATE {{p}}outbox_message SET payload = '{{{{"trilha_apagado":{{{{}}}}}}}}' WHERE message_id = '{binary}'""")  # as an erasure does
         assert reveal(binary)["answers"] == [] and len(reveal(refused)["answers"]) == 1
         ok(server, "outbox", "retry", "-d", "erp", "--before", "2999-01-01", "--reason", "fixed", "--yes")
+        ok(server, "outbox", "probe", "--destination", "erp")  # the last message may still be in its backoff
         outbox.work("--stdout")
         ok(server, "purge", "run", "--messages", "0s", "--restore", "0s", "--reason", "done")
         assert outbox.messages() == 0 and outbox.ask("SELECT count(*) FROM {p}outbox_answer") == [("0",)]
