@@ -186,13 +186,15 @@ static bool ends_before(const trilha_records *r, char c) {
 static bool inner_line_is_record(trilha_records *r, char c) {
   const trilha_records_nesting *n = &r->nesting;
   trilha_records_inner_line *inner = &r->inner;
-  if (r->skipping) return false; /* the line's text is gone */
+  if (r->skipping) return false;         /* the line's text is gone */
+  if (r->array_has_commas) return false; /* this is no NDJSON, and a part of a record must not pass for a whole one */
   switch (inner->state) {
     case TRILHA_INNER_NONE:
       if (c == '{' && n->at_line_start)
         *inner = (trilha_records_inner_line){TRILHA_INNER_SCANNING, r->scanned - r->start, n->depth, r->scan_line};
       return false;
     case TRILHA_INNER_SCANNING:
+      r->array_has_commas = c == ',' && !n->in_string && n->depth == inner->depth;
       if (c == '\n')
         inner->state = n->depth == inner->depth && n->previous == '}' ? TRILHA_INNER_WHOLE_OBJECT : TRILHA_INNER_NONE;
       return false;

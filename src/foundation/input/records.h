@@ -40,7 +40,7 @@ typedef struct trilha_records {
   trilha_records_nesting nesting;
   trilha_records_inner_line inner;
   int64_t array_line;    /* where the open array begins */
-  bool array_has_commas; /* between its items, below its first line */
+  bool array_has_commas; /* between its items below its first line, or after an inner line */
   bool in_record, skipping, ended;
   bool after_close, after_cr; /* the text so far ends with } or ], and then with blanks among which is a CR */
   int64_t line;               /* where the record returned last begins, from 1 */

@@ -84,6 +84,11 @@ static void nested_object_on_a_line_of_its_own_stays_in_its_record(void **state)
   expect(TRILHA_TEXT("[{\"a\":\n{}\n,\"b\":[\n{},\n{}\n]}]"), true, "1:{\"a\":\n{}\n,\"b\":[\n{},\n{}\n]}|");
 }
 
+static void array_that_is_cut_after_a_nested_object_gives_no_record_of_it(void **state) {
+  expect(TRILHA_TEXT("[\n{},\n{\"a\":\n{}"), true, "2:{}|3:{\"a\":\n{}|4:JSON_SYNTAX|");
+  expect(TRILHA_TEXT("[{\"a\":[\n{},\n{}"), true, "1:{\"a\":[\n{},\n{}|3:JSON_SYNTAX|");
+}
+
 static void indented_objects_and_arrays_are_split_outside_strings(void **state) {
   expect(TRILHA_TEXT("{\n\"a\": \"}\\\"\\\\\"\n}\n{\n\"b\":\n{}\n}"), true,
          "1:{\n\"a\": \"}\\\"\\\\\"\n}|4:{\n\"b\":\n{}\n}|");
@@ -126,6 +131,7 @@ int main(void) {
       cmocka_unit_test(malformed_line_of_ndjson_costs_no_other_line),
       cmocka_unit_test(stray_bracket_before_ndjson_is_reported_on_its_own_line),
       cmocka_unit_test(nested_object_on_a_line_of_its_own_stays_in_its_record),
+      cmocka_unit_test(array_that_is_cut_after_a_nested_object_gives_no_record_of_it),
       cmocka_unit_test(indented_objects_and_arrays_are_split_outside_strings),
       cmocka_unit_test(array_on_one_line_is_one_record_where_arrays_are_values),
       cmocka_unit_test(array_that_is_cut_short_is_an_error),
