@@ -87,7 +87,7 @@ def calls(site: Deployment) -> list[Call]:
 
 
 def operating_calls(site: Deployment, why: dict[str, str]) -> list[Call]:
-    """The jobs that 0.5.0 added. They come last, because they change the rows that the others read."""
+    """The jobs that 0.5.0 and 0.6.0 added. They come last, because they change the rows that the others read."""
     outbox = {"url": site.url(), "schema": "billing", "lockTimeoutMs": 60000}
     erp = {**outbox, "destination": "erp"}
     grant = {**erp, **why, "credential": site.role("relay"), "tenant_id": "globex", "company_id": "globex-br", "operation": "invoice.issued"}
@@ -98,6 +98,8 @@ def operating_calls(site: Deployment, why: dict[str, str]) -> list[Call]:
         ("listLanes", {**erp, "tenant_id": "acme", "status": None, "error_code": None, "after": None, "limit": 10}),
         *((f"inspectMessage {name}", {**outbox, "message_id": identifier(name)}) for name in ("dispatched", "corrected")),
         ("revealMessage", {**outbox, **why, "message_id": identifier("corrected"), "revision": 1}),
+        ("revealErrors", {**outbox, **why, "message_id": identifier("failed")}),
+        ("completeAdvice", {"text": "`trilha outbox lanes`", "host": "node", "schema": "billing"}),
         ("recordReceipt", {**erp, "message_id": identifier("failed"), "fact": "Unknown", "revision": None, "operation_id": "erp-18",
                            "stated_at": "2026-12-01T00:00:00Z", "note": "not found", "user": "ana", "callback": False}),
         ("correctMessage dry", {**correction, "dryRun": True}),

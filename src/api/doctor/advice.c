@@ -8,6 +8,14 @@
 
 const char trilha_advice_hidden_store[] = " --store " TRILHA_OS_VARIABLE("TRILHA_STORE");
 
+/* "Trilha" is also a Portuguese noun, so a handler's error may quote 'trilha sonora'. Only these words begin a command.
+ */
+static const char *const COMMANDS[] = {
+    "--help",  "archive", "audit",  "backup",  "completion", "config",     "console", "consume", "consumers", "demo",
+    "dlq",     "doctor",  "errors", "events",  "grant",      "guarantees", "help",    "inbox",   "init",      "kafka",
+    "keyring", "log",     "outbox", "publish", "purge",      "registry",   "restore", "retry",   "revoke",    "schema",
+    "serve",   "service", "source", "status",  "subject",    "token",      "version", "worker"};
+
 /* The first match counts, and any other subcommand takes a store. A test compares this with the program's help. */
 static const struct {
   const char *words;
@@ -155,12 +163,10 @@ static const char *store_note(const trilha_advice *advice) {
 }
 
 void trilha_advice_add_line(trilha_buffer *out, const trilha_advice *advice, trilha_text line) {
-  if (!starts_with(line, PROGRAM)) {
+  if (starts_with(line, PROGRAM))
+    add_command(out, advice, line);
+  else
     trilha_buffer_add_text(out, line);
-    return;
-  }
-  const bool names_store = add_command(out, advice, line) || has_word(line, TRILHA_OS_VARIABLE("TRILHA_STORE"));
-  if (names_store && advice->needs_store_variable) trilha_buffer_add_format(out, " # %s", store_note(advice));
 }
 
 /* --- prose -------------------------------------------------------------------------------------------------------- */
@@ -169,7 +175,11 @@ void trilha_advice_add_line(trilha_buffer *out, const trilha_advice *advice, tri
 static trilha_text quoted_command(trilha_text text) {
   if (!starts_with(text, "`" PROGRAM) && !starts_with(text, "'" PROGRAM)) return (trilha_text){0};
   const char *start = text.data + 1, *end = trilha_text_find(after(text, 1), text.data[0]);
-  return end == NULL ? (trilha_text){0} : (trilha_text){start, (size_t)(end - start)};
+  if (end == NULL) return (trilha_text){0};
+  const trilha_text quoted = {start, (size_t)(end - start)};
+  for (size_t i = 0; i < sizeof COMMANDS / sizeof COMMANDS[0]; i++)
+    if (starts_with_words(after(quoted, strlen(PROGRAM)), COMMANDS[i])) return quoted;
+  return (trilha_text){0};
 }
 
 /* Returns whether it added the store. */

@@ -42,7 +42,7 @@ bool trilha_advice_of_host(trilha_text name, trilha_advice *ret_advice);
 trilha_advice_scope trilha_advice_scope_of(trilha_text words);
 /* Appends prose, with each command in backticks or single quotes completed. An option that a command has is kept. */
 void trilha_advice_add_text(trilha_buffer *out, const trilha_advice *advice, trilha_text text);
-/* Appends a whole command line, completed if it begins with "trilha ". What to set follows as a shell comment. */
+/* Appends a whole command line, completed if it begins with "trilha ". */
 void trilha_advice_add_line(trilha_buffer *out, const trilha_advice *advice, trilha_text line);
 
 #endif

@@ -72,6 +72,17 @@ static void complete(const trilha_doctor *d, trilha_buffer *text, bool portugues
   trilha_advice_add_text(text, &advice, trilha_buffer_text(&written));
 }
 
+/* It goes into the text, because interactive zsh and cmd.exe would pass a comment on as arguments. */
+static void ask_for_store(const trilha_advice *advice, trilha_buffer *english, trilha_buffer *portuguese) {
+  const bool is_dotnet = advice->host == TRILHA_HOST_DOTNET;
+  trilha_buffer_add_string(english, is_dotnet
+                                        ? ". The command needs Trilha.Tool, and the connection string in TRILHA_STORE"
+                                        : ". The command needs the database's URL in TRILHA_STORE");
+  trilha_buffer_add_string(portuguese, is_dotnet
+                                           ? ". O comando precisa do Trilha.Tool e da string de conexão em TRILHA_STORE"
+                                           : ". O comando precisa da URL do banco em TRILHA_STORE");
+}
+
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
   TRILHA_BUFFER_SCOPED english = {0}, portuguese = {0}, headline = {0}, headline_pt = {0};
   va_list arguments;
@@ -90,6 +101,8 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
   const trilha_advice advice = advice_of(d, d->options->portuguese);
   TRILHA_BUFFER_SCOPED fix = {0};
   trilha_advice_add_line(&fix, &advice, trilha_buffer_text(&d->fix));
+  if (advice.needs_store_variable && strstr(trilha_buffer_text(&fix).data, trilha_advice_hidden_store) != NULL)
+    ask_for_store(&advice, &english, &portuguese);
   trilha_finding finding = {.level = level,
                             .check = d->check,
                             .subject = d->subject,

@@ -159,7 +159,7 @@ static trilha_status open_database(trilha_sealer *sealer, trilha_store **ret_sto
   if (bound.size != 0 || rows.size != 0)
     return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_NOT_SEPARATE",
                             "the erasure ledger %s is a log or a key database, and would be restored with it: run "
-                            "`trilha init` on a database of its own, and set erasure_ledger to that",
+                            "`trilha init --store URL` on a database of its own, and set erasure_ledger to that",
                             trilha_ledger_name(sealer));
   atomic_store(&sealer->ledger_is_separate, true);
   return TRILHA_OK;

@@ -178,14 +178,15 @@ static trilha_status require_own_keys(trilha_store *log, trilha_store *keys, tri
   if (times.log == 0 && bound.size != 0 && times.keys > expected)
     return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
                             "%s is a detached copy, and this log is not: set key_database (TRILHA_KEY_DATABASE) to the "
-                            "original or, if this log is a copy too, run `trilha restore detach` on it",
+                            "original or, if this log is a copy too, run `trilha restore detach --store URL` on it",
                             keys->op->display_url(keys));
   if (times.keys >= expected) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
-                          "this log is a copy, and %s may hold its original's keys: set key_database "
-                          "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach` on that copy. It "
-                          "was detached %lld times and needs %lld; --force detaches a copy again",
-                          keys->op->display_url(keys), (long long)times.keys, (long long)expected);
+  return trilha_error_set(
+      err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+      "this log is a copy, and %s may hold its original's keys: set key_database "
+      "(TRILHA_KEY_DATABASE) to a copy of it, and run `trilha restore detach --store URL` on that copy. It "
+      "was detached %lld times and needs %lld; --force detaches a copy again",
+      keys->op->display_url(keys), (long long)times.keys, (long long)expected);
 }
 
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {

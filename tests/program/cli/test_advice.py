@@ -109,6 +109,24 @@ def test_a_password_is_never_printed_and_its_variable_is_asked_for():
         assert "set TRILHA_STORE" in shell(store, commands_in(report)[0], succeeds=False)
 
 
+@tap.only_if(KIND == "sqlite")
+def test_a_worker_that_starts_before_its_outbox_without_a_prefix_leaves_the_only_other_alone():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        enqueue(store, IDS[0], "1")
+        for words in ("worker run -d erp --once --stdout", "purge run --messages 90d --retry 7d --restore 7d --reason nightly"):
+            refused = store.run(*words.split(), "--store", store.source)
+            assert refused.status != 0 and "pass --schema billing" in refused.err, refused
+        assert IDS[0] in deliver(store)
+
+
+def test_advice_names_the_outbox_that_was_chosen_as_the_only_one():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        assert "outbox lanes --schema billing" in store.run("outbox", "show", IDS[0], "--store", store.source).err
+
+
 # --- every command of the sources ---
 
 def completed(text, host="node", schema="shop"):
@@ -144,6 +162,7 @@ def test_every_quoted_command_for_repairs_runs_or_names_what_is_missing():
             if not re.match(r"(outbox|inbox|worker|service|dlq|consumers|retry|status|doctor)\b", words):
                 continue
             filled = re.sub(r"NUMBER|%lld", "1", re.sub(r"\b(%s)+", "", words)).replace("TIME", "1h")
+            filled = filled.replace(" --store URL", "")  # here, the other database is this one
             text = completed(f"`trilha {re.sub(r'%[.*]*s', 'erp', filled)}`", schema="billing")
             output = follow(store, text.replace("npx trilha", LAUNCHER), "trilha", succeeds=None)
             assert "--help" not in output or re.search("is required|missing argument|: give |name what", output), (words, output)
@@ -155,6 +174,7 @@ def test_every_subcommand_gets_the_location_that_it_takes():
     for title, options in options_of_subcommands().items():
         added = set(re.findall(r"--[a-z]+", completed(f"`trilha {title}`")))
         assert added <= options and ("--store" in added) == ("--store" in options), (title, added)
+        assert completed(f"`trilha {title}`").startswith("`npx "), title
 
 
 @tap.only_if(KIND == "sqlite")
@@ -177,6 +197,26 @@ def test_a_host_reads_its_own_options():
     once = completed("run `trilha worker run --exec cat`, it's 'trilha help' or `trilha")
     assert once.startswith('run `npx trilha worker run --schema shop --store "$TRILHA_STORE" --exec cat` (set TRILHA_STORE'), once
     assert once.endswith("it's `npx trilha help` or `trilha") and completed(once) == once, once
+
+
+@tap.only_if(KIND == "sqlite")
+def test_every_phrase_that_a_host_replaces_is_still_in_a_text():
+    table = (ROOT / "src/api/doctor/advice.c").read_text().split("OPTIONS[] = {")[1].split("};")[0]
+    phrases = re.findall(r'\{"(.*?)",', table)
+    texts = texts_of_sources() + "".join(path.read_text() for path in (ROOT / "sql").rglob("*.sql"))
+    assert phrases and not (gone := [each for each in phrases if each.removeprefix("sources[].") not in texts]), gone
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_command_for_another_database_does_not_get_this_one():
+    commands = re.findall(r"(`trilha [^`\n]*`) (?:there|lá|on (?:a|that|the) )", texts_of_sources())
+    assert len(commands) > 5 and not (wrong := [each for each in commands if "TRILHA_STORE" in completed(each)]), wrong
+
+
+@tap.only_if(KIND == "sqlite")
+def test_the_portuguese_noun_in_a_users_text_is_no_command():
+    for text in ("curso 'trilha de dados' não existe", "tenant `trilha sonora`", "'trilha logística'", "'trilha '"):
+        assert completed(text) == text
 
 
 if __name__ == "__main__":

@@ -15,10 +15,10 @@
 
 #define SAY_REFUSING                                                                                                 \
   "%.*s answers %d, so it is running and this may not clear by itself: check its log, the URL, the credentials and " \
-  "`trilha inbox conflicts` there. If this database was restored, see `trilha restore begin --help`",                \
+  "`trilha inbox conflicts --store URL` there. If this database was restored, see `trilha restore begin --help`",    \
       "%.*s responde %d, logo está no ar e isso pode não se resolver sozinho: confira o log dele, a URL, as "      \
       "credenciais e "                                                                                               \
-      "`trilha inbox conflicts` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
+      "`trilha inbox conflicts --store URL` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
 
 #define SAY_ANSWER                                                                      \
   "to read the last answer of %.*s: `trilha outbox show %.*s --answers --reason TEXT`", \

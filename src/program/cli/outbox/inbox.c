@@ -46,10 +46,11 @@ static int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *arg
 
 #define SAY_NOTHING_ACCEPTED                                                                                           \
   "ACCEPTED_SHA256 is '-': a new message reused an aggregate sequence, or the accepted message was purged. Sequences " \
-  "are reused after the producer's database is restored: run `trilha restore begin` there",                            \
+  "are reused after the producer's database is restored: run `trilha restore begin --store URL` there",                \
       "ACCEPTED_SHA256 é '-': uma mensagem nova reusou uma sequência do agregado, ou a mensagem aceita foi "         \
       "expurgada. "                                                                                                    \
-      "Sequências são reusadas depois que o banco do produtor é restaurado: execute `trilha restore begin` lá"
+      "Sequências são reusadas depois que o banco do produtor é restaurado: execute `trilha restore begin --store " \
+      "URL` lá"
 
 typedef struct conflict_rows {
   trilha_cli_rows rows;

@@ -107,16 +107,24 @@ static void note_outbox(void *user, const trilha_doctor_outbox *outbox) {
   if (found->count++ == 0 && outbox->schema != NULL) trilha_buffer_add_string(&found->schema, outbox->schema);
 }
 
+/* On SQLite, no --schema also names the outbox without a prefix, which may not be installed yet. These run unattended,
+ * and would then deliver, stop or delete the messages of another module. */
+static bool must_not_guess_on_sqlite(const char *title) {
+  static const char *const titles[] = {"outbox install", "worker run", "worker drain", "purge run"};
+  for (size_t i = 0; i < sizeof titles / sizeof titles[0]; i++)
+    if (strcmp(title, titles[i]) == 0) return true;
+  return false;
+}
+
 static bool lacks_schema(const trilha_cli *cli, const trilha_cli_args *args, const char *url) {
   char title[TRILHA_CLI_TITLE_SIZE];
   if (trilha_advice_scope_of(trilha_text_of(trilha_cli_title(cli->verb, title))) != TRILHA_SCOPE_OUTBOX) return false;
   if (trilha_cli_has(args, "schema") || trilha_cli_has(args, "source") || trilha_cli_has(args, "all-sources"))
     return false;
   if (cli->advice.source != NULL) return false; /* the configuration's only source, which has no prefix */
+  if (trilha_store_url_kind(trilha_text_of(url)) != TRILHA_STORE_KIND_POSTGRES) return !must_not_guess_on_sqlite(title);
   if (strcmp(cli->verb->name, "install") != 0) return true;
-  /* On SQLite it installs an outbox without a prefix, and to write SQL it must not connect. */
-  return trilha_store_url_kind(trilha_text_of(url)) == TRILHA_STORE_KIND_POSTGRES &&
-         !trilha_cli_has(args, "print-sql") && !trilha_cli_wants_scripts(args);
+  return !trilha_cli_has(args, "print-sql") && !trilha_cli_wants_scripts(args); /* to write SQL, it must not connect */
 }
 
 void trilha_cli_apply_only_outbox(trilha_cli *cli, trilha_cli_args *args) {
@@ -126,6 +134,7 @@ void trilha_cli_apply_only_outbox(trilha_cli *cli, trilha_cli_args *args) {
   trilha_doctor_each_outbox(&(trilha_doctor_options){.store_url = url}, note_outbox, &found);
   if (found.count == 1 && found.schema.size > 0 && found.schema.size < sizeof args->from_source) {
     add_option(cli, args, "schema", trilha_buffer_text(&found.schema));
+    cli->advice.schema = args->from_source; /* an advised `outbox install` would not find it again */
     /* The user may have meant an outbox that is not installed yet. */
     trilha_cli_hint(cli, "using the database's only outbox, %s", "usando o único outbox do banco, %s",
                     args->from_source);

@@ -85,11 +85,12 @@ static trilha_status check_consumer(trilha_cli_receiver *r, trilha_error *error)
   if (status != TRILHA_OK || v.rows > 0) return status;
   status = trilha_inbox_list(r->inbox, &anybody, keep_acceptance, &v, error);
   if (status != TRILHA_OK || v.rows == 0) return status;
-  return trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
-                          "the inbox holds nothing for the consumer %s: pass a name from `trilha inbox list` as "
-                          "--consumer. If it never received a message, skip this destination; if it lost them all, "
-                          "use `trilha outbox resend --since TIME`",
-                          named.consumer.data);
+  return trilha_error_set(
+      error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
+      "the inbox holds nothing for the consumer %s: pass a name from `trilha inbox list --store URL` as "
+      "--consumer. If it never received a message, skip this destination; if it lost them all, "
+      "use `trilha outbox resend --since TIME`",
+      named.consumer.data);
 }
 
 static trilha_status open_inbox(trilha_cli_receiver *r, trilha_error *error) {

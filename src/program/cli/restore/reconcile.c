@@ -88,7 +88,7 @@ static trilha_status choose_start(reconciler *r, const trilha_restore_state *pro
   if (r->lost_since_us == NEVER)
     return trilha_error_set(
         error, TRILHA_CONFLICT, "RECONCILE_START_UNKNOWN",
-        "neither side has a restore or failover to start from: run `trilha restore begin` on the database "
+        "neither side has a restore or failover to start from: run `trilha restore begin --store URL` on the database "
         "that was restored, or pass a time before its backup or failover as --since");
   trilha_timestamp_format(r->lost_since_us < r->missing_since_us ? r->lost_since_us : r->missing_since_us, text);
   trilha_cli_hint(receiver->cli, SAY_START, text);
