@@ -59,14 +59,13 @@ def test_it_leaves_no_temporary_file_and_needs_no_permission_from_the_package() 
     assert programs and not [path for path in temporary.iterdir() if not path.is_dir()]
 
 
-def test_doctor_checks_an_outbox_and_the_console_names_the_call_that_it_needs() -> None:
+def test_doctor_checks_an_outbox() -> None:
     trilha("outbox", "install", "--store", STORE, "--schema", "outbox_shop")
     assert "outbox outbox_shop, lanes: ok" in trilha("doctor", "--verbose", "--store", STORE).stdout
-    assert "WithAudit()" in trilha("console", "--store", STORE, status=1).stderr
 
 
-def test_the_console_serves_until_ctrl_c_or_sigterm() -> None:
-    trilha("init", "--store", "Data Source=console.db")
+def test_the_console_serves_an_outbox_without_a_log_until_ctrl_c_or_sigterm() -> None:
+    trilha("outbox", "install", "--store", "Data Source=console.db", "--schema", "outbox_shop")
     # A terminal signals the whole process group, and a supervisor only the process that it started.
     for send, number in ((os.killpg, signal.SIGINT), (os.kill, signal.SIGTERM)):
         with subprocess.Popen(["env", "--default-signal", "dotnet", "trilha", "console", "--store", "Data Source=console.db"], cwd=project(),

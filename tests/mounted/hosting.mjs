@@ -68,7 +68,9 @@ export default {
     const program = HOST === 'aspnet' ? 'dotnet trilha' : 'npx trilha';
     for (const who of [OPERATOR, 'tim:viewer:initech']) {
       const { findings } = await failing.get('/api/v1/overview', who);
-      assert.match(findings.find(({ kind }) => kind === 'lanes_dead').fix, new RegExp(`^${program} .*--schema outbox_shop`));
+      const { fix, text } = findings.find(({ kind }) => kind === 'lanes_dead');
+      assert.match(fix, new RegExp(`^${program} [^#]*--schema outbox_shop[^#]*$`));
+      assert.match(text, /The command needs .* in TRILHA_STORE/);
       assert.doesNotMatch(JSON.stringify(findings), /--source|trilha\.yaml/);
     }
     const advice = JSON.stringify((await idle.get('/api/v1/overview')).findings);
