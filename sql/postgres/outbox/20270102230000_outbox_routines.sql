@@ -412,7 +412,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_hung_workers() RETURNS TABLE (worker text
     WHERE w.expected_by >= statement_timestamp() AND (h.value = 'PROCESS_BLOCKED' OR c.calls > 0) ORDER BY w.worker, h.key
 $$;
 
--- source: outbox/outbox_identity_planned.sql 2974e42c3b26c925435f731421e3448c7965b8a302a4e791ce89a924c96e4dc5
+-- source: outbox/outbox_identity_planned.sql 488052fc6753c2a4a17a4366b1a3c27f7d13c878c3fd11acaa161595954fc3f1
 
 -- What outbox_identity_notice would return, if that holds for the rest of the session. NULL: call that function.
 --
@@ -425,10 +425,11 @@ BEGIN
     -- This may be a standby, whose sessions outlive its promotion.
     IF current_setting('transaction_read_only')::boolean THEN RETURN NULL; END IF;
     -- A record that is not older than this transaction may be its own. After a wraparound an old one can look so too, which only costs time.
+    -- The planner has its caller's snapshot, which may still show steps that a restore has deleted. Those have an xmax.
     RETURN (SELECT greatest(t.minimum_sequence, (SELECT max(c.next_sequence) FROM {{p}}outbox_identity_change c)) FROM {{p}}outbox_state t
         WHERE {{p}}outbox_identity_known() = {{p}}outbox_restore_identity()
             AND NOT EXISTS (SELECT FROM {{p}}outbox_identity_change c WHERE age(c.xmin) <= 0)
-            AND NOT EXISTS (SELECT FROM {{p}}outbox_restore_step s WHERE age(s.xmin) <= 0));
+            AND NOT EXISTS (SELECT FROM {{p}}outbox_restore_step s WHERE age(s.xmin) <= 0 OR s.xmax <> '0'));
 END
 $$;
 

@@ -1,5 +1,6 @@
 # lifecycle: a session keeps the result of the restore check in its plan, and outlives a restore, a jump or a promotion.
 """Each enqueue follows a RESET ALL, as in Npgsql's pool. Each case runs directly, and behind PgBouncer, which reuses its only session of a database."""
+import contextlib
 import functools
 import itertools
 import subprocess
@@ -62,6 +63,12 @@ def load(database: Database, archive: bytes, *options: str) -> None:
     subprocess.run(["pg_restore", "--single-transaction", *options, "--dbname", database.url], input=archive, check=True)
 
 
+def replace_rows(operator: Database, archive: bytes) -> None:
+    for table, in operator.sql("SELECT 'billing.' || tablename FROM pg_tables WHERE schemaname = 'billing'"):
+        operator.sql(f"ALTER TABLE {table} DISABLE TRIGGER ALL", f"DELETE FROM {table}")
+    load(operator, archive, "--data-only", "--disable-triggers")
+
+
 def test_a_session_checks_once_and_starts_new_aggregates_at_an_earlier_jump() -> None:
     for operator, app in outboxes(backup()):
         jump = enqueue(operator)
@@ -94,10 +101,20 @@ def test_a_session_notices_another_database_s_rows_in_the_same_tables() -> None:
     for operator, app in outboxes():
         assert enqueue(app) == 1 and checks_of_an_enqueue(app) == 0
         session = backend(app)
-        for table, in operator.sql("SELECT 'billing.' || tablename FROM pg_tables WHERE schemaname = 'billing'"):
-            operator.sql(f"ALTER TABLE {table} DISABLE TRIGGER ALL", f"DELETE FROM {table}")
-        load(operator, archive, "--data-only", "--disable-triggers")
+        replace_rows(operator, archive)
         assert enqueue(app) > CLOCK and backend(app) == session
+
+
+def test_a_snapshot_from_before_those_rows_does_not_stay_in_the_plan() -> None:
+    """An enqueue that waits for the restore's locks has such a snapshot at any isolation level."""
+    archive = dump(server().at(backup()), "--data-only")
+    for operator, app in outboxes():
+        app.sql("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+        replace_rows(operator, archive)
+        with contextlib.suppress(postgres.Error):
+            enqueue(app)
+        app.sql("ROLLBACK")
+        assert enqueue(app) > CLOCK
 
 
 def test_a_record_that_rolls_back_does_not_stay_in_the_plan() -> None:

@@ -1,3 +1,4 @@
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Xunit.Abstractions;
 
 namespace Trilha.Tests;
@@ -18,9 +19,7 @@ public class AllocationTests(ITestOutputHelper output)
         using PurchasingDb plain = new(options.Options);
         var (ours, theirs) = (BytesForEachEntity(app.Db(), inTransaction), BytesForEachEntity(plain, inTransaction));
         output.WriteLine($"{ours} bytes for each entity, and {theirs} without Trilha");
-        // Trilha detects changes before an interceptor too, which could clear the events of an entity that is not yet tracked.
-        var detections = hasInterceptor ? 2 : 1;
-        Assert.InRange(ours, 0, (detections * theirs) + 64);
+        Assert.InRange(ours, 0, theirs + 64);
 
         void Intercept(DbContextOptionsBuilder builder)
         {
@@ -29,10 +28,33 @@ public class AllocationTests(ITestOutputHelper output)
         }
     }
 
+    [Theory, EveryCase, Trait("Suite", "processes")]
+    public async Task The_same_holds_for_queried_entities_and_an_interceptor_that_reads_them(bool hasInterceptor)
+    {
+        const int Rows = 2000;
+        await using App app = new(Store.Postgres) { Options = Intercept };
+        app.Database.Query($"INSERT INTO orders (name, version) SELECT 'a', 0 FROM generate_series(1, {Rows})");
+        DbContextOptionsBuilder<PurchasingDb> options = new();
+        Intercept(options.UseNpgsql(app.Database.ConnectionString));
+        using PurchasingDb plain = new(options.Options);
+        var (ours, theirs) = (BytesForEachRow(app.Db()), BytesForEachRow(plain));
+        output.WriteLine($"{ours} bytes for each entity, and {theirs} without Trilha");
+        Assert.InRange(ours, 0, theirs + 64);
+
+        static long BytesForEachRow(PurchasingDb db) =>
+            LeastBytes(db, db.Orders.ToList()[0], inTransaction: false) / Rows;
+
+        void Intercept(DbContextOptionsBuilder builder)
+        {
+            if (hasInterceptor)
+                builder.AddInterceptors(new Stamps());
+        }
+    }
+
     private static long BytesForEachEntity(PurchasingDb db, bool inTransaction)
     {
         var changed = db.Add(new Order()).Entity;
-        var alone = LeastBytes();
+        var alone = LeastBytes(db, changed, inTransaction);
         for (var id = 1; id <= Entities; id++)
         {
             var entry = db.Entry(Order.Approved("a"));
@@ -40,9 +62,12 @@ public class AllocationTests(ITestOutputHelper output)
             entry.Property(order => order.Id).CurrentValue = Entities + id;
             entry.State = EntityState.Unchanged;
         }
-        return (LeastBytes() - alone) / Entities;
+        return (LeastBytes(db, changed, inTransaction) - alone) / Entities;
+    }
 
-        long LeastBytes() => Enumerable.Range(0, 3).Min(_ => BytesOfSave());
+    private static long LeastBytes(PurchasingDb db, Order changed, bool inTransaction)
+    {
+        return Enumerable.Range(0, 3).Min(_ => BytesOfSave());
 
         long BytesOfSave()
         {
@@ -55,5 +80,21 @@ public class AllocationTests(ITestOutputHelper output)
         }
     }
 
-    private sealed class Idle : Microsoft.EntityFrameworkCore.Diagnostics.SaveChangesInterceptor;
+    private sealed class Idle : SaveChangesInterceptor;
+
+    private sealed class Stamps : SaveChangesInterceptor
+    {
+        public override InterceptionResult<int> SavingChanges(
+            DbContextEventData eventData,
+            InterceptionResult<int> result
+        )
+        {
+            foreach (var entry in eventData.Context!.ChangeTracker.Entries<Order>())
+            {
+                if (entry.State == EntityState.Modified)
+                    entry.Entity.Name = "stamped";
+            }
+            return result;
+        }
+    }
 }

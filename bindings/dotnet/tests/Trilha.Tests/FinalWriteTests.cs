@@ -1,6 +1,7 @@
 using System.Data.Common;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Migrations.Operations;
 using Npgsql;
@@ -108,6 +109,42 @@ public sealed class FinalWriteTests : IDisposable
         Assert.Equal(["1", "3"], app.Stored("aggregate_key"));
     }
 
+    [Theory, EveryCase]
+    public async Task A_deferred_constraint_fails_the_save_and_keeps_its_message(bool async)
+    {
+        await using App app = new(Store.Postgres) { Retries = true };
+        app.Database.Query("ALTER TABLE orders ADD UNIQUE (name) DEFERRABLE INITIALLY DEFERRED");
+        var (db, _) = await SaveFirstAsync(app);
+        var order = Order.Approved("a");
+        order.Name = First;
+        Assert.Equal("23505", (await Assert.ThrowsAsync<PostgresException>(() => db.Save(order, async))).SqlState);
+        app.AssertSaved(First);
+        order.Name = "a";
+        await db.Save(async);
+        app.AssertSaved(First, "a");
+    }
+
+    [Fact]
+    public async Task Rows_may_be_saved_by_a_stored_procedure()
+    {
+        await using App app = new(Store.Postgres)
+        {
+            Options = options => options.ReplaceService<IModelCustomizer, InsertsLinesByProcedure>(),
+        };
+        app.Database.Query(
+            """
+            CREATE PROCEDURE add_line(parent int, OUT "Id" int) LANGUAGE sql
+            AS 'INSERT INTO "Line" ("OrderId") VALUES (parent) RETURNING "Id"'
+            """
+        );
+        var (db, order) = await SaveFirstAsync(app);
+        order.Lines.Add(new());
+        order.Raise(new Approved("a"));
+        await db.SaveChangesAsync();
+        Assert.Equal(1, order.Lines[0].Id);
+        Assert.Equal([First, "a"], app.Messages);
+    }
+
     [Fact]
     public async Task A_missing_route_refuses_the_save_and_a_removed_one_warns()
     {
@@ -163,6 +200,26 @@ public sealed class FinalWriteTests : IDisposable
         var (db, order) = await SaveFirstAsync(app);
         Change(order);
         await CutLockWaitAsync(app, proxy, () => db.Save(async));
+        app.AssertSaved(First);
+        await db.Save(async);
+        AssertChangedOnce(app);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_shutdown_during_that_wait_is_safe_to_retry_without_asking_the_server(bool async)
+    {
+        await using App app = new(Store.Postgres);
+        var (db, order) = await SaveFirstAsync(app);
+        Change(order);
+        app.Database.Query("ALTER FUNCTION pg_xact_status RENAME TO hidden");
+        using (LockAggregates(app))
+        {
+            var saving = Task.Run(() => db.Save(async));
+            await app.UntilAsync(() => app.Database.Query(LockWaiters) is [_]);
+            // A fast shutdown sends each backend the same signal.
+            app.Database.Query($"SELECT pg_terminate_backend(({LockWaiters}))");
+            await saving.IsRefused("transient");
+        }
         app.AssertSaved(First);
         await db.Save(async);
         AssertChangedOnce(app);
@@ -241,10 +298,11 @@ public sealed class FinalWriteTests : IDisposable
     }
 
     [Theory]
-    [InlineData("^", "/* a tag */ ", 2)]
-    [InlineData(@"\z", "SET LOCAL app.tenant = 'acme' -- a tag", 2)]
-    [InlineData("CALL .*", "", 3)]
-    public async Task A_command_interceptor_may_rewrite_the_batch(string pattern, string replacement, int roundTrips)
+    [InlineData("^", "/* a tag */ ")]
+    [InlineData(@"\z", "SET LOCAL app.tenant = 'acme' -- a tag")]
+    [InlineData(@";\s*\z", ", name;")]
+    [InlineData(";", ", name;")]
+    public async Task A_command_interceptor_may_rewrite_the_batch(string pattern, string replacement)
     {
         await using App app = new(Store.Postgres)
         {
@@ -252,7 +310,7 @@ public sealed class FinalWriteTests : IDisposable
             Options = options => options.AddInterceptors(new Rewrites(pattern, replacement)),
         };
         var (db, _) = await SaveFirstAsync(app);
-        Assert.Equal(roundTrips, await proxy.CountAsync(() => db.Save(Order.Approved("a"), async: false)));
+        Assert.Equal(3, await proxy.CountAsync(() => db.Save(Order.Approved("a"), async: false)));
         app.AssertSaved(First, "a");
     }
 
@@ -359,6 +417,21 @@ public sealed class FinalWriteTests : IDisposable
         old.AddTrilhaRoute("outbox_purchasing", "order.approved", "budget");
         using var connection = app.Database.Connect();
         connection.Execute(string.Concat(old.Operations.Cast<SqlOperation>().Select(each => each.Sql)));
+    }
+
+    private sealed class InsertsLinesByProcedure(ModelCustomizerDependencies dependencies)
+        : RelationalModelCustomizer(dependencies)
+    {
+        public override void Customize(ModelBuilder modelBuilder, DbContext context)
+        {
+            base.Customize(modelBuilder, context);
+            modelBuilder
+                .Entity<Line>()
+                .ToTable("Line")
+                .InsertUsingStoredProcedure("add_line", procedure =>
+                    procedure.HasParameter(line => line.OrderId).HasParameter(line => line.Id, id => id.IsOutput())
+                );
+        }
     }
 
     private sealed class Commits : DbTransactionInterceptor

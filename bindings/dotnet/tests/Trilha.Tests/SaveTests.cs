@@ -339,6 +339,20 @@ public class SaveTests
         app.AssertSaved();
     }
 
+    [Fact]
+    public async Task A_dispatcher_that_clears_an_entity_before_it_is_tracked_is_noticed_too()
+    {
+        await using App app = new(Store.Sqlite);
+        List<object> lineEvents = [];
+        app.Purchasing = t => t.CollectFrom<Line>(_ => lineEvents, _ => lineEvents.Clear());
+        app.Options = options => options.AddInterceptors(new BeforeSave(lineEvents.Clear, false));
+        var (db, order) = (app.Db(), new Order());
+        await db.Save(order);
+        order.Lines.Add(new());
+        lineEvents.Add(new Approved("a"));
+        await db.SaveChangesAsync().IsRefused("An interceptor cleared");
+    }
+
     private sealed record Derived(string Note, int More) : Approved(Note);
 
     private sealed class BeforeSave(Action action, bool suppresses) : SaveChangesInterceptor

@@ -125,6 +125,12 @@ internal sealed class PendingMessages
     {
         if (!Events.HasCollectors)
             return;
+        // A copy, because the application's function may lazy-load further entities.
+        if (Tracker.IsEmpty && !Array.Exists(Entities.All.ToArray(), MayLeadToEvents))
+        {
+            cleared.Expect([]);
+            return;
+        }
         if (context.ChangeTracker.AutoDetectChangesEnabled)
             context.ChangeTracker.DetectChanges();
         var events = Tracker.Observe().SelectMany(source => source.Events);
@@ -254,6 +260,10 @@ internal sealed class PendingMessages
             "TRANSACTION_NOT_REPEATABLE",
             $"{cause} Call ChangeTracker.Clear() before you go on, and load or create the entities again in each attempt."
         );
+
+    private bool MayLeadToEvents(IUpdateEntry entry) =>
+        Events.Read(TrackedEntities.EntityOf(entry)).Count > 0
+        || (context.ChangeTracker.AutoDetectChangesEnabled && UntrackedEntities.AnyHeldBy(entry, Entities));
 
     private bool IsDiscardedWithChange(PendingMessage message) =>
         message is { Origin: MessageOrigin.Collected, Change: not null } && !Undo.HasBulkWrite;

@@ -12,7 +12,7 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
     private readonly ServerNotices notices = new(connection);
     private bool isSent;
 
-    /// <summary>Null if no batch could carry the request, or if an interceptor replaced that batch.</summary>
+    /// <summary>Null if no batch could carry the request, or if the connection passes on no notices.</summary>
     public TransactionReport? Report => notices.Report;
 
     /// <summary>Returns null where the messages need a round trip of their own.</summary>
@@ -23,8 +23,12 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
         // The tests' recorder must get each message under its aggregate's lock, and before a relay can deliver it.
         if (producer.Host.Recorder is not null)
             return null;
+        var interceptors = context.GetService<IInterceptors>();
         // Such an interceptor may read the messages before the commit, or commit by itself.
-        if (context.GetService<IInterceptors>().Aggregate<IDbTransactionInterceptor>() is not null)
+        if (interceptors.Aggregate<IDbTransactionInterceptor>() is not null)
+            return null;
+        // One of the application's may check or rewrite the batch, and expects only EF Core's statements there.
+        if (interceptors.Aggregate<IDbCommandInterceptor>() is not Interceptor)
             return null;
         return new(connection, producer.Module.Schema);
     }
@@ -46,7 +50,6 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
         isSent = true;
     }
 
-    /// <summary>As one of EF Core's own services, it runs before the application's interceptors.</summary>
     internal sealed class Interceptor(ContextLink link) : DbCommandInterceptor
     {
         public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)

@@ -29,6 +29,9 @@ internal sealed class TrackedEntities(DbContext context)
             ((InternalEntityEntry)entry).DiscardStoreGeneratedValues();
     }
 
+    public bool Contains(object entity) =>
+        states.TryGetEntry(entity, throwOnNonUniqueness: false) is { EntityState: not EntityState.Detached };
+
     public IUpdateEntry EntryOf(object entity) => context.Entry(entity).GetInfrastructure();
 
     /// <summary>Returns null also if the values do not fit the key.</summary>

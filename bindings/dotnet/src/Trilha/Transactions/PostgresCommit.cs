@@ -59,8 +59,10 @@ internal static class PostgresCommit
         }
         catch (Exception lost) when (session.Connection.State != ConnectionState.Open)
         {
-            var outcome = await ResolveAsync(session, requireStandby, state, recoveryTime, finalWrite?.Report)
-                .ConfigureAwait(false);
+            var outcome = FailedInRoutine(lost)
+                ? Outcome.Aborted
+                : await ResolveAsync(session, requireStandby, state, recoveryTime, finalWrite?.Report)
+                    .ConfigureAwait(false);
             if (outcome == Outcome.Committed)
                 return;
             RecoveryTimes.TryRemove(state.ServerStart!, out _);
@@ -81,6 +83,13 @@ internal static class PostgresCommit
             );
         }
     }
+
+    // An error has a context if the server raised it inside a routine, as a shutdown does during an enqueue. No routine
+    // runs after the commit, so a server that may never return need not be asked. A pooler's own errors have no context.
+    private static bool FailedInRoutine(Exception error) =>
+        error is DbException { SqlState: not null }
+        && error.Data["Where"] is string context
+        && context.Contains("PL/pgSQL", StringComparison.Ordinal);
 
     private static async Task<string?> ReadRecoveryTimeAsync(Session session, string serverStart)
     {
