@@ -3,15 +3,14 @@
 
 #include "base/error.h"
 #include "base/sized.h"
-#include "lib/handle.h"
+#include "base/store_url.h"
 #include "store/sqlite/backup.h"
-#include "store/sqlite/sqlite.h"
 
 static trilha_status check_store_kind(trilha_text url, trilha_error *error) {
-  const trilha_adapter *adapter = trilha_text_find(url, ':') == NULL ? NULL : trilha_adapter_find(url);
-  if (adapter == NULL) /* the URL is not repeated: it may hold a password */
+  const trilha_store_kind kind = trilha_store_url_kind(url);
+  if (kind == TRILHA_STORE_KIND_UNKNOWN) /* the URL is not repeated: it may hold a password */
     return trilha_error_set(error, TRILHA_USAGE, "STORE_URL_INVALID", "the store must be given as sqlite:PATH");
-  if (adapter->open == trilha_sqlite_open) return TRILHA_OK;
+  if (kind == TRILHA_STORE_KIND_SQLITE) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_UNSUPPORTED, "BACKUP_UNSUPPORTED",
                           "only SQLite files are backed up this way; back up PostgreSQL with pg_basebackup and WAL "
                           "archiving, or with your provider's snapshots");

@@ -38,6 +38,14 @@ def test_the_copy_is_one_private_file_with_the_same_events():
         assert folder.run("events", "list", "-j", "-s", "sqlite:copy ü?.db").out == folder.run("events", "list", "-j").out
 
 
+def test_the_store_may_be_a_connection_string():
+    with store() as folder:
+        done = folder.run("backup", "--json", "copy.db", "--store", "Data Source=trilha.db")
+        assert done.status == 0 and json.loads(done.out)["last_sequence_number"] == 3, done
+        done = folder.run("backup", "other.db", "--store", f"Host={folder.path};Database=app")
+        assert "BACKUP_UNSUPPORTED" in done.err, done
+
+
 def test_a_backup_under_load_is_one_snapshot_with_every_earlier_commit():
     with Folder() as folder:
         assert folder.run("outbox", "install").status == 0
