@@ -48,10 +48,11 @@ public static class TrilhaDbContextExtensions
         object message,
         object aggregate,
         EnqueueOptions? options = null
-    ) => ContextLink.OutboxOf(context).Enqueue(message, aggregate, options);
+    ) => ContextLink.OutboxUnlessUnitTest(context)?.Enqueue(message, aggregate, options);
 
     /// <summary>Adds an audit entry to the next save, with the tenant that a message would get. One module of the database must call <c>WithAudit</c>.</summary>
-    public static void Audit(this DbContext context, AuditEntry entry) => ContextLink.OutboxOf(context).Audit(entry);
+    public static void Audit(this DbContext context, AuditEntry entry) =>
+        ContextLink.OutboxUnlessUnitTest(context)?.Audit(entry);
 
     /// <summary>Writes a message at once, in the context's open transaction, as needed beside <c>ExecuteUpdate</c> or raw SQL. If this throws, the transaction can only roll back.</summary>
     /// <param name="context">The context.</param>
@@ -65,7 +66,9 @@ public static class TrilhaDbContextExtensions
         object aggregate,
         EnqueueOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => ContextLink.OutboxOf(context).EnqueueNowAsync(message, aggregate, options, cancellationToken);
+    ) =>
+        ContextLink.OutboxUnlessUnitTest(context)?.EnqueueNowAsync(message, aggregate, options, cancellationToken)
+        ?? Task.CompletedTask;
 
     /// <summary>Cancels the tenant's delayed message with this key, at once and in the context's open transaction.</summary>
     /// <returns>Whether it was still waiting. If so, it is never delivered once the transaction commits.</returns>
@@ -74,7 +77,9 @@ public static class TrilhaDbContextExtensions
         string delayKey,
         string? tenantId = null,
         CancellationToken cancellationToken = default
-    ) => ContextLink.OutboxOf(context).CancelDelayedAsync(delayKey, tenantId, cancellationToken);
+    ) =>
+        ContextLink.OutboxUnlessUnitTest(context)?.CancelDelayedAsync(delayKey, tenantId, cancellationToken)
+        ?? Task.FromResult(false);
 
     /// <summary>Runs work in a transaction, saves, and commits. Inside another transaction it joins and commits nothing, and its failure dooms that transaction.</summary>
     /// <remarks>With <c>EnableRetryOnFailure</c> the work may run again, so load and create its entities inside it.</remarks>
@@ -86,15 +91,10 @@ public static class TrilhaDbContextExtensions
     {
         ArgumentNullException.ThrowIfNull(work);
         TResult result = default!;
-        await ManagedTransaction
-            .RunAsync(
-                ContextLink.OutboxOf(context),
-                retry: true,
-                async _ => result = await work(cancellationToken).ConfigureAwait(false),
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+        await context.ExecuteInTransactionAsync(KeepResultAsync, cancellationToken).ConfigureAwait(false);
         return result;
+
+        async Task KeepResultAsync(CancellationToken token) => result = await work(token).ConfigureAwait(false);
     }
 
     /// <inheritdoc cref="ExecuteInTransactionAsync{TResult}"/>
@@ -105,15 +105,18 @@ public static class TrilhaDbContextExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(work);
-        return ManagedTransaction.RunAsync(
-            ContextLink.OutboxOf(context),
-            retry: true,
-            _ => work(cancellationToken),
-            cancellationToken
-        );
+        return ContextLink.OutboxUnlessUnitTest(context) is { } outbox
+            ? ManagedTransaction.RunAsync(outbox, retry: true, _ => work(cancellationToken), cancellationToken)
+            : RunAndSaveAsync();
+
+        async Task RunAndSaveAsync()
+        {
+            await work(cancellationToken).ConfigureAwait(false);
+            await context.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Lets a second context write inside a handler, in a transaction of its own. Its writes survive the handler's failure, and a retry repeats them.</summary>
     public static void AllowSeparateTransaction(this DbContext context) =>
-        ContextLink.OutboxOf(context).AllowsSeparateTransaction = true;
+        ContextLink.OutboxUnlessUnitTest(context)?.AllowsSeparateTransaction = true;
 }

@@ -47,6 +47,7 @@ internal sealed class RelayService(
     {
         if (plan is null or { IsInMemory: true })
             return;
+        await HandlerMove.WarnOfBacklogsAsync(host, cancellationToken).ConfigureAwait(false);
         PasswordRefresh passwords = new(host, options.Value, plan.Databases);
         var handle = RelayHandle.Open();
         try

@@ -47,4 +47,19 @@ internal static partial class Log
         "The inbox guard of {Destination} got {MessageName}, and has no handler for it in this process. Add one with Handle; until then it asks for a retry."
     )]
     public static partial void NoGuardedHandler(this ILogger logger, string destination, string messageName);
+
+    [LoggerMessage(
+        345,
+        LogLevel.Warning,
+        "{Context} uses the InMemory provider without services or UseTrilha, so its messages are dropped unchecked. "
+            + "To run handlers in a test, get the context from services that have AddTrilha and AddTrilhaTesting()."
+    )]
+    public static partial void InMemoryWithoutModule(this ILogger logger, string context);
+
+    [LoggerMessage(
+        346,
+        LogLevel.Warning,
+        "Module {Module} cannot send messages, unless its context has another provider in a request. {Cause}"
+    )]
+    public static partial void UnsupportedWithoutTenant(this ILogger logger, string module, string cause);
 }

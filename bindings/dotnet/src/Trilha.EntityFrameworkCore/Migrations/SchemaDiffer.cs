@@ -13,8 +13,16 @@ internal sealed class SchemaDiffer(IMigrationsModelDiffer inner, ContextLink lin
         inner.HasDifferences(source, target) || Compare(source, target).Count > 0;
 
     // Trilha's come first: an upgrade must not wait for its locks while the migration holds the application's.
-    public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target) =>
-        [.. Compare(source, target), .. inner.GetDifferences(source, target)];
+    public IReadOnlyList<MigrationOperation> GetDifferences(IRelationalModel? source, IRelationalModel? target)
+    {
+        if (
+            link.Module is not null
+            && SchemaState.Of(source?.Model) is { } before
+            && SchemaState.Of(target?.Model) is { } after
+        )
+            HandlerMove.WarnOfNewRoutes(link.Host, after.Schema, before.Routes, after.Routes);
+        return [.. Compare(source, target), .. inner.GetDifferences(source, target)];
+    }
 
     private List<MigrationOperation> Compare(IRelationalModel? source, IRelationalModel? target)
     {

@@ -1,8 +1,6 @@
-using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Trilha;
@@ -30,23 +28,11 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
             }
         }
         if (!context.Database.IsRelational())
-            return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>());
+            return CheckInMemory(link, scope.GetRequiredService<TrilhaHost>(), isStandIn: standIn is not null);
         link.RequireDecorated<IMigrationsModelDiffer>();
         if (standIn is null)
             CheckMigrations(module, context);
-
-        // With ConfigureDataSource, only the options keep the password.
-        var configured = RelationalOptionsExtension.Extract(context.GetService<IDbContextOptions>()).ConnectionString;
-        var isUsable =
-            !string.IsNullOrWhiteSpace(configured)
-            && !configured.TrimStart().StartsWith("name", StringComparison.OrdinalIgnoreCase);
-        return new(
-            ContextLink.DialectOf(context.Database.ProviderName),
-            isUsable ? configured : context.Database.GetConnectionString()
-        )
-        {
-            DataSource = DataSourceOf(context.GetService<IRelationalConnection>()),
-        };
+        return ContextAddress.Of(context);
     }
 
     // Only the context knows what OnConfiguring has set. The failure in question may be that it cannot be created.
@@ -190,21 +176,18 @@ internal sealed class ContextDatabase<TContext> : IModuleDatabase
     }
 
     // A context with options of its own looks like a unit test's, so it would save messages that this application never gets.
-    private static DatabaseAddress CheckInMemory(ContextLink link, TrilhaHost host)
+    private static DatabaseAddress CheckInMemory(ContextLink link, TrilhaHost host, bool isStandIn)
     {
         var provider = link.Context.Database.ProviderName;
-        return provider == ContextLink.InMemory && host.InMemoryOutbox is not null && link.Host == host
-            ? new(null, null) { IsInMemory = true }
-            : throw ContextLink.Unsupported(provider);
+        if (provider == ContextLink.InMemory && host.InMemoryOutbox is not null && link.Host == host)
+            return new(null, null) { IsInMemory = true };
+        var refusal = ContextLink.Unsupported(provider);
+        if (!isStandIn)
+            throw refusal;
+        // The options may choose another provider once there is a tenant.
+        host.Logger.UnsupportedWithoutTenant(link.Module!.Name, refusal.Message);
+        return new(null, null);
     }
-
-    // The packages reference no provider, so the property is found by its type.
-    private static DbDataSource? DataSourceOf(IRelationalConnection connection) =>
-        connection
-            .GetType()
-            .GetProperties()
-            .FirstOrDefault(property => property.PropertyType.IsAssignableTo(typeof(DbDataSource)))
-            ?.GetValue(connection) as DbDataSource;
 
     private static void CheckCollectors(ModuleDefinition module, DbContext context)
     {

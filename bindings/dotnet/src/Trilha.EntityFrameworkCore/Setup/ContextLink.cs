@@ -43,13 +43,30 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
         ArgumentNullException.ThrowIfNull(context);
         return context.GetInfrastructure().GetService<ContextLink>() is { Module: not null } link
             ? link
-            : throw new InvalidOperationException(
-                $"The options of this {context.GetType().Name} have no Trilha. Call AddTrilha<{context.GetType().Name}>, and let the constructor pass DbContextOptions to its base. "
-                    + "If you build the options yourself, call UseTrilha on them."
-            );
+            : throw NoModule(context);
     }
 
     public static ContextOutbox OutboxOf(DbContext context) => Of(context).NoteUse().Outbox!;
+
+    /// <summary>Returns null for the context of a unit test that knows nothing of Trilha: one on InMemory, without services or a module.</summary>
+    public static ContextOutbox? OutboxUnlessUnitTest(DbContext context)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        if (context.GetInfrastructure().GetService<ContextLink>() is { Module: not null } link)
+            return link.NoteUse().Outbox;
+        var own = context.GetService<IDbContextOptions>();
+        var core = own.FindExtension<CoreOptionsExtension>();
+        if (
+            context.Database.ProviderName != InMemory
+            || core?.ApplicationServiceProvider is not null
+            || Delivery.Current is not null
+        )
+            throw NoModule(context);
+        var host = HostsWithoutServices.GetValue(own, _ => HostWithoutServices(core?.LoggerFactory));
+        if (host.IsFirstReport(InMemory))
+            host.Logger.InMemoryWithoutModule(context.GetType().Name);
+        return null;
+    }
 
     public static Dialect DialectOf(string? provider) =>
         provider switch
@@ -112,6 +129,12 @@ internal sealed class ContextLink(ICurrentDbContext current, IDbContextOptions o
     }
 
     public void Dispose() => ResetState();
+
+    private static InvalidOperationException NoModule(DbContext context) =>
+        new(
+            $"The options of this {context.GetType().Name} have no Trilha. Call AddTrilha<{context.GetType().Name}>, and let the constructor pass DbContextOptions to its base. "
+                + "If you build the options yourself, call UseTrilha on them."
+        );
 
     // A unit test that builds its own options cannot call AddTrilhaTesting().
     private static TrilhaHost HostWithoutServices(ILoggerFactory? loggers) =>

@@ -1,3 +1,4 @@
+using System.Data.Common;
 using Npgsql;
 
 namespace Trilha.Tests;
@@ -17,6 +18,7 @@ public class DataSourceTests
     {
         Service,
         KeyedService,
+        WithoutGetPassword,
         None,
     }
 
@@ -49,6 +51,32 @@ public class DataSourceTests
                         )
                     )
                     : options.UseNpgsql(source);
+        await app.StartRelayAsync();
+        await app.SendAsync(new Approved("a"));
+        await app.DeliveredAsync();
+        Assert.Equal(["a"], app.Reservations);
+    }
+
+    [Theory]
+    [InlineData("Username")]
+    [InlineData("Username,Password")]
+    [InlineData("Database")]
+    public async Task The_relay_follows_what_ConfigureDataSource_adds_to_the_string(string keywords)
+    {
+        await using App app = new(Store.Postgres);
+        // EF Core caches a data source by its string.
+        NpgsqlConnectionStringBuilder partial = new(app.Database.ConnectionString)
+        {
+            ApplicationName = $"{Guid.NewGuid()}",
+        };
+        foreach (var keyword in keywords.Split(','))
+            partial.Remove(keyword);
+        app.Provider = options =>
+            options.UseNpgsql(partial.ConnectionString, npgsql =>
+                npgsql.ConfigureDataSource(own =>
+                    own.ConnectionStringBuilder.ConnectionString = app.Database.ConnectionString
+                )
+            );
         await app.StartRelayAsync();
         await app.SendAsync(new Approved("a"));
         await app.DeliveredAsync();
@@ -99,10 +127,21 @@ public class DataSourceTests
                 services.AddSingleton(source);
             if (registration == Registration.KeyedService)
                 services.AddKeyedSingleton("sales", source);
+            if (registration == Registration.WithoutGetPassword)
+                services.AddSingleton<DbDataSource>(new PublicMembersOnly(source));
         };
         await app.StartRelayAsync();
         // Only a relay that has logged in finds that the database is empty.
-        var expected = registration == Registration.None ? "set RelayOptions.PasswordProvider" : "OUTBOX_NOT_INSTALLED";
+        var expected = registration is Registration.None or Registration.WithoutGetPassword
+            ? "set RelayOptions.PasswordProvider"
+            : "OUTBOX_NOT_INSTALLED";
         await app.UntilAsync(() => app.Logged(expected));
+    }
+
+    private sealed class PublicMembersOnly(NpgsqlDataSource source) : DbDataSource
+    {
+        public override string ConnectionString => source.ConnectionString;
+
+        protected override DbConnection CreateDbConnection() => source.CreateConnection();
     }
 }

@@ -1,3 +1,7 @@
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Migrations;
+
 namespace Trilha.Tests;
 
 [Trait("Suite", "setups")]
@@ -93,6 +97,51 @@ public class DestinationTests
             ["a", "forecast a"],
             app.Get<BudgetDb>().Reservations.IgnoreQueryFilters().Select(each => each.Note)
         );
+    }
+
+    [Theory, EveryCase]
+    public async Task The_start_warns_of_a_backlog_that_is_older_than_the_route(Store store, bool moving)
+    {
+        await using App old = new(store);
+        await old.StartRelayAsync();
+        await old.SendAsync(new Approved("delivered"));
+        await old.DeliveredAsync();
+        await old.Host.StopAsync();
+        await old.SendAsync(new Approved("backlog"));
+        await old.SendAsync(new Announced("another type"));
+
+        await using App updated = new(old.Database),
+            restarted = new(old.Database);
+        await DeployAsync(updated, moving ? Step.Routed : Step.Apart);
+        await updated.SendAsync(new Approved("routed"));
+        await updated.Host.StartAsync();
+        var warning = Assert.Single(updated.Log, line => line.StartsWith("Warning: Forecast"));
+        Assert.Contains(moving ? "still has 1 of order.approved" : "will not get 1 of order.approved", warning);
+        Assert.Contains(moving ? "Keep movingFrom" : old.Stored("message_id")[1], warning);
+
+        await updated.DeliveredAsync();
+        await DeployAsync(restarted, Step.Apart);
+        await restarted.Host.StartAsync();
+        Assert.False(restarted.Logged("Warning: Forecast") || restarted.Logged("Could not check"));
+    }
+
+    [Theory]
+    [InlineData(Step.Apart, "first deploy its HandleAt with movingFrom")]
+    [InlineData(Step.Routed, "only when every replica runs with movingFrom")]
+    public async Task The_migration_that_adds_the_route_warns_its_author(Step step, string advice)
+    {
+        await using App old = new(Store.Sqlite),
+            updated = new(old.Database);
+        await DeployAsync(updated, step);
+        var differ = updated.Db().GetService<IMigrationsModelDiffer>();
+        differ.GetDifferences(null, ModelOf(updated));
+        differ.GetDifferences(ModelOf(updated), ModelOf(updated));
+        differ.GetDifferences(ModelOf(updated), ModelOf(old));
+        Assert.False(updated.Logged("This migration routes"));
+        differ.GetDifferences(ModelOf(old), ModelOf(updated));
+        Assert.Contains(advice, Assert.Single(updated.Log, line => line.Contains("This migration routes")));
+
+        static IRelationalModel ModelOf(App app) => app.Db().GetService<IDesignTimeModel>().Model.GetRelationalModel();
     }
 
     [Theory]

@@ -12,6 +12,13 @@ public class ErasureTests
           "note": {"type": "string", "x-redacao": "manter"}}}}
         """;
 
+    public enum Obstacle
+    {
+        NoDuties,
+        NoLog,
+        NoKeyringFile,
+    }
+
     public enum Ledger
     {
         BesideTheKeyring,
@@ -25,27 +32,9 @@ public class ErasureTests
         var folder = Directory.CreateTempSubdirectory().FullName;
         var keyring = $"file:{folder}/keys";
         await using App original = new(store, audited: true) { Purchasing = Declare, Settings = ";Pooling=False" };
-        await original.Get<TrilhaOutbox>().InstallAsync();
-        File.WriteAllText($"{folder}/type.json", Type);
-        Run("keyring", "add", $"{folder}/keys");
-        Run("registry", "apply", $"{folder}/type.json", "--store", original.Database.ConnectionString);
-        await original.SendAsync(new Complained("ana", "first"));
-        await original.SendAsync(new Complained("bia", "second"));
+        await SendComplaintsAsync(original, folder);
         using var copy = Copy(original.Database);
-        Run(
-            "subject",
-            "erase",
-            "ana",
-            "--tenant",
-            "default",
-            "--reason",
-            "request",
-            "--yes",
-            "--keyring",
-            keyring,
-            "--store",
-            original.Database.ConnectionString
-        );
+        EraseAna(original.Database, keyring);
         if (ledger != Ledger.BesideTheKeyring)
             File.Move($"{folder}/keys.erasures", $"{folder}/ledger");
 
@@ -65,6 +54,72 @@ public class ErasureTests
         await app.UntilAsync(() => app.Logged(applies ? "seal.ledger_applied" : "seal.ledger_not_applied"));
     }
 
+    [Theory, EveryCase]
+    public async Task A_relay_that_cannot_apply_the_ledger_warns_and_delivers(Obstacle obstacle)
+    {
+        var folder = Directory.CreateTempSubdirectory().FullName;
+        await using App original = new(Store.Postgres, audited: true)
+        {
+            Purchasing = Declare,
+            Settings = ";Pooling=False",
+        };
+        await SendComplaintsAsync(original, folder);
+        using var copy = Copy(original.Database);
+        EraseAna(original.Database, $"file:{folder}/keys");
+
+        await using App app = new(copy) { Purchasing = t => t.Message<Complained>("complained", to: "erp") };
+        if (obstacle == Obstacle.NoDuties)
+            app.Settings = CreateRelayLogin(copy);
+        if (obstacle == Obstacle.NoLog)
+            copy.Query("DROP SCHEMA core CASCADE");
+        if (obstacle == Obstacle.NoKeyringFile)
+            File.Delete($"{folder}/keys");
+        await app.StartRelayAsync(options => options.Keyring = $"file:{folder}/keys");
+        await app.DeliveredAsync();
+        Assert.Equal(2, app.Calls.Count);
+        await app.UntilAsync(() => app.Logged("seal.ledger_not_applied"));
+    }
+
+    [Fact]
+    public async Task An_erasure_holds_on_a_promoted_standby_that_never_got_it()
+    {
+        var folder = Directory.CreateTempSubdirectory().FullName;
+        var servers = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+        Replica("start", servers, "--owner", $"{Environment.ProcessId}");
+        try
+        {
+            await using App original = new(Node("a")) { Purchasing = Declare };
+            TestDatabase.Create(original.Host.Services);
+            await SendComplaintsAsync(original, folder);
+            original.Database.Query("ALTER SYSTEM SET synchronous_standby_names = ''");
+            original.Database.Query("SELECT pg_reload_conf()");
+            Replica("promote", servers, "b");
+            EraseAna(original.Database, $"file:{folder}/keys");
+            Replica("kill", servers, "a");
+
+            await using var source = NpgsqlDataSource.Create(Node("b").ConnectionString);
+            await using App app = new(Node("b"))
+            {
+                Purchasing = Declare,
+                Provider = options => options.UseNpgsql(source),
+            };
+            Assert.Contains("ana", app.Stored("payload")[0]);
+            await app.StartRelayAsync(options => options.Keyring = $"file:{folder}/keys");
+            await app.DeliveredAsync();
+            Assert.Equal([null, "bia"], app.Calls.Select(call => call.Context.Read<Complained>().Who));
+        }
+        finally
+        {
+            Replica("stop", servers);
+        }
+
+        TestDatabase Node(string name) =>
+            new(Store.Postgres, TestDatabase.FromUrl(File.ReadAllText($"{servers}/{name}/url")));
+
+        static void Replica(params string[] arguments) =>
+            TestDatabase.Run(TestDatabase.Folder("Root") + "/tools/private-replica", arguments);
+    }
+
     [Fact]
     public async Task A_wrong_keyring_is_reported_at_the_start_and_stops_nothing()
     {
@@ -81,6 +136,41 @@ public class ErasureTests
     private static void Declare(TrilhaBuilder<PurchasingDb> t) =>
         t.WithAudit().Message<Complained>("complained", to: "erp");
 
+    private static async Task SendComplaintsAsync(App app, string folder)
+    {
+        await app.Get<TrilhaOutbox>().InstallAsync();
+        File.WriteAllText($"{folder}/type.json", Type);
+        Run("keyring", "add", $"{folder}/keys");
+        Run("registry", "apply", $"{folder}/type.json", "--store", app.Database.ConnectionString);
+        await app.SendAsync(new Complained("ana", "first"));
+        await app.SendAsync(new Complained("bia", "second"));
+    }
+
+    private static void EraseAna(TestDatabase database, string keyring) =>
+        Run(
+            "subject",
+            "erase",
+            "ana",
+            "--tenant",
+            "default",
+            "--reason",
+            "request",
+            "--yes",
+            "--keyring",
+            keyring,
+            "--store",
+            database.ConnectionString
+        );
+
+    private static string CreateRelayLogin(TestDatabase database)
+    {
+        var role = $"relay_{Guid.NewGuid():N}";
+        database.Query($"CREATE ROLE {role} LOGIN PASSWORD 'secret'");
+        foreach (var schema in new[] { "outbox_purchasing", "outbox_budget" })
+            Run("outbox", "grant", role, "--duty", "relay", "--schema", schema, "--store", database.ConnectionString);
+        return $";Username={role};Password=secret";
+    }
+
     private static void Run(params string[] arguments) =>
         TestDatabase.Run(TestDatabase.Folder("Build") + "/trilha", arguments);
 
@@ -89,7 +179,7 @@ public class ErasureTests
     {
         var copy = TestDatabase.Missing(original.Store);
         if (original.Store == Store.Sqlite)
-            Run("backup", FileOf(copy), "--store", $"sqlite:{FileOf(original)}");
+            Run("backup", FileOf(copy), "--store", original.ConnectionString);
         else
             new TestDatabase(Store.Postgres, TestDatabase.Server).Query(
                 $"CREATE DATABASE {NameOf(copy)} TEMPLATE {NameOf(original)}"

@@ -24,6 +24,60 @@ public class InMemoryTests
         Assert.True(log.Logged("nothing is durable and no handler runs"));
     }
 
+    [Fact]
+    public async Task A_unit_test_from_before_the_adoption_still_saves()
+    {
+        await using var log = InMemory("Production");
+        using LoggerFactory loggers = new([log]);
+        var options = new DbContextOptionsBuilder<PurchasingDb>().UseInMemoryDatabase($"{Guid.NewGuid()}");
+        await using PurchasingDb db = new(options.UseLoggerFactory(loggers).Options);
+        db.Enqueue(new Approved("a"), db.Add(new Order()).Entity);
+        Assert.Equal(1, await db.SaveChangesAsync());
+        var wasWaiting = await db.ExecuteInTransactionAsync(async token =>
+        {
+            db.Add(new Order { Name = "second" });
+            await db.EnqueueNowAsync(new Approved("b"), Key, cancellationToken: token);
+            return await db.CancelDelayedAsync("b", cancellationToken: token);
+        });
+        Assert.False(wasWaiting);
+        Assert.Equal(2, db.Orders.Count());
+        Assert.Single(log.Log, line => line.Contains("its messages are dropped"));
+    }
+
+    [Fact]
+    public async Task An_application_or_a_real_database_without_a_module_cannot_enqueue()
+    {
+        await using var services = new ServiceCollection()
+            .AddDbContext<PurchasingDb>(options => options.UseInMemoryDatabase("forgotten"))
+            .BuildServiceProvider();
+        await using PurchasingDb real = new(new DbContextOptionsBuilder<PurchasingDb>().UseSqlite().Options);
+        foreach (var db in new[] { services.GetRequiredService<PurchasingDb>(), real })
+        {
+            var error = Assert.Throws<InvalidOperationException>(() => db.Enqueue(new Approved("a"), Key));
+            Assert.Contains("have no Trilha", error.Message);
+        }
+    }
+
+    [Fact]
+    public async Task A_context_that_needs_a_tenant_starts_with_a_warning_and_refuses_messages()
+    {
+        await using App app = new(Store.Sqlite);
+        app.Provider = options =>
+            _ =
+                options.Options.ContextType == typeof(BudgetDb)
+                    ? options.UseInMemoryDatabase("tenants")
+                    : options.UseSqlite(app.Database.ConnectionString);
+        var inRequest = false;
+        app.Register = services =>
+            services.AddScoped(_ =>
+                inRequest ? new CurrentTenant() : throw new InvalidOperationException("No tenant.")
+            );
+        await app.Host.StartAsync();
+        Assert.True(app.Logged("Warning: Module budget cannot send messages"));
+        inRequest = true;
+        Assert.Throws<NotSupportedException>(() => app.Get<BudgetDb>().Enqueue(new Reserved("a"), Key));
+    }
+
     [Theory, EveryCase]
     public async Task Development_runs_the_handlers_and_says_that_nothing_is_durable(bool relay)
     {
