@@ -248,8 +248,8 @@ const noOutbox = () => [
     null,
     empty(
       t(
-        'The application has no outbox for your login. With a database for each tenant, it must list each database with its tenants.',
-        'A aplicação não tem outbox para o seu login. Com um banco por tenant, ela precisa listar cada banco com seus tenants.',
+        'The application has no outbox for your login. A database in memory is not shown. With a database for each tenant, it must list each database with its tenants.',
+        'A aplicação não tem outbox para o seu login. Um banco em memória não é mostrado. Com um banco por tenant, ela precisa listar cada banco com seus tenants.',
       ),
     ),
   ),

@@ -58,6 +58,8 @@ export default {
     const { database } = await bearerShop();
     await assert.rejects(Application.start(database, { without: 'policy' }), /needs an authorization policy|needs a guard/);
     await assert.rejects(Application.start(database, { without: 'access' }), /Parameter 'access'|needs the option access/);
+    // Its global guard could be a rate limiter.
+    if (HOST !== 'aspnet') await assert.rejects(Application.start(database, { bearer: true, without: 'guards' }), /needs a guard that authenticates/);
   },
 
   every_route_needs_the_policy_a_role_and_a_tenant: () => onEveryRoute(async (_, expect) => {

@@ -7,7 +7,8 @@
 //   unprefixed  serve the console at /trilha, and not at /app/trilha
 //   parser      json, raw or text: something reads bodies before the console does
 //   outboxes    [{ url, tenants }], for a database for each tenant
-//   without     leave out the "policy" or "access"
+//   without     leave out the "policy", "access" or NestJS's "guards"
+//   testing     .NET calls AddTrilhaTesting(). The url "memory" then means the InMemory provider
 //
 // /app/session?who=NAME:ROLE:TENANT logs in. The policy refuses the role guest, and the access function only the role clerk.
 // /app/probe runs other jobs of the library. CORS allows every origin, and the application's CSP forbids everything.
@@ -56,8 +57,8 @@ export class Database {
     return Object.assign(new URL(this.url), { username: this.name, password: 'secret' }).href;
   }
 
-  enqueue(tenant, key) {
-    const values = `'${tenant}', 'order', '${key}', 'shop.order.placed', '1.0.0', '{"key": "${key}"}', 'shop', '${CORRELATION}'`;
+  enqueue(tenant, key, more = {}) {
+    const values = `'${tenant}', 'order', '${key}', 'shop.order.placed', '1.0.0', '${JSON.stringify({ key, ...more })}', 'shop', '${CORRELATION}'`;
     if (this.postgres) return psql(this.url, `SELECT message_id FROM outbox_shop.outbox_enqueue(${values}::uuid)`).trim();
     const input = `INSERT INTO outbox_shop_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id)
       VALUES (${values}); SELECT message_id FROM outbox_shop_outbox_message ORDER BY rowid DESC LIMIT 1`;
@@ -115,8 +116,8 @@ export class Application {
   }
 
   /** Enqueues a message, and returns its id once its handler has failed. */
-  async fail(tenant, key) {
-    const id = this.database.enqueue(tenant, key);
+  async fail(tenant, key, more) {
+    const id = this.database.enqueue(tenant, key, more);
     await until(async () => (await this.statusOf(id)) === (key.startsWith('dead') ? 'DeadLettered' : 'Failed'));
     return id;
   }

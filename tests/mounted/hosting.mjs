@@ -49,9 +49,11 @@ export default {
   async each_tenants_database_is_a_source_that_the_others_do_not_see() {
     const databases = ['acme', 'globex', 'unlisted'].map((tenant) => new Database('sqlite', tenant));
     const outboxes = databases.map(({ url }, i) => ({ url, tenants: [['acme'], ['globex']][i] }));
+    outboxes.push({ url: databases[0].url, tenants: ['initech'] }); // it shares a database
     const app = await Application.start(databases[0], { outboxes }), names = databases.map(({ name }) => `${SOURCE}.${name}`);
     const ids = databases.map((database) => database.enqueue('acme', 'one')), who = 'tim:operator:acme';
     assert.deepEqual((await app.get('/api/v1/me')).sources, names);
+    assert.deepEqual((await app.get('/api/v1/me', 'ivo:viewer:initech')).sources, [names[0]]);
     assert.deepEqual((await app.get('/api/v1/outbox/find?text=one')).linhas.map(({ source }) => source), names);
     for (const path of ['me', 'overview', 'outbox/find?text=one']) {
       const text = JSON.stringify(await app.get(`/api/v1/${path}`, who));
@@ -59,6 +61,15 @@ export default {
     }
     for (const [i, name] of names.entries()) assert.equal((await app.send(who, 'GET', `/api/v1/outbox/${name}/messages/${ids[i]}`)).status, i === 0 ? 200 : 404);
   },
+
+  ...(HOST === 'aspnet' && {
+    async an_applications_own_tests_reach_the_console_with_a_database_in_memory() {
+      for (const url of ['memory', 'sqlite::memory:']) {
+        const app = await Application.start({ url }, { relay: true, testing: true });
+        for (const path of ['me', 'overview']) assert.deepEqual((await app.get(`/api/v1/${path}`)).sources, [], url);
+      }
+    },
+  }),
 
   async advice_names_the_commands_and_options_of_the_host() {
     const idle = await Application.start(new Database('postgresql')), failing = await bearerShop();

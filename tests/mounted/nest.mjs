@@ -38,11 +38,12 @@ async function adapter() {
   return new (await import('@nestjs/platform-express')).ExpressAdapter(server);
 }
 
+const guards = settings.bearer || settings.without === 'policy' ? 'global' : [StaffGuard];
 const imports = [
   EventBusModule.forRoot({ store: settings.url, eventLog: Boolean(settings.log) }),
   OutboxModule.register({ schema: 'outbox_shop', relay: settings.relay ? { handlers: { shop: bill }, initialBackoffMs: DAY_MS, maxBackoffMs: DAY_MS } : false }),
   TrilhaConsoleModule.register({
-    guards: settings.bearer || settings.without === 'policy' ? [] : [StaffGuard],
+    guards: settings.without === 'guards' ? undefined : guards,
     access: settings.without === 'access' ? undefined : access,
     loginUrl: settings.bearer ? undefined : '/app/login',
     outboxes: settings.outboxes?.map((outbox) => ({ ...outbox, schema: 'outbox_shop' })),

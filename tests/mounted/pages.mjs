@@ -15,15 +15,17 @@ const link = (scope, name) => scope.getByRole('link', { name, exact: true });
 const see = (scope, text) => scope.getByText(text).first().waitFor();
 const save = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${HOST}-${name}.png` });
 
+async function setCookie(page, app, who) {
+  const [name, value] = (await app.logIn(who)).cookie.split('=');
+  await page.context().addCookies([{ name, value, url: app.origin }]);
+}
+
 /** Opens `url` with the cookie of `who`, if one is given. A script's error fails the case. */
 async function inPage(app, who, use, url = app.root) {
   const page = await (await browser()).newPage({ locale: 'en', viewport: { width: 1366, height: 768 } }), errors = [];
   page.on('pageerror', (error) => errors.push(error)).setDefaultTimeout(TIMEOUT_MS);
   try {
-    if (who) {
-      const [name, value] = (await app.logIn(who)).cookie.split('=');
-      await page.context().addCookies([{ name, value, url: app.origin }]);
-    }
+    if (who) await setCookie(page, app, who);
     await page.goto(url);
     await use(page);
     assert.deepEqual(errors, []);
@@ -106,6 +108,66 @@ export default {
       await finishRetry(page, app, 'expired', id);
     });
   },
+
+  async an_error_of_the_application_is_not_taken_for_trilhas_or_for_the_end_of_the_login() {
+    const app = await shop(), id = await app.fail('acme', 'refused');
+    const answers = [
+      [{ status: 403, json: { code: 'EBADCSRFTOKEN' } }, /status 403.*still logged in/],
+      [{ status: 408, json: { message: 'Request Timeout' } }, /status 408.*may have been carried out/s],
+      [{ status: 500, json: { code: 500, detail: {} } }, /status 500.*may have been carried out/s],
+      [{ status: 429, json: { code: 429, detail: {} } }, /Too many requests/],
+      [{ status: 302, headers: { location: '/app/error' } }, /Something other than Trilha/],
+    ];
+    await inPage(app, OPERATOR, async (page) => {
+      await beginRetry(page, 'refused');
+      for (const [answer, text] of answers) {
+        await page.route('**/retry', (route) => route.fulfill(answer), { times: 1 });
+        await confirm(page);
+        assert.match(await page.locator('dialog form[aria-busy=false]').innerText(), text);
+        await save(page, `refused-${answer.status}`);
+      }
+      await finishRetry(page, app, 'refused', id);
+      await setCookie(page, app, 'ana:clerk:*');
+      await button(page, 'Refresh').click();
+      await see(page, 'your access was removed');
+    });
+  },
+
+  async the_editor_warns_of_a_payload_that_is_too_large_and_saves_a_shorter_one() {
+    const app = await shop(), id = await app.fail('acme', 'dead-large', { note: 'x'.repeat(70_000) });
+    await inPage(app, OPERATOR, async (page) => {
+      await button(page, 'Correct').click();
+      await page.getByLabel('Reason').fill('note removed');
+      await button(page, 'Open the editor').click();
+      await see(page, 'too large to save here');
+      await save(page, 'large');
+      await page.locator('textarea').fill(JSON.stringify({ note: 'y'.repeat(70_000) }));
+      await button(page, 'Preview').click();
+      await see(page, 'at most 65,536 bytes');
+      writeFileSync('fixed-small', '');
+      await page.locator('textarea').fill('{"key": "small"}');
+      await button(page, 'Preview').click();
+      await button(page, 'Save and send').click();
+      await until(async () => (await app.statusOf(id)) === 'Dispatched');
+    }, `${app.root}/console/#/message?id=${id}`);
+  },
+
+  ...(HOST !== 'aspnet' && {
+    async the_cursor_of_a_type_with_kafkas_prefix_is_moved_by_sequence() {
+      const app = await shopWithLog();
+      app.database.run('consume --colony lag --type kafka:lag --once --shell true');
+      await inPage(app, OPERATOR, async (page) => {
+        await button(page, 'Move cursor').click();
+        await page.getByLabel('Continue after sequence').fill('end');
+        await page.getByLabel('Reason').fill('skip the backlog');
+        await button(page, 'Preview').click();
+        await see(page, 'Delivers again');
+        await save(page, 'cursor');
+        await button(page, 'Move').click();
+        await see(page, 'Cursor moved.');
+      }, `${app.root}/console/#/consumers`);
+    },
+  }),
 
   async a_bearer_host_asks_for_a_token_that_stays_out_of_urls() {
     const app = await bearerShop(), id = await app.fail('acme', 'bearer'), token = (await app.logIn(OPERATOR)).authorization.split(' ')[1];

@@ -35,6 +35,7 @@ OutboxModule.register({});
 EventBusOperatorModule.forRoot({ allow: [] });
 
 TrilhaConsoleModule.register({
+  guards: 'global',
   access: ({ user }: { user: { email: string; tenant?: string } }) =>
     user.tenant
       ? { user: user.email, role: 'viewer', tenants: [user.tenant] }

@@ -4,6 +4,7 @@
 import { ApiError, outbox, post } from '../core/api.js';
 import { DRY_RUN } from '../core/dialog.js';
 import { compact, diffLines, indent } from '../core/json.js';
+import { has } from '../core/state.js';
 import { code, copyButton, e, facts, h, jsonBlock, stateOptions } from '../core/view.js';
 import { lanes, messages, now, number, t } from '../core/words.js';
 import { answersView, revealAnswers } from './repairs.js';
@@ -11,6 +12,7 @@ import { answersView, revealAnswers } from './repairs.js';
 /** The API's limit for one call. */
 const BULK_ROWS = 1000;
 const DIFF_CONTEXT_LINES = 2;
+const MOUNTED_BODY_BYTES_MAX = 65_536;
 
 /** @param {Values} v @param {string} verb */
 const message = (v, verb) => outbox(v.source, 'messages', v.id, verb);
@@ -158,6 +160,23 @@ async function reveal(v, next) {
   return { next, values: { ...v, revision: String(revision), original: payload, payload: indent(payload) } };
 }
 
+/** Shown before the user edits a payload that the application would refuse to take back. @param {Values} v */
+function sizeWarning(v) {
+  const { size } = new Blob([
+    JSON.stringify({ payload: v.original, revision: v.revision, reason: v.reason, dry_run: false }),
+  ]);
+  if (has('service') || size <= MOUNTED_BODY_BYTES_MAX) return null;
+  return e(
+    'p.failure',
+    t(
+      'This payload is too large to save here, where a request has at most 64 KiB. Shorten it, or correct it from code or with the command ',
+      'Este payload é grande demais para salvar aqui, onde uma requisição tem no máximo 64 KiB. Reduza-o, ou corrija-o por código ou com o comando ',
+    ),
+    code('outbox correct'),
+    '.',
+  );
+}
+
 /** @param {Values} v @returns {Action} */
 function editPayload(v) {
   const body = () => ({
@@ -168,6 +187,7 @@ function editPayload(v) {
   return {
     title: t('Correct the payload', 'Corrigir o payload'),
     text: [
+      sizeWarning(v),
       v.answers && answersView(v.answers, false),
       t(
         'The message keeps its id and position, and the old revision is kept.',

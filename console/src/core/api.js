@@ -108,6 +108,39 @@ export class ApiError extends Error {
   }
 }
 
+/** An error of the application that mounts the console, or of its proxy. Its body can have any shape. */
+class ApplicationError extends ApiError {
+  /** @param {number} status */
+  constructor(status) {
+    const advice =
+      status === 403
+        ? t(
+            'You are still logged in. Check its guards or policy, and exempt the console from CSRF tokens.',
+            'Sua sessão continua ativa. Confira os guards ou a política dela, e dispense o console de tokens CSRF.',
+          )
+        : t('Its log may say why.', 'O log dela pode explicar o motivo.');
+    super(status, '', advice);
+  }
+
+  /** @override A time limit or an exception filter can answer while Trilha acts, or afterwards. */
+  get uncertain() {
+    return this.status !== 403;
+  }
+
+  /** @override */
+  get transient() {
+    return this.status === 408 || super.transient;
+  }
+
+  /** @override */
+  get summary() {
+    return t(
+      `The application or its proxy answered with status ${this.status}.`,
+      `A aplicação ou seu proxy respondeu com o status ${this.status}.`,
+    );
+  }
+}
+
 /** A path below a source. @param {string} source @param {string[]} parts */
 export const outbox = (source, ...parts) => `${V1}/outbox/${[source, ...parts].map(encodeURIComponent).join('/')}`;
 
@@ -122,9 +155,33 @@ const timeoutMs = (url) =>
 /** @param {Response} response */
 const isJson = (response) => Boolean(response.headers.get('Content-Type')?.includes('json'));
 
-/** A NestJS guard that returns false answers 403, also when the login has expired. @param {Response} response */
-const isRefusedByApplication = (response) =>
-  response.status === 403 && !has('service') && !response.headers.has('Trilha-Console');
+/** @param {Response} response */
+const isFromApplication = (response) => !has('service') && !response.headers.has('Trilha-Console');
+
+/** The API never redirects, and a NestJS guard that returns false answers 403 to an expired login. An application also
+ * gives both answers to a user who is logged in, so a second request tells the cases apart.
+ * @param {string} url @param {Response} response @returns {Promise<boolean>} */
+async function hasLoginEnded(url, response) {
+  const redirected = response.type === 'opaqueredirect';
+  if (response.status === 401) return true;
+  if (!isFromApplication(response)) return redirected;
+  if (!redirected && response.status !== 403) return false;
+  if (url === `${V1}/me`) return true;
+  await request(`${V1}/me`); // throws if the login has ended
+  return false;
+}
+
+/** @param {Response} response @param {unknown} body */
+function errorOf(response, body) {
+  /** @type {{ code?: unknown, detail?: unknown, tally?: { done: number } }} */
+  const { code, detail, tally } = Object(body);
+  // These mean the same whoever sends them.
+  const isLimit = response.status === 413 || response.status === 429 || code === 'OUTBOX_BUSY';
+  if (isFromApplication(response) && !isLimit) return new ApplicationError(response.status);
+  /** @param {unknown} member */
+  const textOf = (member) => (typeof member === 'string' ? member : '');
+  return new ApiError(response.status, textOf(code), localText(textOf(detail)) ?? '', tally?.done);
+}
 
 /** A login page, or an application's wrapper around an error, can have status 200.
  * @param {string} url @param {Response} response @param {unknown} body */
@@ -154,18 +211,18 @@ async function request(url, options) {
   }
   const skewMs = Date.parse(response.headers.get('Date') ?? '') + 500 - Date.now();
   state.skewMs = Math.abs(skewMs) > 5000 ? skewMs : 0;
-  // The API never redirects, so a redirect comes from the login of an application or a proxy.
-  if (response.status === 401 || response.type === 'opaqueredirect' || isRefusedByApplication(response)) {
+  if (await hasLoginEnded(url, response)) {
     state.loggedOut = true;
+    state.forbidden = response.status === 403;
     state.wantsToken ||= /\bBearer\b/i.test(response.headers.get('WWW-Authenticate') ?? '');
     throw new ApiError(401);
   }
+  if (response.type === 'opaqueredirect') throw new ApiError(502, FOREIGN_ANSWER);
   const body = isJson(response) ? parseAnswer(text) : {};
   if (response.ok && url.startsWith('/api/') && !isFromTrilha(url, response, body))
     throw new ApiError(502, FOREIGN_ANSWER);
   if (response.ok) return /** @type {T} */ (body);
-  const problem = /** @type {{ code?: string, detail?: string, tally?: { done: number } }} */ (body);
-  throw new ApiError(response.status, problem.code, localText(problem.detail) ?? undefined, problem.tally?.done);
+  throw errorOf(response, body);
 }
 
 /** @template T @param {string} path @param {Parameters} [parameters] @returns {Promise<T>} */

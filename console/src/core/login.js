@@ -132,7 +132,15 @@ export const loginEnded = () =>
     { role: 'alert' },
     e(
       'span',
-      e('strong', t('Your login has ended.', 'Sua sessão terminou.')),
+      e(
+        'strong',
+        state.forbidden
+          ? t(
+              'The application no longer lets you in: your access was removed, or your login expired.',
+              'A aplicação não aceita mais você: seu acesso foi removido, ou sua sessão expirou.',
+            )
+          : t('Your login has ended.', 'Sua sessão terminou.'),
+      ),
       t(' This page and what you typed are kept.', ' Esta página e o que você digitou ficam guardados.'),
     ),
     loginPrompt(),

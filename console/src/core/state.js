@@ -25,6 +25,8 @@ export const state = {
   shortcuts: stored('localStorage', 'shortcuts') !== 'off',
   live: true,
   loggedOut: false,
+  /** The application answers 403, which can also mean that the user has lost a role. */
+  forbidden: false,
   /** For an application that takes only bearer tokens. */
   token: stored('sessionStorage', 'token'),
   wantsToken: false,

@@ -13,7 +13,10 @@ var services = builder.Services;
 builder.Logging.AddFilter("Microsoft", LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Information);
 var database = ConnectionString(settings.Url);
 services.AddDbContext<ShopDb>(o =>
-    _ = settings.Url.StartsWith("sqlite:") ? o.UseSqlite(database) : o.UseNpgsql(database)
+    _ =
+        settings.Url == "memory" ? o.UseInMemoryDatabase("shop")
+        : settings.Url.StartsWith("sqlite:") ? o.UseSqlite(database)
+        : o.UseNpgsql(database)
 );
 services.AddTrilha<ShopDb>("shop", t =>
 {
@@ -29,6 +32,8 @@ else
             o.Sources.Add(new("outbox_shop", ConnectionString(each.Url)) { Tenants = each.Tenants })
         )
     );
+if (settings.Testing)
+    services.AddTrilhaTesting();
 
 services.AddCors().AddDataProtection().PersistKeysToFileSystem(new("keys"));
 var scheme = settings.Bearer
@@ -110,7 +115,7 @@ static ConsoleAccess? AccessOf(HttpContext http)
 
 static string ConnectionString(string url)
 {
-    if (url.StartsWith("sqlite:"))
+    if (!url.StartsWith("postgres"))
         return url.Replace("sqlite:", "Data Source=");
     UriBuilder parts = new(url);
     return $"Host={parts.Host};Port={parts.Port};Username={parts.UserName};Password={parts.Password};Database={parts.Path[1..]}";
@@ -121,6 +126,7 @@ sealed record Settings(
     bool Relay,
     bool Bearer,
     bool Log,
+    bool Testing,
     string? Parser,
     string? Without,
     List<TenantDatabase>? Outboxes

@@ -131,14 +131,18 @@ internal sealed class RelayPlan
         );
     }
 
+    public static bool IsSqliteInMemory(RelaySource source) =>
+        FileOf(source.ConnectionString) is { } file
+        && (
+            file.Contains(":memory:", StringComparison.Ordinal)
+            || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase)
+        );
+
     public static string UrlOf(RelaySource source)
     {
         if (FileOf(source.ConnectionString) is not { } file)
             return source.ConnectionString;
-        if (
-            file.Contains(":memory:", StringComparison.Ordinal)
-            || source.ConnectionString.Contains("mode=memory", StringComparison.OrdinalIgnoreCase)
-        )
+        if (IsSqliteInMemory(source))
         {
             throw new NotSupportedException(
                 "The relay cannot read a SQLite database in memory. In tests, call AddTrilhaTesting(), without keepRelay. Otherwise name a file."

@@ -33,7 +33,7 @@ interface Reply {
 /** A class for each registration, because its path and guards are metadata of the class. */
 function controllerFor(options: ConsoleOptions): Type {
   @Controller({ path: pathOf(options), version: VERSION_NEUTRAL })
-  @UseGuards(...(options.guards ?? []))
+  @UseGuards(...(options.guards === 'global' ? [] : options.guards))
   @SetMetadata('swagger/apiExcludeController', [true])
   class TrilhaConsoleController {
     constructor(private readonly mount: Mount) {}
@@ -104,10 +104,10 @@ export class TrilhaConsoleModule implements NestModule {
   /** NestJS calls it before it registers the routes. */
   configure(): void {
     const { config, mount } = this;
-    const guards = [...(mount.options.guards ?? []), ...config.getGlobalGuards(), ...config.getGlobalRequestGuards()];
-    if (guards.length === 0)
+    const globalGuards = [...config.getGlobalGuards(), ...config.getGlobalRequestGuards()];
+    if (mount.options.guards === 'global' && globalGuards.length === 0)
       throw invalidArgument(
-        'TrilhaConsoleModule needs a guard that authenticates its users: set its option guards, or add a global guard',
+        "TrilhaConsoleModule needs a guard, and guards: 'global' finds none: add a global guard, or set guards: [YourGuard]",
       );
     extendExclusion(config, pathOf(mount.options));
     mount.base = baseOf(config, pathOf(mount.options));

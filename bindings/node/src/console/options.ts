@@ -16,8 +16,8 @@ type Granted = ConsoleAccess | undefined | null | false;
 export interface ConsoleOptions<Request = unknown> {
   /** Below the global prefix, unless that excludes it. Default: 'trilha'. */
   path?: string;
-  /** They guard all data, after the global guards. Without either, the application does not start. */
-  guards?: (Type<CanActivate> | CanActivate)[];
+  /** They guard all data, after the global guards. Write 'global' if a global guard already authenticates every route. */
+  guards: (Type<CanActivate> | CanActivate)[] | 'global';
   /** The modules that provide what the guards inject. */
   imports?: ModuleMetadata['imports'];
   /** Returns the role and tenants of a user whom the guards let in, or nothing to refuse the request. */
@@ -43,6 +43,11 @@ export const pathOf = (options: ConsoleOptions): string => (options.path ?? 'tri
 /** @internal */
 export function checkOptions(options: ConsoleOptions): void {
   refuseUnknownOptions('TrilhaConsoleModule', options, OPTIONS);
+  // A global guard counts only on the application's word, because it may be a rate limiter that lets everybody in.
+  if (options.guards !== 'global' && !(Array.isArray(options.guards) && options.guards.length > 0))
+    throw invalidArgument(
+      "TrilhaConsoleModule needs a guard that authenticates its users: set guards: [YourGuard], or guards: 'global' if a global guard does that",
+    );
   if (typeof options.access !== 'function')
     throw invalidArgument(
       "TrilhaConsoleModule needs the option access: a function that returns the user's name, role and tenants",

@@ -44,6 +44,18 @@ export function checkOutbox(outbox: ConsoleOutbox): void {
   daysToMs('retryDays', outbox.retryDays);
 }
 
+/** A loop over tenants lists a shared database once for each of them. */
+function mergeRepeats(listed: readonly ConsoleOutbox[]): ConsoleOutbox[] {
+  const merged = new Map<string, ConsoleOutbox>();
+  for (const outbox of listed) {
+    const key = JSON.stringify([outbox.url, outbox.schema]);
+    const earlier = merged.get(key);
+    const tenants = earlier?.tenants ? [earlier.tenants, outbox.tenants ?? []].flat() : outbox.tenants;
+    merged.set(key, { ...outbox, ...earlier, tenants });
+  }
+  return [...merged.values()];
+}
+
 /** @internal As the library reads them. */
 export function outboxArguments(session: Session, listed: readonly ConsoleOutbox[] | undefined): object[] {
   const used = [...(noted.get(session) ?? [])];
@@ -54,7 +66,7 @@ export function outboxArguments(session: Session, listed: readonly ConsoleOutbox
   const known = new Map<string, ConsoleOutbox>([...installed, ...used]);
   // Sorted, because replicas must give their sources the same names, whichever relay started first.
   const shown = listed ?? [...known].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, outbox]) => outbox);
-  return shown.map(({ url = session.test.outboxUrl ?? session.store, schema, tenants, retryDays }) => ({
+  return mergeRepeats(shown).map(({ url = session.test.outboxUrl ?? session.store, schema, tenants, retryDays }) => ({
     name: schema || 'default',
     database: databaseOf(url),
     url,

@@ -23,6 +23,7 @@ internal sealed class ConsoleJob(TrilhaHost host, OutboxJobs jobs, RelayService?
         try
         {
             var sources = await jobs.SourcesAsync().ConfigureAwait(false);
+            sources.RemoveAll(RelayPlan.IsSqliteInMemory); // as in tests; the C library cannot open it
             await Task.WhenAll(sources.Select(source => RenewPasswordAsync(source, cancellationToken)))
                 .ConfigureAwait(false);
             var arguments = request with
@@ -72,6 +73,19 @@ internal sealed class ConsoleJob(TrilhaHost host, OutboxJobs jobs, RelayService?
         }
     }
 
+    // A loop over tenants lists a shared database once for each of them.
+    private List<string>? TenantsOf(RelaySource source)
+    {
+        var lists = jobs
+            .Options.Sources.Where(each =>
+                each.Schema == source.Schema && each.ConnectionString == source.ConnectionString
+            )
+            .Select(each => each.Tenants)
+            .OfType<IReadOnlyList<string>>()
+            .ToList();
+        return lists.Count == 0 ? null : [.. lists.SelectMany(tenants => tenants)];
+    }
+
     private ConsoleOutbox Describe(RelaySource source)
     {
         var name = host.Modules.FirstOrDefault(module => module.Schema == source.Schema)?.Name ?? source.Schema;
@@ -81,7 +95,7 @@ internal sealed class ConsoleJob(TrilhaHost host, OutboxJobs jobs, RelayService?
             RelayPlan.UrlOf(source),
             source.Schema,
             jobs.Target(name, source.ConnectionString).RetryMs,
-            source.Tenants,
+            TenantsOf(source),
             host.Modules.Any(module => module.InstallsAudit)
         );
     }
