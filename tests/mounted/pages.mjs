@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
-import { TIMEOUT_MS, launchBrowser, show, until } from '../program/console/site.mjs';
+import { TIMEOUT_MS, launchBrowser, psql, show, until } from '../program/console/site.mjs';
 import { Application, HOST, OPERATOR, OUTBOX, bearerShop, cleanups, listen, shared, shop, shopWithLog } from './application.mjs';
 
 const browser = shared(async () => {
@@ -131,6 +131,24 @@ export default {
       await button(page, 'Refresh').click();
       await see(page, 'your access was removed');
     });
+  },
+
+  async a_message_that_failed_in_an_outage_keeps_its_buttons_when_it_is_due_again() {
+    const app = await shop(), id = await app.fail('acme', 'spared');
+    app.database.outbox('pause --destination shop --reason outage');
+    psql(app.database.url, 'UPDATE outbox_shop.outbox_lane SET attempts = 0, due_at = failed_at WHERE attempts > 0');
+    assert.equal(await app.statusOf(id), 'Pending');
+    await inPage(app, OPERATOR, async (page) => {
+      await button(page, 'Retry').waitFor();
+      await button(page, 'Show error').click();
+      await see(page, 'the customer has no tax id');
+      await page.getByLabel('Reason').fill('tax id added');
+      await confirm(page);
+      await see(page, 'Queued for delivery');
+    }, `${app.root}/console/#/lanes`);
+    writeFileSync('fixed-spared', '');
+    app.database.outbox('resume --destination shop --reason fixed');
+    await until(async () => (await app.statusOf(id)) === 'Dispatched');
   },
 
   async the_editor_warns_of_a_payload_that_is_too_large_and_saves_a_shorter_one() {

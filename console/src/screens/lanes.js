@@ -65,11 +65,12 @@ function groupButtons(source, group) {
 
 /** @param {string} source @param {OutboxLane} lane */
 function headButtons(source, lane) {
-  if (!lane.message_id || !canRetry(lane)) return null;
+  // A message that keeps failing is often in its next attempt when the list is read.
+  if (!lane.message_id || !(lane.failed_at || canRetry(lane))) return null;
   const values = { source, id: lane.message_id, destination: lane.destination };
   return [
     actionButton(t('Show error', 'Ver erro'), 'errorAndRetry', values),
-    actionButton(t('Retry', 'Repetir'), 'retry', values),
+    canRetry(lane) && actionButton(t('Retry', 'Repetir'), 'retry', values),
   ];
 }
 

@@ -59,13 +59,14 @@ export const tenantFilter = () => (state.me.all_tenants ? [{ name: 'tenant', lab
 export const laneHref = (source, { tenant_id, aggregate_type, aggregate_key }) =>
   href('lane', { source, tenant: tenant_id, aggregate_type, aggregate_key });
 
-/** @typedef {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null }} Head */
+/** @typedef {{ destination: string, status: string, due_at?: string | null, next_attempt_at?: string | null,
+ *   failed_at?: string | null }} Head */
 
 /** A failure during an outage uses no attempt, and so leaves its message Pending. @param {Head} head */
-export const canRetry = ({ status, due_at, next_attempt_at }) =>
+export const canRetry = ({ status, due_at, next_attempt_at, failed_at }) =>
   status === 'DeadLettered' ||
   status === 'Failed' ||
-  (status === 'Pending' && Date.parse(due_at ?? next_attempt_at ?? '') > now());
+  (status === 'Pending' && (Boolean(failed_at) || Date.parse(due_at ?? next_attempt_at ?? '') > now()));
 
 /** @param {string} source @param {string} id @param {Head} head @param {boolean} withCorrect */
 export function repairButtons(source, id, head, withCorrect) {
