@@ -147,8 +147,8 @@ class Topic:
         request(37, 0, self.one + struct.pack(">iiib", partitions, -1, 30000, 0))
         until(lambda: f"with {partitions} partitions" in self.kcat("-L"), "the new partitions")
 
-    def delete_before(self, offset):
-        request(21, 0, self.one + struct.pack(">iiqi", 1, 0, offset, 30000))
+    def delete_before(self, offset, partition=0):
+        request(21, 0, self.one + struct.pack(">iiqi", 1, partition, offset, 30000))
 
     def allow_only(self, operation):
         """A topic with an ACL refuses what no ACL allows. Writing includes seeing the topic."""

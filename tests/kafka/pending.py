@@ -10,12 +10,12 @@ ONCE = consume("--from", "start", "--once")
 STORES = (False, True)
 
 
-def send(topic, *events):
+def send(topic, *events, partition=-1):
     """Triples of a key, a version and an order, as an outbox sends them: not redacted."""
     lines = (f"{key}\t" + json.dumps({"specversion": "1.0", "id": order, "source": "loja", "type": TYPE, "dataschema": f"urn:trilha:{TYPE}:{version}",
                                       "subject": key, "sequence": number, "data": {"pedido": order, "cliente": "Zeferina"}}) + "\n"
              for number, (key, version, order) in enumerate(events, 1))
-    topic.kcat("-P", "-K", "\t", "-H", "content-type=application/cloudevents+json", stdin="".join(lines))
+    topic.kcat("-P", "-p", str(partition), "-K", "\t", "-H", "content-type=application/cloudevents+json", stdin="".join(lines))
 
 
 def register(service, version, schema=SCHEMA):
@@ -80,6 +80,20 @@ def test_a_waiting_record_that_is_discarded_or_deleted_releases_its_key_and_the_
             gone, = findings(s)
             assert gone["level"] == "problem" and "discarded: 1" in follow(s, gone).out and not findings(s)
             assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.set-aside.discarded'") == [("2",)]
+
+
+def test_a_waiting_record_behind_a_deleted_one_is_not_taken_for_deleted_too():
+    """Without its backoff, librdkafka often reports a deleted offset twice, as it sometimes does on a busy machine."""
+    topic = Topic(24)
+    with Service(topic.settings(consume={}), False, SCHEMA) as s:
+        for n in range(topic.partitions):
+            send(topic, ("a", "1.1.0", f"deleted{n}"), ("a", "1.0.0", f"kept{n}"), partition=n)
+        s.ok(*ONCE)
+        for n in range(topic.partitions):
+            topic.delete_before(1, n)
+        register(s, "1.1.0")
+        s.ok(*ONCE, TRILHA_FAULT="kafka.probe.without_backoff=fail")
+        assert sorted(s.orders()) == sorted(f"kept{n}" for n in range(topic.partitions)), listed(s)
 
 
 def test_retry_asks_for_the_one_record_that_it_names():

@@ -1,8 +1,9 @@
 """Topics, events and positions that have the name of another one: test_identity.py TRILHA."""
 import json
+import time
 import uuid
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
+from cluster import SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
 from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
 
@@ -69,6 +70,7 @@ def test_a_running_consumer_notices_a_recreated_topic_without_its_anchor():
         until(lambda: [row["state"] for row in s.rows("kafka", "lag")] == ["live"], s.log)
         with suspended(consumer):
             orders += recreate_without_offset_2(topic, s)
+            time.sleep(0.5)  # the silence after which it checks: a broker's compaction takes longer, the mock's may not
         until(lambda: "last" in s.orders(), s.log)
         assert s.orders() == orders, s.orders()
 
@@ -85,6 +87,68 @@ def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and
         topic.delete_before(3)
         assert UNVERIFIED in s.ok(*ONCE).err and s.orders() == orders
         assert s.ok(*ONCE).err == ""
+
+
+@on_both_stores
+def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_a_warning(postgres):
+    for stops in (False, True):
+        topic = Topic(1)
+        with Service(topic.settings(consume={}), postgres) as s:
+            write_abc(topic, "old")
+            topic.configure("cleanup.policy", "compact,delete")
+            topic.delete_before(2)  # so that no earlier record becomes an anchor
+            gated = "if grep -q oldc; then touch called; while test -e called; do sleep 0.1; done; fi"
+            consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
+            until((s.path / "called").exists, s.log)
+            with suspended(consumer):  # so that its client does not see the topic missing
+                recreate_without_offset_2(topic, s)
+            if stops:
+                consumer.terminate()
+            (s.path / "called").unlink()
+            if stops:
+                assert consumer.wait(TIMEOUT_S) == 0, s.log()
+                s.spawn(*consume())
+            until(lambda: stored(s) > 3, s.log)
+            assert UNVERIFIED in s.log(), (stops, s.log())
+
+
+@on_both_stores
+def test_a_recreated_topic_that_was_only_seen_empty_is_a_warning_also_after_a_crash(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}, properties=SHORT_SESSION), postgres) as s:
+        consumer = s.spawn(*consume())
+        until(lambda: s.sql("SELECT 1 FROM core.kafka_position WHERE in_kafka"), s.log)
+        consumer.kill()
+        consumer.wait()
+        write(topic, ["unseen"])
+        recreate(topic, s)
+        assert UNVERIFIED in s.ok(*ONCE).err and UNVERIFIED not in s.ok(*ONCE).err
+
+
+def test_expired_offsets_are_no_warning_if_another_partition_has_its_record():
+    topic = Topic(3)
+    with Service(topic.settings(consume={})) as s:
+        write(topic, ["expired"], 0)
+        write(topic, ["kept"], 2)
+        s.ok(*ONCE)
+        topic.delete_before(1)
+        forget_group(topic)
+        assert s.ok(*ONCE).err == ""
+
+
+@on_both_stores
+def test_a_renamed_group_warns_of_a_recreated_topic_and_not_of_retention(postgres):
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), postgres) as s:
+        handle_old_records(topic, s)
+        topic.delete_before(3)
+        for group in ("second", "third"):
+            renamed = s.ok(*consume("--once", "--group", group))
+            assert UNVERIFIED not in renamed.err, renamed
+        recreate(topic, s)
+        write(topic, names("new", 3))
+        topic.delete_before(3)
+        assert UNVERIFIED in s.ok(*consume("--once", "--group", "fourth")).err
 
 
 def test_a_topic_that_was_recreated_compacted_and_trimmed_stays_stopped_until_it_is_moved():

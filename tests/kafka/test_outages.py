@@ -7,7 +7,7 @@ import time
 import wire
 from cluster import SCHEMA, TYPE, Service, Topic, consume, in_order, on_both_stores, run, together, until
 from outage_proxy import FIRST, NOBODY, SECOND, OutageProxy
-from positions import move, write
+from positions import forget_group, move, write
 from produce_proxy import SILENCE, ProduceProxy
 from refusals import NOT_ENOUGH_REPLICAS, NOTE, cursors, register, two_topics
 from watching import problems_in_status
@@ -112,6 +112,41 @@ def test_a_new_consumer_keeps_its_start_for_a_partition_without_a_leader(postgre
         proxy.repair()
         s.ok(*consume("--once"))
         assert s.orders()[2:] == ["a0"] and not s.sql("SELECT 1 FROM core.kafka_first_start"), s.orders()
+
+
+def begin_without_leaders(s, topic, proxy, partitions):
+    proxy.leaders = {(topic.name, partition): NOBODY for partition in partitions}
+    consumer = s.spawn(*consume())
+    until(lambda: s.log().count(UNAVAILABLE) == len(partitions), s.log)
+    return consumer
+
+
+@on_both_stores
+def test_a_forgotten_consumer_keeps_no_start_for_a_partition_without_a_leader(postgres):
+    with behind_proxy(postgres) as (s, topic, proxy):
+        s.stop(begin_without_leaders(s, topic, proxy, [0]))
+        s.ok("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}", "--after", "forget", "--reason", "test")
+        forget_group(topic)
+        proxy.repair()
+        write_to_each(topic, "forgotten")
+        s.ok(*consume("--once"))
+        assert s.orders() == [], s.orders()
+
+
+@on_both_stores
+def test_a_consumer_that_began_without_any_leader_is_listed_and_has_lost_nothing(postgres):
+    with behind_proxy(postgres) as (s, topic, proxy):
+        write(topic, ["expired", "before"])
+        topic.delete_before(1)
+        consumer = begin_without_leaders(s, topic, proxy, range(3))
+        lag = s.rows("kafka", "lag")
+        assert [(row["state"], row["check_code"]) for row in lag] == [("unknown", "KAFKA_PARTITION_UNAVAILABLE")] * 3, lag
+        assert problems_in_status(s)
+        s.stop(consumer)
+        proxy.repair()
+        write(topic, ["a"])
+        assert [row["problem"] for row in s.rows("kafka", "lag")] == ["KAFKA_PARTITION_UNREAD", None, None]
+        assert s.ok(*consume("--once")).err == "" and s.orders() == ["a"], s.orders()
 
 
 @on_both_stores

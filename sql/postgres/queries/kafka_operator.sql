@@ -18,9 +18,9 @@ WITH survey AS (
 unread AS (SELECT u.topic, u.part, u.record_offset, pg_catalog.min(u.since_us) AS since_us FROM (SELECT k.topic, k.part, k.record_offset, k.since_us FROM core.kafka_unread k
     UNION ALL SELECT g.topic, g.part, j.key::int8, j.value::int8
     FROM pg_catalog.jsonb_to_recordset($2::text::jsonb) g (topic text, part int8, unread jsonb), pg_catalog.jsonb_each_text(g.unread) j) u GROUP BY 1, 2, 3),
-placed AS (SELECT * FROM core.kafka_position p WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0),
-listed AS (SELECT p.colonia, p.grupo, p.topic, p.part FROM placed p
-    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
+positions AS (SELECT * FROM core.kafka_position p WHERE $1::text IS NULL OR p.colonia = $1),
+listed AS (SELECT p.colonia, p.grupo, p.topic, p.part FROM positions p
+    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM positions) p JOIN survey s USING (topic) WHERE s.part >= 0)
 SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_offset, (extract(epoch FROM p.behind_since) * 1e6)::int8,
     (extract(epoch FROM coalesce(p.updated_at, s.asked_at)) * 1e6)::int8, l.holder, l.running_sequence,
     (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8,
@@ -31,7 +31,7 @@ SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_off
     w.records, w.lowest, w.version[2], (extract(epoch FROM coalesce(p.moved_at, p.updated_at, s.asked_at)) * 1e6)::int8, u.since_us,
     (SELECT pg_catalog.count(*) FROM core.consumer_lease m WHERE m.colonia = p.colonia AND m.grupo LIKE 'live kafka:%'
         AND pg_catalog.substr(m.grupo, 21, 8) = p.types_mark AND m.expires_at > pg_catalog.clock_timestamp())
-FROM listed x LEFT JOIN placed p USING (colonia, grupo, topic, part) LEFT JOIN survey s ON (s.topic, s.part) = (x.topic, x.part)
+FROM listed x LEFT JOIN positions p USING (colonia, grupo, topic, part) LEFT JOIN survey s ON (s.topic, s.part) = (x.topic, x.part)
 LEFT JOIN survey f ON (f.topic, f.part) = (x.topic, -1)
 LEFT JOIN unread u ON (u.topic, u.part, u.record_offset) = (x.topic, x.part, p.next_offset)
 LEFT JOIN survey z ON (z.topic, z.part) = (x.topic, 0) AND s.part IS NULL AND z.asked_at > p.updated_at

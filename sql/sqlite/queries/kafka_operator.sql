@@ -12,9 +12,9 @@ WITH survey AS MATERIALIZED (
         json_extract(value, '$.reason'), ?20 FROM json_each(?2)),
 unread AS (SELECT topic, part, record_offset, min(since_us) AS since_us FROM (SELECT topic, part, record_offset, since_us FROM core_kafka_unread
     UNION ALL SELECT json_extract(g.value, '$.topic'), json_extract(g.value, '$.part'), CAST(j.key AS INTEGER), j.value FROM json_each(?2) g, json_each(g.value, '$.unread') j) GROUP BY 1, 2, 3),
-placed AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE (?1 IS NULL OR colonia = ?1) AND next_offset >= 0),
-listed AS (SELECT colonia, grupo, topic, part FROM placed
-    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
+positions AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE ?1 IS NULL OR colonia = ?1),
+listed AS (SELECT colonia, grupo, topic, part FROM positions
+    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM positions) p JOIN survey s USING (topic) WHERE s.part >= 0)
 SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behind_since_us, coalesce(p.updated_us, s.asked_us), l.holder, l.running_sequence,
     (?22 - l.running_since_us) / 1000, iif(z.part IS NULL, p.problem, 'KAFKA_TOPIC_REPLACED'), iif(z.part IS NULL, p.lost_records, p.end_offset - p.next_offset),
     s.first_offset, s.end_offset, s.expiring_offset, (?20 - s.asked_us) / 1000000,
@@ -26,7 +26,7 @@ SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behin
         ORDER BY k.record_offset LIMIT 1), coalesce(p.moved_us, p.updated_us, s.asked_us), u.since_us,
     (SELECT count(*) FROM core_consumer_lease m WHERE m.colonia = p.colonia AND m.grupo LIKE 'live kafka:%' AND substr(m.grupo, 21, 8) = p.types_mark
         AND m.boot_id IS ?21 AND m.boot_us > ?22)
-FROM listed x LEFT JOIN placed p ON (p.colonia, p.grupo, p.topic, p.part) = (x.colonia, x.grupo, x.topic, x.part)
+FROM listed x LEFT JOIN positions p ON (p.colonia, p.grupo, p.topic, p.part) = (x.colonia, x.grupo, x.topic, x.part)
 LEFT JOIN survey s ON s.topic = x.topic AND s.part = x.part LEFT JOIN survey f ON f.topic = x.topic AND f.part = -1
 LEFT JOIN unread u ON (u.topic, u.part, u.record_offset) = (x.topic, x.part, p.next_offset)
 LEFT JOIN survey z ON z.topic = x.topic AND z.part = 0 AND s.part IS NULL AND z.asked_us > p.updated_us AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
@@ -134,6 +134,8 @@ DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
 SELECT ?5, ?6, ?7, ?8, ?9, json_set(?10, '$.previous_sequence', CAST(next_offset AS TEXT)) FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 DELETE FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_first_start WHERE (colonia, subscriptions) = (?1, ?2 = 'inscrever') AND tipo IN (SELECT tipo FROM core_kafka_type
+    WHERE colonia = ?1 AND (grupo = 'inscrever') = (?2 = 'inscrever') GROUP BY tipo HAVING min((grupo, topic, part) = (?2, ?3, ?4)));
 DELETE FROM core_kafka_type WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
 DELETE FROM core_kafka_failure WHERE (colonia, grupo) = (?1, ?2) AND NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo) = (?1, ?2));

@@ -33,6 +33,9 @@
   F(rd_kafka_consume_start) F(rd_kafka_consume_stop) F(rd_kafka_mem_free) \
   F(rd_kafka_commit_queue) F(rd_kafka_consume_queue) F(rd_kafka_consumer_close_queue) F(rd_kafka_consumer_closed) \
   F(rd_kafka_destroy_flags) F(rd_kafka_error_destroy) F(rd_kafka_event_topic_partition_list) \
+  F(rd_kafka_ListConsumerGroupOffsets) F(rd_kafka_ListConsumerGroupOffsets_destroy) \
+  F(rd_kafka_ListConsumerGroupOffsets_new) F(rd_kafka_ListConsumerGroupOffsets_result_groups) \
+  F(rd_kafka_group_result_partitions) \
   F(rd_kafka_topic_destroy) F(rd_kafka_topic_name) F(rd_kafka_topic_new) F(rd_kafka_topic_partition_list_add) \
   F(rd_kafka_topic_partition_list_destroy) F(rd_kafka_topic_partition_list_new) F(rd_kafka_topic_result_error) \
   F(rd_kafka_topic_result_error_string) F(rd_kafka_version) F(rd_kafka_version_str)
@@ -144,5 +147,13 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_destroy_flags              (trilha_rdkafka_functions()->rd_kafka_destroy_flags)
 #define rd_kafka_error_destroy              (trilha_rdkafka_functions()->rd_kafka_error_destroy)
 #define rd_kafka_event_topic_partition_list (trilha_rdkafka_functions()->rd_kafka_event_topic_partition_list)
+
+#define rd_kafka_ListConsumerGroupOffsets (trilha_rdkafka_functions()->rd_kafka_ListConsumerGroupOffsets)
+#define rd_kafka_ListConsumerGroupOffsets_destroy \
+  (trilha_rdkafka_functions()->rd_kafka_ListConsumerGroupOffsets_destroy)
+#define rd_kafka_ListConsumerGroupOffsets_new (trilha_rdkafka_functions()->rd_kafka_ListConsumerGroupOffsets_new)
+#define rd_kafka_ListConsumerGroupOffsets_result_groups \
+  (trilha_rdkafka_functions()->rd_kafka_ListConsumerGroupOffsets_result_groups)
+#define rd_kafka_group_result_partitions (trilha_rdkafka_functions()->rd_kafka_group_result_partitions)
 
 #endif

@@ -34,6 +34,19 @@ void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_
   trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_unverified", text, &fields);
 }
 
+void trilha_kafka_log_doubts(const trilha_kafka_feed *f) {
+  bool is_same[TRILHA_KAFKA_TOPICS_MAX] = {0};
+  const trilha_kafka_assigned *end = f->assigned + f->assigned_count;
+  for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
+    is_same[a->topic] |= a->doubt == TRILHA_KAFKA_OFFSET_EXPIRED;
+  for (const trilha_kafka_assigned *a = f->assigned; a < end; a++)
+    if (a->doubt == TRILHA_KAFKA_UNVERIFIED && !is_same[a->topic])
+      trilha_kafka_log_unverified(
+          f, &a->at.partition, a->stored_next,
+          "the group's offset in Kafka is gone, and there is no handled record to compare; reading goes on, but if the "
+          "topic was recreated, records may be missing: go back with `trilha consumers move`, or have them sent again");
+}
+
 /* UNKNOWN: there is no anchor, or retention or compaction may have removed its record. */
 static trilha_status compare(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_kafka_anchor anchor,
                              int timeout_ms, trilha_kafka_evidence *ret_evidence, trilha_error *err) {
@@ -87,12 +100,29 @@ void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
   a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
 }
 
-/* Deleting a topic deletes its groups' offsets. A coordinator that does not answer must not hold up the partition. */
-static bool offset_has_vanished(trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
-  if (!a->at.in_kafka || a->at.next_offset == 0) return false;
-  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
-  rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number);
-  return trilha_kafka_read_committed(f, list, CHECK_TIMEOUT_MS, NULL) == TRILHA_OK && list->elems[0].offset < 0;
+static trilha_deadline pause_after(int64_t began_ns) {
+  return trilha_deadline_in_ms((trilha_clock_monotonic_ns() - began_ns) / 1000000 * PAUSE_FACTOR);
+}
+
+static bool expects_offset(const trilha_kafka_assigned *a) {
+  return a->state == TRILHA_KAFKA_READING && a->at.in_kafka;
+}
+
+/* Deleting a topic deletes its groups' offsets. A coordinator that does not answer must not hold up the partitions. */
+void trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count) {
+  const int64_t began_ns = trilha_clock_monotonic_ns();
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new((int)count);
+  for (const trilha_kafka_assigned *a = partitions; a < partitions + count; a++)
+    if (expects_offset(a))
+      rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number);
+  if (list->cnt == 0 || !trilha_deadline_passed(f->coordinator_at)) return;
+  if (trilha_kafka_read_committed(f, list, CHECK_TIMEOUT_MS, NULL) != TRILHA_OK) {
+    f->coordinator_at = pause_after(began_ns);
+    return;
+  }
+  for (size_t i = 0, answer = 0; i < count; i++)
+    if (expects_offset(&partitions[i]) && list->elems[answer++].offset < 0)
+      partitions[i].offset_vanished = f->must_retake = true;
 }
 
 /* The request for an offset fails at once without a leader, whereas a fetch waits for one. */
@@ -103,8 +133,7 @@ static trilha_status compare_briefly(trilha_kafka_feed *f, const trilha_kafka_as
   trilha_status status =
       trilha_kafka_probe_offset(f, &a->at.partition, RD_KAFKA_OFFSET_END, CHECK_TIMEOUT_MS, &end, err);
   if (status == TRILHA_OK) status = trilha_kafka_compare_anchors(f, a, CHECK_TIMEOUT_MS, ret_found, err);
-  if (status != TRILHA_OK)
-    f->probe_at = trilha_deadline_in_ms((trilha_clock_monotonic_ns() - began_ns) / 1000000 * PAUSE_FACTOR);
+  if (status != TRILHA_OK) f->probe_at = pause_after(began_ns);
   return status;
 }
 
@@ -120,10 +149,11 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
   const trilha_status status = before_delivery
                                    ? trilha_kafka_compare_anchors(f, a, TRILHA_KAFKA_REQUEST_MS, &found, &error)
                                    : compare_briefly(f, a, &found, &error);
+  if (status == TRILHA_OK && found.both == TRILHA_KAFKA_UNKNOWN) trilha_kafka_check_offsets(f, a, 1);
   if (status != TRILHA_OK && !before_delivery)
     trilha_kafka_log_unavailable(f, a, &error);
   else if (status != TRILHA_OK || a->state == TRILHA_KAFKA_UNAVAILABLE || found.both == TRILHA_KAFKA_DIFFERENT ||
-           (found.both == TRILHA_KAFKA_UNKNOWN && offset_has_vanished(f, a)))
+           a->offset_vanished)
     f->must_retake = true;
   else
     trilha_kafka_note_checked(a);

@@ -57,11 +57,17 @@ static bool commit_and_wait(trilha_kafka_feed *f, const rd_kafka_topic_partition
 }
 
 /* A position that was not checked is left out, because a vanished offset is evidence for that check. */
-bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
+static bool needs_commit(const trilha_kafka_assigned *a) {
+  return a->state != TRILHA_KAFKA_UNAVAILABLE && !a->offset_vanished && a->stored_next >= 0 &&
+         a->stored_next != a->committed;
+}
+
+/* Returns whether the commit is known to have succeeded. */
+static bool commit(trilha_kafka_feed *f, bool wait) {
   TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
   for (size_t i = 0; i < f->assigned_count; i++) {
     trilha_kafka_assigned *a = &f->assigned[i];
-    if (a->state == TRILHA_KAFKA_UNAVAILABLE || a->stored_next < 0 || a->stored_next == a->committed) continue;
+    if (!needs_commit(a)) continue;
     rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number)->offset =
         a->committed = a->stored_next;
   }
@@ -69,6 +75,23 @@ bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
   if (wait) return commit_and_wait(f, list);
   rd_kafka_commit(f->client.rk, list, true);
   return false;
+}
+
+/* A vanished offset may be the only sign that the topic was recreated since the last commit, so it is not replaced. */
+void trilha_kafka_commit(trilha_kafka_feed *f) {
+  bool is_needed = false;
+  for (size_t i = 0; i < f->assigned_count; i++) is_needed |= needs_commit(&f->assigned[i]);
+  if (!is_needed) return;
+  trilha_kafka_check_offsets(f, f->assigned, f->assigned_count);
+  commit(f, false);
+}
+
+/* The last anchor may be a record of the new topic, and then the next claim finds nothing wrong. */
+static void log_if_moved_unchecked(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
+  if (!a->offset_vanished || a->stored_next == a->committed) return;
+  trilha_kafka_log_unverified(f, &a->at.partition, a->stored_next,
+                              "the group's offset in Kafka vanished during a delivery, as when a topic is recreated; "
+                              "unless the partition is now reset or stopped, go back with `trilha consumers move`");
 }
 
 trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_error *err) {
@@ -101,7 +124,8 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
       trilha_kafka_entries_trim(f, &f->assigned[i], &error);
   }
   for (size_t i = 0; i < f->assigned_count; i++) trilha_buffer_done(&f->assigned[i].entries);
-  if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f, false);
+  if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f);
+  for (size_t i = 0; i < f->assigned_count; i++) log_if_moved_unchecked(f, &f->assigned[i]);
   trilha_kafka_forget_due(f);
   free(f->assigned);
   f->assigned = NULL;
@@ -215,6 +239,7 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state != TRILHA_KAFKA_WAITING)
       status = resume_if_available(f, &f->assigned[i], &found[i], &list->elems[i], ends[i], err);
+  trilha_kafka_log_doubts(f);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state == TRILHA_KAFKA_READING) status = trilha_kafka_entries_load(f, &f->assigned[i], err);
   return status;
@@ -235,9 +260,11 @@ static rd_kafka_topic_partition_list_t *list_assigned(const trilha_kafka_feed *f
 static void replace_assignment(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list) {
   trilha_error *failure = &f->client.failure;
   f->has_assignment = list != NULL && failure->status == TRILHA_OK && take(f, list, failure) == TRILHA_OK;
-  const bool committed = f->has_assignment && trilha_kafka_commit(f, true);
-  for (size_t i = 0; i < f->assigned_count; i++)
-    f->assigned[i].at.in_kafka |= committed && f->assigned[i].committed >= 0;
+  const bool committed = f->has_assignment && commit(f, true);
+  for (size_t i = 0; committed && i < f->assigned_count; i++) {
+    trilha_kafka_assigned *a = &f->assigned[i];
+    if (!a->at.in_kafka && a->committed >= 0) a->at.in_kafka = a->unstored = true;
+  }
   TRILHA_KAFKA_LIST_SCOPED *read = list_assigned(f, false);
   const rd_kafka_resp_err_t code = rd_kafka_assign(f->client.rk, f->has_assignment ? read : NULL);
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_fail(code, "taking partitions", failure);

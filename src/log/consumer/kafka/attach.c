@@ -9,14 +9,18 @@ bool trilha_kafka_settings_feed(const trilha_kafka_settings *settings, trilha_te
   return trilha_kafka_matches(&settings->colonies, colonia) && trilha_kafka_topic_of(settings, tipo) >= 0;
 }
 
+void trilha_kafka_name_group(const trilha_kafka_feed *f, trilha_text grupo, char out[TRILHA_KAFKA_GROUP_SIZE]) {
+  (void)snprintf(out, TRILHA_KAFKA_GROUP_SIZE, "%.200s%s%s%s", f->settings->group_prefix,
+                 f->consumer->options.colonia.data, grupo.size == 0 ? "" : ".", grupo.data);
+}
+
 /* A member's lease excludes nobody, and receives the colony's reprocess requests. standby.c compares the marks. */
 static void name_member(trilha_kafka_feed *f) {
   const trilha_consumer_options *o = &f->consumer->options;
   f->member = (trilha_lease_name){TRILHA_LEASE_OF_MEMBER, trilha_lease_mark_of(&o->grupo, 1),
                                   trilha_lease_mark_of(o->types, o->type_count)};
   trilha_lease_name_format_member(&f->member, f->consumer->holder, f->lease_name, sizeof f->lease_name);
-  (void)snprintf(f->group, sizeof f->group, "%.200s%s%s%s", f->settings->group_prefix, o->colonia.data,
-                 o->grupo.size == 0 ? "" : ".", o->grupo.data);
+  trilha_kafka_name_group(f, o->grupo, f->group);
 }
 
 static trilha_status find_topics(const trilha_consumer *c, const trilha_kafka_settings *settings, uint64_t *ret_topics,

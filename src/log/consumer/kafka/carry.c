@@ -96,10 +96,10 @@ static trilha_status read_bounds(progress *p, trilha_error *err) {
 }
 
 /* Whether the broker has other records than those that another group's position counts. */
-static trilha_status is_replaced(const progress *p, const trilha_kafka_offset *o, bool *ret_replaced,
+static trilha_status is_replaced(const progress *p, trilha_text grupo, const trilha_kafka_offset *o, bool *ret_replaced,
                                  trilha_error *err) {
   const trilha_kafka_assigned a = {
-      .at = {.partition = trilha_kafka_partition_of(p->feed, p->topic, o->partition), .anchors = o->anchors},
+      .at = {.partition = {p->feed->consumer->options.colonia, grupo, o->topic, o->partition}, .anchors = o->anchors},
       .topic = p->topic};
   const int64_t passed = o->anchors.last.offset + 1;
   trilha_kafka_comparison found = {0};
@@ -110,6 +110,9 @@ static trilha_status is_replaced(const progress *p, const trilha_kafka_offset *o
     status = trilha_kafka_compare_anchors(p->feed, &a, TRILHA_KAFKA_REQUEST_MS, &found, err);
     *ret_replaced = found.both == TRILHA_KAFKA_DIFFERENT;
     if (status != TRILHA_OK || found.both != TRILHA_KAFKA_UNKNOWN) return status;
+    bool has_offset = false; /* it would have vanished with its topic */
+    status = trilha_kafka_probe_group_offset(p->feed, &a.at.partition, &has_offset, err);
+    if (status != TRILHA_OK || has_offset) return status;
     status = trilha_kafka_is_rewritten(p->feed, &a, p->first[o->partition], passed, o->moved_us, ret_replaced, err);
   }
   if (status == TRILHA_OK && !*ret_replaced && o->active && p->warns)
@@ -138,7 +141,7 @@ static trilha_status read_progress(progress *p, const trilha_kafka_history *h, t
     if (!counts(p, h, o)) continue;
     if (checked == NULL || checked->group != o->group || checked->partition != o->partition) {
       checked = o;
-      status = is_replaced(p, o, &replaced, err);
+      status = is_replaced(p, h->groups[o->group].name, o, &replaced, err);
     }
     const int64_t offset = replaced || o->next > p->end[o->partition] ? 0 : o->next;
     int64_t *next = &p->next[o->type * p->partitions + (size_t)o->partition];

@@ -33,6 +33,13 @@ typedef enum trilha_kafka_progress {
   TRILHA_KAFKA_READING
 } trilha_kafka_progress;
 
+/* What a claim found out about a position whose offset in Kafka had vanished. */
+typedef enum trilha_kafka_doubt {
+  TRILHA_KAFKA_NO_DOUBT,       /* it had not vanished, or the topic is known to be another one */
+  TRILHA_KAFKA_OFFSET_EXPIRED, /* its records are the same */
+  TRILHA_KAFKA_UNVERIFIED      /* the topic may have been recreated */
+} trilha_kafka_doubt;
+
 /* How a position changes when it passes one or more records. */
 typedef struct trilha_kafka_step {
   int64_t next_offset, record_us;
@@ -53,8 +60,9 @@ typedef struct trilha_kafka_assigned {
   trilha_kafka_move at; /* as it will be stored next, without ids */
   size_t topic;         /* its index in the settings */
   trilha_kafka_progress state;
+  trilha_kafka_doubt doubt;
   int64_t stored_next, stored_end, committed;
-  bool unstored;                               /* a check has changed its anchors */
+  bool unstored;                               /* its anchors or `in_kafka` have changed */
   int64_t due_from[TRILHA_CONSUMER_TYPES_MAX]; /* for each of the consumer's types, the first offset to deliver */
   int64_t replay_until;                        /* an operator moved back from here: no earlier record is a repeat */
   trilha_deadline silent_at, check_at;         /* when its anchors are checked before a delivery, and without one */
@@ -63,6 +71,7 @@ typedef struct trilha_kafka_assigned {
   int64_t suspects_end;                        /* none from this offset on was */
   size_t pending_suspects;                     /* as `suspects`, of its pending records */
   bool logged_unavailable;                     /* since its leader last answered */
+  bool offset_vanished;                        /* from Kafka, while it was read */
   bool reached_end;
   bool none_pending; /* it is known to have no record that others of its key must wait for */
 
@@ -164,8 +173,9 @@ typedef struct trilha_kafka_feed {
   trilha_kafka_client client;
   trilha_kafka_client probe;
   rd_kafka_topic_t *probed_topics[TRILHA_KAFKA_TOPICS_MAX];
-  trilha_deadline probe_at; /* after a periodic check without an answer, there is none until then */
-  size_t next_checked;      /* the partition at which the periodic checks go on */
+  trilha_deadline probe_at;       /* after a periodic check without an answer, there is none until then */
+  trilha_deadline coordinator_at; /* the same for the checks of the offsets in Kafka */
+  size_t next_checked;            /* the partition at which the periodic checks go on */
   char cluster[TRILHA_KAFKA_CLUSTER_SIZE];
   uint64_t compacted; /* one bit for each such topic */
 
@@ -199,6 +209,8 @@ typedef struct trilha_kafka_feed {
 
 /* attach.c */
 void trilha_kafka_detach(trilha_consumer *c);
+/* Kafka's name for one of the colony's groups. */
+void trilha_kafka_name_group(const trilha_kafka_feed *f, trilha_text grupo, char out[TRILHA_KAFKA_GROUP_SIZE]);
 trilha_kafka_partition trilha_kafka_partition_of(const trilha_kafka_feed *f, size_t topic, int64_t number);
 /* One bit for each of the consumer's types that it reads in the topic. */
 uint64_t trilha_kafka_types_of(const trilha_kafka_feed *f, size_t topic);
@@ -257,6 +269,9 @@ trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_
 trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err);
 /* Counts the members of the group; 0 also if the cluster refuses the request. After an error, close the probe. */
 trilha_status trilha_kafka_probe_members(trilha_kafka_feed *f, int64_t *ret_members, trilha_error *err);
+/* Whether Kafka has an offset of the partition's group; false also if it refuses. After an error, close the probe. */
+trilha_status trilha_kafka_probe_group_offset(trilha_kafka_feed *f, const trilha_kafka_partition *partition,
+                                              bool *ret_exists, trilha_error *err);
 /* At least 2. */
 int64_t trilha_kafka_record_hash(const rd_kafka_message_t *message, const trilha_kafka_headers *headers);
 
@@ -289,6 +304,10 @@ void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool bef
 void trilha_kafka_log_unavailable(const trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_error *why);
 void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_partition *partition, int64_t offset,
                                  const char *text);
+/* Warns of the claimed partitions that are unverified, unless another one shows that their topic is the same. */
+void trilha_kafka_log_doubts(const trilha_kafka_feed *f);
+/* Marks those of the partitions whose offset in Kafka has vanished, and then sets must_retake. */
+void trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count);
 void trilha_kafka_note_checked(trilha_kafka_assigned *a);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
@@ -327,8 +346,9 @@ trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_
 void trilha_kafka_give_up(trilha_kafka_feed *f);
 /* Stores the partition's position with the noted ids. */
 trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
-/* Commits the stored positions to Kafka too, for its tools. Returns whether that is known to have succeeded. */
-bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait);
+/* Commits the stored positions to Kafka too, for its tools. Sets must_retake if an offset there has vanished.
+ */
+void trilha_kafka_commit(trilha_kafka_feed *f);
 
 /* read.c */
 /* Makes the run for the partition of the oldest held record. */

@@ -12,6 +12,16 @@ static int64_t larger(int64_t a, int64_t b) {
   return a > b ? a : b;
 }
 
+/* Its leader was missing when the group began. Until a member has looked up its start, the lag counts all its records.
+ */
+static bool is_unplaced(const trilha_sql_kafka_partitions_row *row) {
+  return row->next_offset < 0;
+}
+
+static int64_t next_offset_of(const trilha_sql_kafka_partitions_row *row) {
+  return is_unplaced(row) ? row->asked_first : row->next_offset;
+}
+
 static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row) {
   trilha_kafka_health h = {.size = sizeof h,
                            .problem = row->problem.data,
@@ -19,7 +29,7 @@ static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row)
                            .waiting_records = row->waiting,
                            .waiting_for = row->waiting_for.data,
                            .checked_seconds = !row->has_asked_s ? -1 : larger(row->asked_s, 0)};
-  const int64_t next = row->next_offset, first = row->asked_first;
+  const int64_t next = next_offset_of(row), first = row->asked_first;
   /* A position that has moved since the brokers were asked may count in a recreated topic. */
   const bool comparable = !row->moved_since;
   if (comparable && first > next && (h.problem == NULL || strcmp(h.problem, "KAFKA_OFFSET_LOST") == 0)) {
@@ -30,7 +40,8 @@ static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row)
     const bool waiting_expires = row->has_lowest_waiting && row->lowest_waiting < row->expiring_offset;
     h.expiring_records = larger(row->expiring_offset - larger(next, first), waiting_expires);
   }
-  if (h.problem == NULL && !row->has_next_offset && row->asked_end > 0) h.problem = "KAFKA_PARTITION_UNREAD";
+  if (h.problem == NULL && (!row->has_next_offset || is_unplaced(row)) && row->asked_end > next)
+    h.problem = "KAFKA_PARTITION_UNREAD";
   if (row->failure_code.data != NULL && row->failed_s < TRILHA_KAFKA_CHECK_VALID_S) {
     h.check_code = row->failure_code.data;
     h.check_error = row->failure_text.data;
@@ -42,7 +53,7 @@ static trilha_kafka_health health_of(const trilha_sql_kafka_partitions_row *row)
 /* behind_since can be the time of the last handled record, so without a survey only the last write dates the wait. */
 static void add_progress(const trilha_sql_kafka_partitions_row *row, trilha_kafka_listed *listed) {
   const int64_t now_us = trilha_clock_wall_us(), moved_us = row->moved_us;
-  const bool was_caught_up = row->has_asked_end && row->asked_end <= row->next_offset;
+  const bool was_caught_up = row->has_asked_end && row->asked_end <= next_offset_of(row);
   listed->is_dated = row->has_unread_since_us;
   listed->due_after_us = larger(moved_us, was_caught_up ? now_us - row->asked_s * 1000000 : 0);
   listed->health.moved_seconds = larger(now_us - moved_us, 0) / 1000000;
@@ -69,9 +80,9 @@ static trilha_status visit_row(void *user, const trilha_sql_kafka_partitions_row
                                         .live = row->holder.data != NULL,
                                         .running = {row->running_sequence, row->running_ms},
                                         .tipo = trilha_position_name_format(row->topic.data, row->part, name),
-                                        .last_sequence = row->next_offset,
+                                        .last_sequence = next_offset_of(row),
                                         .updated_at_us = row->updated_us,
-                                        .lag_events = larger(end - row->next_offset, 0),
+                                        .lag_events = larger(end - next_offset_of(row), 0),
                                         .oldest_lag_us = !row->has_behind_since_us ? INT64_MIN : row->behind_since_us},
                                 .health = health_of(row),
                                 .topic = row->topic,

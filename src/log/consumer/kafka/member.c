@@ -161,11 +161,19 @@ static void note_end(trilha_kafka_feed *f, trilha_kafka_assigned *a) {
   if (high > a->at.end_offset) a->at.end_offset = high;
 }
 
+/* The end of a partition can move its position too. An end that does not may have records behind it. */
+static bool holds_progress(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
+  for (const trilha_kafka_held *h = f->held; h < f->held + f->held_count; h++)
+    if (h->from == a && (h->message->err == RD_KAFKA_RESP_ERR_NO_ERROR || h->message->offset > a->at.next_offset))
+      return true;
+  return false;
+}
+
 static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_assigned *a = f->held[0].from;
   size_t passed = 0, kept = 0;
-  const rd_kafka_message_t *next = f->held[0].message; /* the end of a partition can move its position too */
-  if (next->err == RD_KAFKA_RESP_ERR_NO_ERROR || next->offset > a->at.next_offset) trilha_kafka_check(f, a, true);
+  const bool moves = holds_progress(f, a);
+  if (moves) trilha_kafka_check(f, a, true);
   if (f->must_retake) return TRILHA_OK;
   note_end(f, a);
   trilha_status status = trilha_kafka_read_run(f, err);
@@ -184,7 +192,7 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
     passed--;
   }
   f->held_count = kept;
-  trilha_kafka_note_delivery(a);
+  if (moves) trilha_kafka_note_delivery(a);
   return status;
 }
 
@@ -223,7 +231,7 @@ static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
       status = trilha_kafka_store(f, a, err);
     if (status == TRILHA_OK) status = trilha_kafka_entries_trim(f, a, err);
   }
-  if (status == TRILHA_OK) trilha_kafka_commit(f, false);
+  if (status == TRILHA_OK) trilha_kafka_commit(f);
   return status == TRILHA_OK ? trilha_kafka_window_report(f, err) : status;
 }
 

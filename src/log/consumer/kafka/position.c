@@ -148,7 +148,8 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const bool moved = stored->moved_from >= 0;
   trilha_kafka_comparison found;
   trilha_status status = trilha_kafka_compare_anchors(r->feed, r->a, TRILHA_KAFKA_REQUEST_MS, &found, err);
-  const bool in_doubt = found.both == TRILHA_KAFKA_UNKNOWN && !other_cluster && stored->in_kafka && r->a->committed < 0;
+  const bool vanished = !other_cluster && stored->in_kafka && r->a->committed < 0;
+  const bool in_doubt = vanished && found.both == TRILHA_KAFKA_UNKNOWN;
   if (status == TRILHA_OK && in_doubt && !moved) status = find_replacement(r, &found.both, err);
   if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved) status = adopt_anchor(r, err);
   if (status != TRILHA_OK) return status;
@@ -156,11 +157,7 @@ static trilha_status identify(resumption *r, trilha_error *err) {
   const bool is_shorter = stored->next_offset > at->end_offset || at->anchors.last.offset >= at->end_offset;
   const bool replaced = found.both == TRILHA_KAFKA_DIFFERENT || is_shorter;
   const bool foreign = other_cluster && (replaced || found.last != TRILHA_KAFKA_SAME);
-  if (in_doubt && !replaced && stored->end_offset > 0)
-    trilha_kafka_log_unverified(
-        r->feed, &at->partition, stored->next_offset,
-        "the group's offset in Kafka is gone, and no handled record is left to compare; reading goes on, but if the "
-        "topic was recreated, records were skipped: go back with `trilha consumers move`, or have them sent again");
+  if (vanished && !replaced) r->a->doubt = in_doubt ? TRILHA_KAFKA_UNVERIFIED : TRILHA_KAFKA_OFFSET_EXPIRED;
   status = read_types(r, replaced, err);
   if (status != TRILHA_OK) return status;
   if (moved) return resume_moved(r, !replaced && !foreign, err);

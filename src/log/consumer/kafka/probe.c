@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/fault.h"
 #include "consumer/kafka/kafka_internal.h"
 
 enum { HASHED_VALUE_BYTES = 256 };
@@ -45,6 +46,7 @@ trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err) {
   if (status != TRILHA_OK) return status;
   for (const char *const *name = overrides; *name != NULL; name += 2)
     rd_kafka_conf_set(conf, name[0], name[1], NULL, 0);
+  if (TRILHA_FAULT("kafka.probe.without_backoff")) rd_kafka_conf_set(conf, "fetch.error.backoff.ms", "0", NULL, 0);
   f->probe.stopping = &f->consumer->stopping;
   f->probe.settings = f->settings;
   f->probe.diagnostics = &f->consumer->diagnostics;
@@ -80,6 +82,28 @@ static rd_kafka_topic_t *topic_of(trilha_kafka_feed *f, const trilha_kafka_assig
   return *topic;
 }
 
+/* Starts to read at the offset, and waits for the first answer, which is NULL after a timeout. Returns false if reading
+ * cannot start; otherwise the caller stops it.
+ *
+ * librdkafka can report "out of range" twice, and the second report can reach the next read of the partition and end
+ * its fetching. That one would pass a record that exists for a deleted one. */
+static bool seek(rd_kafka_topic_t *topic, int32_t partition, int64_t offset, int timeout_ms,
+                 rd_kafka_message_t **ret_answer) {
+  const trilha_deadline end = trilha_deadline_in_ms(timeout_ms);
+  *ret_answer = NULL;
+  while (rd_kafka_consume_start(topic, partition, offset) == 0) {
+    rd_kafka_message_t *answer = rd_kafka_consume(topic, partition, timeout_ms);
+    if (answer == NULL || !trilha_kafka_is_out_of_range(answer->err) || answer->offset == offset) {
+      *ret_answer = answer;
+      return true;
+    }
+    rd_kafka_message_destroy(answer);
+    if (trilha_deadline_passed(end)) return true;
+    rd_kafka_consume_stop(topic, partition);
+  }
+  return false;
+}
+
 trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err) {
   const int32_t partition = (int32_t)a->at.partition.number;
@@ -88,9 +112,9 @@ trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka
   if (trilha_kafka_client_is_stopping(&f->probe))
     return trilha_kafka_fail(RD_KAFKA_RESP_ERR__INTR, "checking a record", err);
   if (topic == NULL) return trilha_error_no_memory(err);
-  if (rd_kafka_consume_start(topic, partition, offset) != 0)
+  rd_kafka_message_t *message = NULL;
+  if (!seek(topic, partition, offset, timeout_ms, &message))
     return trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "checking a record", err);
-  rd_kafka_message_t *message = rd_kafka_consume(topic, partition, timeout_ms);
   rd_kafka_consume_stop(topic, partition);
   if (message == NULL)
     return trilha_kafka_partition_status(a->at.partition.topic.data, partition, RD_KAFKA_RESP_ERR__TIMED_OUT, err);
@@ -109,11 +133,12 @@ trilha_status trilha_kafka_probe_offset(trilha_kafka_feed *f, const trilha_kafka
   return status == TRILHA_OK ? trilha_kafka_partition_status(item->topic, item->partition, item->err, err) : status;
 }
 
-/* Sets *ret_message to the first record from `offset` on, or to NULL if there is none. */
+/* Sets *ret_message to the first record from `offset` on, or to NULL if there is none. It begins with `take_answer`. */
 static trilha_status next_record(rd_kafka_topic_t *topic, int32_t partition, int64_t offset,
-                                 rd_kafka_message_t **ret_message, trilha_error *err) {
-  for (*ret_message = NULL;;) {
-    rd_kafka_message_t *message = rd_kafka_consume(topic, partition, TRILHA_KAFKA_REQUEST_MS);
+                                 rd_kafka_message_t *take_answer, rd_kafka_message_t **ret_message, trilha_error *err) {
+  *ret_message = NULL;
+  for (rd_kafka_message_t *message = take_answer;;
+       message = rd_kafka_consume(topic, partition, TRILHA_KAFKA_REQUEST_MS)) {
     const rd_kafka_resp_err_t code = message == NULL ? RD_KAFKA_RESP_ERR__TIMED_OUT : message->err;
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset >= offset) {
       *ret_message = message;
@@ -140,12 +165,13 @@ trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_
   while (status == TRILHA_OK && count < wanted && bytes < BYTES_MOST && (count == 0 || !trilha_deadline_passed(end))) {
     const int64_t offset = due[count].offset;
     const bool sought = !started;
-    if (!started && rd_kafka_consume_start(topic, partition, offset) != 0) {
+    rd_kafka_message_t *answer = started ? rd_kafka_consume(topic, partition, TRILHA_KAFKA_REQUEST_MS) : NULL;
+    if (!started && !seek(topic, partition, offset, TRILHA_KAFKA_REQUEST_MS, &answer)) {
       status = trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "reading a record again", err);
       break;
     }
     rd_kafka_message_t *message = NULL;
-    status = next_record(topic, partition, offset, &message, err);
+    status = next_record(topic, partition, offset, answer, &message, err);
     const bool found = message != NULL && message->offset == offset;
     if (message != NULL && !found) rd_kafka_message_destroy(message);
     if (found) bytes += message->len;
@@ -173,11 +199,46 @@ trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err
 
 /* librdkafka aborts the process if an admin request to a group's coordinator times out before the coordinator is found.
  * So the request gets the longest timeout that the library allows, and is abandoned with its client long before. */
-trilha_status trilha_kafka_probe_members(trilha_kafka_feed *f, int64_t *ret_members, trilha_error *err) {
+static rd_kafka_AdminOptions_t *options_for_coordinator(const trilha_kafka_feed *f, rd_kafka_admin_op_t operation) {
   enum { LONGEST_TIMEOUT_MS = 3600000 };
-  rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(f->probe.rk, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
-  rd_kafka_queue_t *queue = rd_kafka_queue_new(f->probe.rk);
+  rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(f->probe.rk, operation);
   rd_kafka_AdminOptions_set_request_timeout(options, LONGEST_TIMEOUT_MS, NULL, 0);
+  return options;
+}
+
+static bool lists_an_offset(rd_kafka_event_t *answer) {
+  size_t count = 0;
+  if (rd_kafka_event_error(answer) != RD_KAFKA_RESP_ERR_NO_ERROR) return false;
+  const rd_kafka_group_result_t **groups = rd_kafka_ListConsumerGroupOffsets_result_groups(answer, &count);
+  const rd_kafka_topic_partition_list_t *list = count == 1 ? rd_kafka_group_result_partitions(groups[0]) : NULL;
+  return list != NULL && list->cnt == 1 && list->elems[0].err == RD_KAFKA_RESP_ERR_NO_ERROR &&
+         list->elems[0].offset >= 0;
+}
+
+trilha_status trilha_kafka_probe_group_offset(trilha_kafka_feed *f, const trilha_kafka_partition *partition,
+                                              bool *ret_exists, trilha_error *err) {
+  char group[TRILHA_KAFKA_GROUP_SIZE];
+  trilha_kafka_name_group(f, partition->grupo, group);
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
+  rd_kafka_topic_partition_list_add(list, partition->topic.data, (int32_t)partition->number);
+  rd_kafka_ListConsumerGroupOffsets_t *asked = rd_kafka_ListConsumerGroupOffsets_new(group, list);
+  rd_kafka_AdminOptions_t *options = options_for_coordinator(f, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
+  rd_kafka_queue_t *queue = rd_kafka_queue_new(f->probe.rk);
+  rd_kafka_ListConsumerGroupOffsets(f->probe.rk, &asked, 1, options, queue);
+  rd_kafka_event_t *answer = rd_kafka_queue_poll(queue, TRILHA_KAFKA_REQUEST_MS);
+  const bool answered = answer != NULL;
+  *ret_exists = answered && lists_an_offset(answer);
+  if (answered) rd_kafka_event_destroy(answer);
+  rd_kafka_queue_destroy(queue);
+  rd_kafka_AdminOptions_destroy(options);
+  rd_kafka_ListConsumerGroupOffsets_destroy(asked);
+  return answered ? TRILHA_OK
+                  : trilha_kafka_fail(RD_KAFKA_RESP_ERR__TIMED_OUT, "reading the former group's offsets", err);
+}
+
+trilha_status trilha_kafka_probe_members(trilha_kafka_feed *f, int64_t *ret_members, trilha_error *err) {
+  rd_kafka_AdminOptions_t *options = options_for_coordinator(f, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
+  rd_kafka_queue_t *queue = rd_kafka_queue_new(f->probe.rk);
   rd_kafka_DescribeConsumerGroups(f->probe.rk, (const char *[]){f->group}, 1, options, queue);
   rd_kafka_event_t *answer = rd_kafka_queue_poll(queue, TRILHA_KAFKA_REQUEST_MS);
   size_t count = 0;
