@@ -1,13 +1,16 @@
 /* kafka/client: configures a librdkafka client and translates its errors. */
 #include "kafka/client.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "base/exit.h"
 #include "kafka/token.h"
 
 enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100, LEAVE_MS = 5000, LEAVE_POLL_MS = 10 };
+enum { DESTROY_MS = 3000, UNLIMITED = -1 };
 
 static void set(rd_kafka_conf_t *conf, const char *name, const char *value, trilha_error *err) {
   char why[256];
@@ -106,6 +109,7 @@ trilha_status trilha_kafka_client_open(trilha_kafka_client *client, rd_kafka_typ
   trilha_error_clear(&client->failure);
   trilha_error_clear(&client->cause);
   rd_kafka_conf_set_opaque(take_conf, client);
+  client->type = type;
   client->rk = rd_kafka_new(type, take_conf, why, sizeof why);
   if (client->rk == NULL) {
     rd_kafka_conf_destroy(take_conf);
@@ -140,21 +144,52 @@ trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error 
                           client->cause.status == TRILHA_OK ? rd_kafka_err2str(code) : client->cause.text);
 }
 
-void trilha_kafka_client_close(trilha_kafka_client *client) {
-  trilha_kafka_renewer_stop(client->renewer);
-  client->renewer = NULL;
-  if (client->rk != NULL) rd_kafka_destroy(client->rk);
-  client->rk = NULL;
-}
+typedef struct destruction {
+  rd_kafka_t *rk;
+  atomic_bool one_has_ended; /* of the thread and its waiter; the second one frees this */
+} destruction;
 
 /* This runs none of the client's callbacks, so their owner may be gone. */
-static void *destroy_member(void *take_rk) {
-  rd_kafka_destroy_flags(take_rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+static void *run_destruction(void *user) {
+  destruction *d = user;
+  rd_kafka_destroy_flags(d->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+  if (atomic_exchange(&d->one_has_ended, true)) free(d);
   return NULL;
 }
 
-/* librdkafka cannot destroy a member while a commit is unanswered, and retries one for minutes. Such a client is left
- * to a thread of its own. */
+/* librdkafka cannot destroy a member while a commit is unanswered, and retries one for minutes. Just after one of a
+ * consumer's topics was deleted, it can hang for ever. After `wait_ms`, the client is left to a thread of its own. */
+static void destroy(rd_kafka_t *take_rk, int64_t wait_ms) {
+  pthread_t thread;
+  destruction *d = wait_ms == UNLIMITED ? NULL : calloc(1, sizeof *d);
+  if (d != NULL) d->rk = take_rk;
+  if (d == NULL || trilha_thread_start(&thread, run_destruction, d) != 0) {
+    free(d);
+    rd_kafka_destroy_flags(take_rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    return;
+  }
+  const trilha_deadline end = trilha_deadline_in_ms(wait_ms);
+  while (!atomic_load(&d->one_has_ended) && !trilha_deadline_passed(end)) trilha_clock_sleep_ms(LEAVE_POLL_MS);
+  if (atomic_exchange(&d->one_has_ended, true)) {
+    pthread_join(thread, NULL);
+    free(d);
+  } else {
+    pthread_detach(thread);
+  }
+}
+
+static void close_within(trilha_kafka_client *client, int64_t wait_ms) {
+  trilha_kafka_renewer_stop(client->renewer);
+  client->renewer = NULL;
+  if (client->rk != NULL) destroy(client->rk, wait_ms);
+  client->rk = NULL;
+}
+
+/* A producer is not abandoned: none of its records may be written later. */
+void trilha_kafka_client_close(trilha_kafka_client *client) {
+  close_within(client, client->type == RD_KAFKA_CONSUMER ? DESTROY_MS : UNLIMITED);
+}
+
 bool trilha_kafka_client_leave(trilha_kafka_client *client) {
   const trilha_deadline end = trilha_deadline_in_ms(LEAVE_MS);
   rd_kafka_queue_t *queue = rd_kafka_queue_new(client->rk);
@@ -165,15 +200,8 @@ bool trilha_kafka_client_leave(trilha_kafka_client *client) {
   }
   if (refusal != NULL) rd_kafka_error_destroy(refusal);
   rd_kafka_queue_destroy(queue);
-  rd_kafka_t *rk = client->rk;
-  client->rk = NULL;
-  trilha_kafka_client_close(client);
-  const bool has_left = rd_kafka_consumer_closed(rk);
-  pthread_t thread;
-  if (!has_left && trilha_thread_start(&thread, destroy_member, rk) == 0)
-    pthread_detach(thread);
-  else
-    destroy_member(rk);
+  const bool has_left = rd_kafka_consumer_closed(client->rk);
+  close_within(client, has_left ? DESTROY_MS : 0);
   return has_left;
 }
 

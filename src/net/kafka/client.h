@@ -16,6 +16,7 @@ typedef struct trilha_kafka_client {
   const trilha_diagnostics *diagnostics; /* may be NULL; also called by the thread that renews a token */
   const _Atomic bool *stopping; /* may be NULL; once it is set, requests for offsets and records fail at once */
   rd_kafka_t *rk;
+  rd_kafka_type_t type;
   struct trilha_kafka_renewer *renewer;
   trilha_deadline hurries_until; /* a broker was silent, so requests for offsets wait only briefly */
   trilha_error failure;          /* set when all brokers are down, a login is refused or an error is fatal */
