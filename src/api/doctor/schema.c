@@ -266,10 +266,10 @@ void trilha_doctor_restore(trilha_doctor *d) {
         d, TRILHA_FINDING_PROBLEM,
         "the database was restored, promoted or moved. What was written after %s may be lost. Delivery goes on. To "
         "list what was lost, begin a restore, reconcile each destination and finish it. If nothing was lost, run "
-        "`trilha restore acknowledge` instead",
+        "`trilha restore acknowledge --reason TEXT` instead",
         "o banco foi restaurado, promovido ou movido. O que foi gravado após %s pode ter sido perdido. A entrega "
         "continua. Para listar o que foi perdido, inicie uma restauração, concilie cada destino e conclua-a. Se nada "
-        "foi perdido, execute `trilha restore acknowledge` em vez disto",
+        "foi perdido, execute `trilha restore acknowledge --reason TEXT` em vez disto",
         state.newest_at);
   }
   report_unreadable_identity(d, state.current_identity);

@@ -344,6 +344,10 @@ trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_arch
   if (status != TRILHA_OK || (job->quick && p.marker == TRILHA_ARCHIVE_MARKER_KNOWN)) return status;
   status = look(&s, !job->quick || p.marker == TRILHA_ARCHIVE_MARKER_AHEAD, err);
   if (status == TRILHA_OK && !job->quick) status = require_archive(&s, err);
+  if (status == TRILHA_OK && !job->quick && count_of(&s).foreign > 0)
+    warn_unchecked(&s,
+                   "some files have no event in common with this log, and are not recovered; unless another log shares "
+                   "the location, restore a later backup, or recover into an empty log");
   if (status == TRILHA_OK && !job->quick && count_of(&s).newer > 0)
     status = trilha_archive_refuse_obstacles(a, "recover", job, err);
   for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {

@@ -230,7 +230,7 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         register(shop.url)
         assert counts(log.erase("ana", *ACME, "--json"))["message", "mentioned"] == 1 and holding(shop) == []
         assert "Bromelia" not in json.dumps(report(log, verb="export")) and holding(shop, "Bromelia")
-        log.erase("ana", *ACME, "--mentions")
+        assert "does not record --mentions" in log.erase("ana", *ACME, "--mentions").err
         assert holding(shop, "Bromelia") == []
 
         register(backup.url)

@@ -252,12 +252,15 @@ def test_a_backup_of_the_empty_log_recovers_its_archive_after_it_has_published()
         expected = ids(restored) + ids(s.log)[:4]
         assert "If this one is its restored backup" in refused(restored, "ARCHIVE_FOREIGN")
         assert "ARCHIVE_AHEAD" in restored.run("archive", "adopt", "--to", "cold", "--take-over", "--yes", status=1).err
+        original, s.log = s.log, restored
+        before_recovery = s.copy("before_recovery")
         for _ in range(2):
-            restored.run("archive", "recover", "--from", "cold", "--yes")
+            assert "not recovered" not in restored.run("archive", "recover", "--from", "cold", "--yes").err
         restored.run("archive", "adopt", "--to", "cold", "--take-over", "--yes")
         assert "events archived: 5" in restored.archive(*ALL).out
         assert ids(restored) == expected and finding(restored)["level"] == "ok"
-        refused(s.log, "ARCHIVE_FOREIGN")
+        refused(original, "ARCHIVE_FOREIGN")
+        assert "not recovered" in before_recovery.run("archive", "recover", "--from", "cold").err
 
 
 def test_another_log_is_refused_unless_it_has_always_shared_the_location():

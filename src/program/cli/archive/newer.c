@@ -68,7 +68,8 @@ void trilha_cli_archive_report_newer(trilha_cli *cli, trilha *log, bool restorin
     end_line(cli, place.location);
   } else if (accepted && restoring && *place.location == '\0') {
     trilha_cli_tell(cli, SAY_UNKNOWN);
-  } else if (restoring && strcmp(refusal.code, "ARCHIVE_NOT_PROVEN") == 0) {
+  } else if (restoring &&
+             (strcmp(refusal.code, "ARCHIVE_NOT_PROVEN") == 0 || strcmp(refusal.code, "ARCHIVE_FOREIGN") == 0)) {
     trilha_cli_say(cli, SAY_UNCHECKED, refusal.text);
   } else {
     advise_owner(cli, &place, &refusal);

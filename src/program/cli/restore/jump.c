@@ -10,8 +10,8 @@
 /* clang-format off */
 #define SAY_TO_CLOCK    "%s: sequence numbers jump to the time in microseconds\n", "%s: os números de sequência saltam para o horário em microssegundos\n"
 #define SAY_BY_DISTANCE "%s: sequence numbers jump by %lld\n", "%s: os números de sequência saltam %lld\n"
-#define SAY_ANNOUNCED   "%s: sequence numbers do not jump until %s; run `trilha restore acknowledge` after the move, and before that time\n", \
-                        "%s: os números de sequência não saltam até %s; execute `trilha restore acknowledge` após a mudança, e antes desse horário\n"
+#define SAY_ANNOUNCED   "%s: sequence numbers do not jump until %s; run `trilha restore acknowledge --reason TEXT` after the move, and before that time\n", \
+                        "%s: os números de sequência não saltam até %s; execute `trilha restore acknowledge --reason TEXT` após a mudança, e antes desse horário\n"
 #define SAY_PARTITIONED "a partitioned log ignores --by: its numbers grow by a billion each month, and need a bigint", \
                         "um log particionado ignora --by: seus números crescem um bilhão por mês, e exigem um bigint"
 #define SAY_DURATION    "--for needs a duration, such as 30m or 2h", "--for exige uma duração, como 30m ou 2h"

@@ -6,9 +6,9 @@
 
 #define SAY_IDENTITY_CHANGED                                                                                        \
   "the database's identity changed (`trilha restore status`): after a restore or a failover that lost data, run "   \
-  "`trilha restore begin`; otherwise `trilha restore acknowledge`",                                                 \
+  "`trilha restore begin --reason TEXT`; otherwise `trilha restore acknowledge --reason TEXT`",                     \
       "a identidade do banco mudou (`trilha restore status`): após uma restauração ou um failover com perda de " \
-      "dados, execute `trilha restore begin`; senão, `trilha restore acknowledge`"
+      "dados, execute `trilha restore begin --reason TEXT`; senão, `trilha restore acknowledge --reason TEXT`"
 
 static trilha_restore_state read_state(trilha_outbox *outbox) {
   trilha_restore *restore = NULL;

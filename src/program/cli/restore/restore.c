@@ -22,8 +22,8 @@
 #define SAY_GRANTS      "  service grants to confirm or revoke: %lld\n", "  concessões de serviço a confirmar ou revogar: %lld\n"
 #define SAY_IDENTITY    "  the database's identity changed\n    was %s\n    now %s\n", "  a identidade do banco mudou\n    era %s\n    agora %s\n"
 #define SAY_BEHIND      "  sequences behind their tables: %lld\n", "  sequências atrás de suas tabelas: %lld\n"
-#define SAY_ANSWER      "  if data was lost, run `trilha restore begin`; otherwise `trilha restore acknowledge`\n", \
-                        "  se dados foram perdidos, execute `trilha restore begin`; senão, `trilha restore acknowledge`\n"
+#define SAY_ANSWER      "  if data was lost, run `trilha restore begin --reason TEXT`; otherwise `trilha restore acknowledge --reason TEXT`\n", \
+                        "  se dados foram perdidos, execute `trilha restore begin --reason TEXT`; senão, `trilha restore acknowledge --reason TEXT`\n"
 #define SAY_UNSETTLED   "  destination %.*s: %lld unsettled, ", "  destino %.*s: %lld pendentes, "
 #define SAY_UNASKED     "not reconciled\n", "não conciliado\n"
 #define SAY_RECONCILED  "reconciled\n", "conciliado\n"
