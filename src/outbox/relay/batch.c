@@ -7,6 +7,7 @@
 
 void trilha_relay_batch_heads(trilha_relay *relay, size_t transport, trilha_relay_send_heads send) {
   relay->send_heads[transport] = send;
+  trilha_relay_window_allow(relay, TRILHA_RELAY_BATCHED_LANES);
 }
 
 bool trilha_relay_batches(const trilha_relay_round *round) {

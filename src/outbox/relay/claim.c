@@ -318,12 +318,19 @@ void trilha_relay_claim_soon(trilha_relay_round *round) {
   round->claim_by = trilha_deadline_in_ms(0);
 }
 
+/* A batch's lanes finish together. Smaller claims keep several under way, so that one is settled and the next claimed
+ * while the log stores another. */
+static int64_t lanes_to_claim(const trilha_relay_round *round, const trilha_lanes *lanes) {
+  enum { BATCH = TRILHA_RELAY_BATCHED_LANES / 4 }; /* two fit in one tenant's share */
+  return round->send_heads != NULL && lanes->free > BATCH ? BATCH : lanes->free;
+}
+
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
   if (trilha_relay_window_room(round) == 0 || !trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
   trilha_watch_disarm(&round->watch);
   const trilha_lanes lanes = trilha_relay_lanes(round);
   if (lanes.free == 0) return TRILHA_OK;
-  trilha_claim asked = trilha_relay_claim_of(round, lanes.free);
+  trilha_claim asked = trilha_relay_claim_of(round, lanes_to_claim(round, &lanes));
   trilha_relay_floors_give(&round->floors, &asked);
   asked.shares = round->shares;
   asked.share =

@@ -28,6 +28,7 @@ enum {
   TRILHA_RELAY_QUICK_CLAIMS = 8, /* or within this multiple of the fastest claim */
   TRILHA_RELAY_OVERSIZED = 8,    /* a window shrinks if it exceeds this multiple of what live traffic uses */
   TRILHA_RELAY_BATCH_BYTES_AIM = 4 << 20, /* of payload; more lanes would be too much to hold */
+  TRILHA_RELAY_BATCHED_LANES = 512,       /* in flight for send_heads, of a relay that is told no number */
   TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
   TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
   TRILHA_RELAY_FRESH_MS = 1000, /* a message that waited for less is not of a backlog: somebody may look at the clock */
@@ -401,6 +402,8 @@ int64_t trilha_relay_failed_before_us(const trilha_relay_round *round);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);
+/* Before the relay runs: lets windows grow to that many lanes, unless a limit is configured. */
+void trilha_relay_window_allow(trilha_relay *relay, unsigned lanes);
 /* Call it once the group's messages are read. */
 void trilha_relay_window_note_claim(trilha_relay_round *round, trilha_relay_group *group);
 /* Call it for each of the group's lanes. */

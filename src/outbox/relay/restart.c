@@ -14,9 +14,7 @@ enum {
 
 void trilha_relay_host(trilha_relay *relay, bool restarts) {
   relay->hosted = true;
-  /* A crash costs every leased lane an attempt, and a prefetched lane would occupy a configured quota. */
-  if (relay->lanes_grow && relay->quota_grows && relay->policy.attempts_max == 0)
-    relay->options.lanes = TRILHA_RELAY_HANDLER_LANES;
+  trilha_relay_window_allow(relay, TRILHA_RELAY_HANDLER_LANES);
   relay->restarts = restarts;
 }
 

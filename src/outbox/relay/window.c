@@ -10,6 +10,12 @@ void trilha_relay_window_init(trilha_relay_round *round) {
   round->window = relay->lanes_grow ? TRILHA_RELAY_LANES_FIRST : relay->options.lanes;
 }
 
+/* A crash costs every leased lane an attempt, and a waiting lane would occupy a configured quota. */
+void trilha_relay_window_allow(trilha_relay *relay, unsigned lanes) {
+  if (relay->lanes_grow && relay->quota_grows && relay->policy.attempts_max == 0 && relay->options.lanes < lanes)
+    relay->options.lanes = lanes;
+}
+
 unsigned trilha_relay_quota(const trilha_relay_round *round) {
   const trilha_relay *relay = round->worker->relay;
   if (!relay->quota_grows || round->window < TRILHA_RELAY_LANES_FIRST) return relay->options.tenant_quota;
@@ -79,9 +85,11 @@ static bool has_slow_call(const trilha_relay_round *round, int64_t now_ns) {
 static bool may_double(const trilha_relay_round *round, const trilha_relay_group *group) {
   enum { CLAIM_TIMES = 4 };
   if (round->window < TRILHA_RELAY_LANES_MAX) return true;
+  if (round->window >= round->worker->relay->options.lanes) return false;
+  if (round->send_heads != NULL) return round->window < TRILHA_RELAY_BATCHED_LANES;
   const int64_t now_ns = trilha_clock_monotonic_ns();
-  return round->in_process && round->window < round->worker->relay->options.lanes &&
-         now_ns - group->begun_ns <= CLAIM_TIMES * group->claim_ns && !has_slow_call(round, now_ns);
+  return round->in_process && now_ns - group->begun_ns <= CLAIM_TIMES * group->claim_ns &&
+         !has_slow_call(round, now_ns);
 }
 
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {

@@ -32,6 +32,7 @@ static void collect(trilha_relay_worker *w) {
 
 /* Together with others that end soon: one transaction for many. */
 static bool is_time_to_settle(const trilha_relay_round *round) {
+  if (round->send_heads != NULL && round->finished.count >= TRILHA_RELAY_LANES_FIRST) return true; /* a whole batch */
   return round->finished.count > 0 &&
          (round->finished.count == round->open || 2 * round->finished.count >= round->window ||
           round->finished.count >= TRILHA_RELAY_LANES_MAX || trilha_deadline_passed(round->settle_by));
