@@ -109,7 +109,7 @@ def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_a_warn
                 assert consumer.wait(TIMEOUT_S) == 0, s.log()
                 s.spawn(*consume())
             until(lambda: stored(s) > 3, s.log)
-            assert UNVERIFIED in s.log(), (stops, s.log())
+            until(lambda: UNVERIFIED in s.log(), s.log)  # the check comes with the next commit, after the position is stored
 
 
 @on_both_stores
