@@ -131,16 +131,16 @@ trilha_status trilha_api_check_message(trilha_call *call, trilha_outbox *outbox,
 /* One parameter that a route knows. Values are decoded, live in the call's `memory`, and are absent when not given. */
 typedef struct trilha_parameter {
   const char *name;
-  bool is_number;
   int64_t least;
+  bool is_number;
+  bool given;
   trilha_text text;
   int64_t number;
-  bool given;
 } trilha_parameter;
 /* False: a 400 was answered (an unknown name, a name twice, a broken escape, a number that is none). */
+bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory);
 /* The same for a route that knows none. */
 bool trilha_api_no_parameters(trilha_call *call);
-bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory);
 
 /* One member of a body that a route knows. Texts live as long as the document. */
 typedef enum trilha_member_kind {
@@ -151,13 +151,13 @@ typedef enum trilha_member_kind {
 } trilha_member_kind;
 typedef struct trilha_member {
   const char *name;
+  size_t chars_max; /* of a text; 0: TRILHA_SERVE_TEXT_CHARS_MAX */
   trilha_member_kind kind;
   bool needed;
-  size_t chars_max; /* of a text; 0: TRILHA_SERVE_TEXT_CHARS_MAX */
   bool given;
+  bool truth;
   trilha_text text;
   int64_t number; /* at least 1 */
-  bool truth;
   const trilha_json_value *list;
 } trilha_member;
 /* Reads a body that is one JSON object with these members and no other (body.c). False: a 400 or 415 was answered. The
@@ -167,7 +167,7 @@ bool trilha_api_body(trilha_call *call, trilha_member *members, size_t count, tr
 /* --- answers (answer.c)
  * ------------------------------------------------------------------------------------------------ */
 
-/* The headers of every answer: it is data, whatever somebody wrote into it, and nobody keeps it (field report B32). */
+/* The headers of every answer: it is data, whatever somebody wrote into it, and nobody keeps it. */
 void trilha_answer_as_data(trilha_http_answer *answer);
 /* application/problem+json (RFC 9457); code and detail may be NULL. */
 void trilha_answer_problem(trilha_http_answer *answer, unsigned status, const char *code, const char *detail);
