@@ -19,6 +19,7 @@ def zstd(b):
     (b.lib / b.file).write_text("VERSION")
     libraries.describe(b.prefix, "libzstd", "1")
 libraries.RECIPES = (zstd,)
+toolchain.clang_command = lambda target, level: "false"
 sources.unpack = lambda source, folder: folder.mkdir(parents=True)
 target = toolchain.TARGETS["linux-x64"]
 libraries.build(target, libraries.unix_plan(target))

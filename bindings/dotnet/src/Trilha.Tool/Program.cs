@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Trilha;
 
-/// <summary>Runs the native program with this process's streams, signals and exit status. On Linux the program replaces the process.</summary>
+/// <summary>Runs the native program with this process's streams, signals and exit status. On Linux and macOS the program replaces the process.</summary>
 internal static partial class Program
 {
     // As in a shell, so that they differ from the program's own statuses.
@@ -23,11 +23,11 @@ internal static partial class Program
     {
         var program = Path.Combine(
             AppContext.BaseDirectory,
-            OperatingSystem.IsWindows() ? @"win-x64\trilha.exe" : $"{LinuxRuntime()}/trilha"
+            OperatingSystem.IsWindows() ? @"win-x64\trilha.exe" : $"{UnixRuntime()}/trilha"
         );
         if (OperatingSystem.IsWindows() && File.Exists(program))
             return RunAsChild(program, arguments);
-        if (!OperatingSystem.IsLinux() || !File.Exists(program))
+        if (!(OperatingSystem.IsLinux() || OperatingSystem.IsMacOS()) || !File.Exists(program))
         {
             Console.Error.WriteLine(
                 $"trilha: this package has no program for {RuntimeInformation.RuntimeIdentifier}. {LoadAdvice.ForThisProcess}"
@@ -74,10 +74,11 @@ internal static partial class Program
     }
 
     // A distribution's own build of .NET reports a name such as alpine.3.22-x64.
-    private static string LinuxRuntime()
+    private static string UnixRuntime()
     {
         var musl = RuntimeInformation.RuntimeIdentifier.Split('-', '.').Any(part => part is "musl" or "alpine");
-        return $"linux{(musl ? "-musl" : "")}-{RuntimeInformation.ProcessArchitecture}".ToLowerInvariant();
+        var system = OperatingSystem.IsMacOS() ? "osx" : $"linux{(musl ? "-musl" : "")}";
+        return $"{system}-{RuntimeInformation.ProcessArchitecture}".ToLowerInvariant();
     }
 
     // The runtime would delete them at its exit, which never comes.
