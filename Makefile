@@ -8,10 +8,12 @@ PREFIX ?= /usr/local
 MESON_FLAGS ?=
 # More options for tools/run-tests.
 RUN_FLAGS ?=
+# More options for tools/dist.
+DIST_FLAGS ?=
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-dotnet test-windows test-portable example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help help-all deps build test test-build test-all test-partitioned test-node demo demo-dotnet check format lint tidy reference sanitize threads model valgrind bench bench-dist bench-large bench-peers fault fault-kafka simulate fuzz soak requests restore-drill node-package dotnet-package dist test-dist test-production test-dotnet test-windows test-portable example-nestjs demo-kafka install uninstall deb clean fresh
 
 DAILY = demo build test test-all check format reference dotnet-package node-package clean
 DESCRIBE = sed 's/:.*\#\# /\t/' | expand -t 18
@@ -30,9 +32,9 @@ deps: ## install the Debian packages and pinned tools that are missing
 
 build: ## build the program (build/trilha) and the library
 	@command -v meson >/dev/null && command -v ninja >/dev/null || \
-	  { echo "meson and ninja are needed: make deps installs everything that is" >&2; exit 1; }
+	  { echo "meson and ninja are needed: tools/install-deps build installs them" >&2; exit 1; }
 	@test -f $(BUILD)/build.ninja || meson setup $(BUILD) -Dtests=false $(MESON_FLAGS) >$(BUILD).log 2>&1 || \
-	  { cat $(BUILD).log; rm -f $(BUILD).log; echo "if a library is missing: make deps" >&2; exit 1; }
+	  { cat $(BUILD).log; rm -f $(BUILD).log; echo "if a library is missing: tools/install-deps build" >&2; exit 1; }
 	@rm -f $(BUILD).log
 	@ninja -C $(BUILD) $$(test -t 1 || echo --quiet)
 
@@ -197,24 +199,26 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
 
-node-package: ## build the npm package for this machine (build/trilha-node.tgz)
-	@tools/install-deps build
+node-package: ## build the npm package for this machine and servers like it (build/trilha-node.tgz)
+	@tools/install-deps build pack
 	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
 	@bindings/node/scripts/prepare $(abspath $(BUILD))
-	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz $(BUILD)/trilha
-	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
+	@rm -rf $(BUILD)/prebuilds
+	@tools/carry-libraries $(BUILD)/prebuilds/linux-$$(node -p process.arch) $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha
+	@bindings/node/scripts/pack $(BUILD)/prebuilds $(BUILD)/trilha-node.tgz
+	@echo "mkdir -p vendor && cp '$(abspath $(BUILD))/trilha-node.tgz' vendor && npm install ./vendor/trilha-node.tgz"
 
-dotnet-package: ## build the NuGet packages for this machine (build/nuget), installing the SDK if needed
-	@tools/install-deps build
+dotnet-package: ## build the NuGet packages for this machine and servers like it (build/nuget), installing the SDK if needed
+	@tools/install-deps build pack
 	@tools/install-dotnet >/dev/null
 	@echo "building the library and the program; the first time, this takes a few minutes"
 	@$(MAKE) --no-print-directory build
 	@bindings/dotnet/scripts/pack $(BUILD) $(BUILD)/nuget
-	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget'   # then follow README.md, From .NET"
+	@echo "export TRILHA_PACKAGES='$(abspath $(BUILD))/nuget' TRILHA_VERSION=$$(bindings/dotnet/scripts/version $(BUILD)/nuget)   # then follow README.md, From .NET"
 
 demo-dotnet: ## run the purchasing system of examples/dotnet on SQLite, with a failure and its repair; installs the .NET SDK unless the system has it
-	@tools/install-deps build
+	@tools/install-deps build pack
 	@echo "building the library and the program; the first time, this takes a few minutes"
 	@$(MAKE) --no-print-directory build
 	@examples/dotnet/build $(BUILD) Demo
@@ -223,11 +227,16 @@ demo-dotnet: ## run the purchasing system of examples/dotnet on SQLite, with a f
 dist: ## build the self-contained npm and NuGet packages, program and C library into build/dist (T=linux-x64: one; SOURCES=FILE: from a sources archive)
 	@tools/install-deps build dist
 	@tools/install-tools dist
-	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(if $(SOURCES),--sources $(SOURCES)) $(T)
+	@PATH=$$(tools/install-node --find):$$PATH tools/dist --output $(BUILD)/dist $(if $(SOURCES),--sources $(SOURCES)) $(DIST_FLAGS) $(T)
 
 test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu; inspect those for macOS
 	@tools/install-deps core roots
 	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
+
+test-production: dotnet-package node-package ## follow the README to an image's files for .NET and NestJS, and deliver where only the runtime is installed
+	@tools/install-deps core
+	@tools/install-tools nest-new
+	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_production.py $(BUILD)
 
 test-dotnet: ## test the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
 	@tools/install-deps test
@@ -274,7 +283,7 @@ deb: ## build the Debian packages into build/deb
 	@tools/install-deps build deb
 	@tools/build-deb
 
-fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs debootstrap)
+fresh: ## prove `make demo` and `make test` on an empty Debian (root, needs debootstrap)
 	@tools/try-fresh
 
 clean: ## remove every build folder

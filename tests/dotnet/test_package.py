@@ -46,13 +46,14 @@ def packages():
     folder = pathlib.Path(sys.argv[2] if sys.argv[2:] else BUILD / "nuget").resolve()
     if not sys.argv[2:]:
         subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, folder], stdout=sys.stderr, check=True)
-    # NuGet never unpacks a version twice, so the user's cache could hold other files than these.
+    # Each pack has a new version, which would pile up in the user's cache.
     cache = BUILD / "nuget-cache"
     for stale in cache.glob("trilha*"):
         shutil.rmtree(stale)
     os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(folder), NUGET_PACKAGES=str(cache),
                       DOTNET_CLI_HOME=str(cache / "home"), DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false",
                       MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false", DOTNET_BUNDLE_EXTRACT_BASE_DIR=SCRATCH.name)
+    os.environ["TRILHA_VERSION"] = next(folder.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
     return folder
 
 
@@ -122,9 +123,9 @@ def on_both_stores(test):
 
 
 def test_each_package_has_documentation_symbols_and_a_readme():
-    version = re.search(r"--version (\d\S+)", CREATE)[1]
+    folder, version = packages(), os.environ["TRILHA_VERSION"]
     for name in ("Trilha", "Trilha.AspNetCore", "Trilha.EntityFrameworkCore", "Trilha.Relay"):
-        with zipfile.ZipFile(packages() / f"{name}.{version}.nupkg") as package:
+        with zipfile.ZipFile(folder / f"{name}.{version}.nupkg") as package:
             assert {"README.md", f"lib/net10.0/{name}.xml"} <= set(package.namelist())
             assert b"MPDB" in package.read(f"lib/net10.0/{name}.dll")  # the signature of embedded symbols
             assert any(path.endswith("/native/libtrilha.so") for path in package.namelist()) == (name == "Trilha.Relay")
@@ -142,6 +143,15 @@ def test_orders_that_come_at_once_get_one_invoice_each():
     shop.empty()
     shop.run("dotnet ef database update --no-build")
     assert shop.invoices_after_an_order(200, orders=200) == [12] * 200
+
+
+def test_a_publish_warns_of_a_runtime_without_a_library():
+    """Alpine would get the library for glibc."""
+    publish = "dotnet msbuild -t:PrepareForPublish"
+    shop = shop_on("sqlite")
+    assert "TRILHA001" not in shop.run(publish)
+    for runtime in ("linux-arm", *([] if sys.argv[2:] else ["osx-arm64", "linux-musl-x64"])):
+        assert re.search(f"warning TRILHA001: .* for {runtime},.*linux-x64.*`make dist`", shop.run(f"{publish} -p:RuntimeIdentifier={runtime}"))
 
 
 @on_both_stores

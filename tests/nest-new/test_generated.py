@@ -89,8 +89,8 @@ def generate(name: str, flags: str = "") -> Path:
 def after_an_order(app: Path, **variables: str) -> Iterator[str]:
     """Step 5. Yields the running application's URL."""
     log = app / "log"
-    with log.open("w") as out, subprocess.Popen(printed("npm start").split(), cwd=app, env=ENV | variables, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                                start_new_session=True) as npm:
+    with log.open("w") as out, subprocess.Popen(["env", *printed("NODE_ENV=").split()], cwd=app, env=ENV | variables, stdin=subprocess.DEVNULL,
+                                                stdout=out, stderr=out, start_new_session=True) as npm:
         def wait_for(pattern: str) -> re.Match[str]:
             found = until(lambda: re.search(pattern + "\n", log.read_text()) or npm.poll() is not None, f"the application prints {pattern}")
             assert isinstance(found, re.Match), log.read_text()

@@ -16,7 +16,7 @@ DIST = pathlib.Path(sys.argv[1]).resolve()
 README = (ROOT / "bindings/dotnet/README.md").read_text()
 CREATE, MIGRATE, REQUESTS = re.findall(r"(?s)```sh\n(.*?)```", README)[:3]
 PROGRAM = re.findall(r"(?s)```csharp\n(.*?)```", README)[0]
-VERSION = re.findall(r"Trilha.Relay --version (\S+)", CREATE)[0]
+VERSION = next(DIST.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
 MORE_PACKAGES = f"dotnet add package Npgsql.EntityFrameworkCore.PostgreSQL --version '10.*'; dotnet add package Trilha.AspNetCore --version {VERSION}"
 OUTPUT = "bin/Debug/net10.0"
 
@@ -26,7 +26,7 @@ def template() -> pathlib.Path:
     """The commands that download run on Linux, and fill the Windows user's package cache. Windows unpacks Trilha's own packages."""
     folder, cache = new_folder("modelo"), DIST.parent / "nuget-cache"
     sdk = on_linux(ROOT / "tools/install-dotnet").strip()
-    on_linux("bash", "-ec", CREATE + MORE_PACKAGES, cwd=folder,
+    on_linux("bash", "-ec", CREATE + MORE_PACKAGES, cwd=folder, TRILHA_VERSION=VERSION,
              PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, TRILHA_PACKAGES=str(DIST), NUGET_PACKAGES=str(cache), DOTNET_CLI_HOME=str(folder),
              DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1")
     for path in [*cache.glob("trilha*"), folder / "Shop/obj"]:

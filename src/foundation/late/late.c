@@ -25,6 +25,14 @@ static void *open_bundled(const trilha_late_library *library, int flags) {
   return dlopen(path, flags);
 }
 
+/* The copy of a system's library that tools/carry-libraries put into a package. This file's RUNPATH leads to it. */
+static void *open_carried(const trilha_late_library *library, int flags) {
+  if (strncmp(library->file, "lib", 3) != 0) return NULL;
+  char name[NAME_MAX];
+  (void)snprintf(name, sizeof name, "libtrilha-%s", library->file + 3);
+  return dlopen(name, flags);
+}
+
 static trilha_status missing(const trilha_late_library *library, const char *why, trilha_error *err) {
   if (strcmp(library->file, "./") == 0 && !trilha_os_has.services)
     return trilha_error_platform(err, library->needed_for);
@@ -83,7 +91,8 @@ static void *open_library(const trilha_late_library *library) {
   const int flags = RTLD_NOW | RTLD_LOCAL | (stays ? RTLD_NODELETE : 0);
   if (is_bundled(library)) return open_bundled(library, flags);
   if (dlsym(RTLD_DEFAULT, library->names[0]) != NULL) return dlopen(NULL, RTLD_NOW);
-  return dlopen(library->file, flags);
+  void *carried = open_carried(library, flags);
+  return carried != NULL ? carried : dlopen(library->file, flags);
 }
 
 static trilha_status load(const trilha_late_library *library, void **ret_handle, void *functions, trilha_error *err) {

@@ -16,7 +16,7 @@ internal static class LoadAdvice
                 $"Windows needs the packages of `make dist T=win-x64`, not those of `make dotnet-package`. {Blocked}",
             (true, _) =>
                 "On Windows it needs an x64 process: use .NET for x64, which Windows 11 on ARM64 emulates, or WSL 2.",
-            _ =>
-                "It runs on Linux, and on Windows for x64. On another machine than the one that built them, use the packages of `make dist`.",
+            _ => "The packages of `make dotnet-package` need Linux, with the processor of the machine that built them "
+                + "and a glibc at least as new. For Alpine, macOS or another system, use the packages of `make dist`.",
         };
 }
