@@ -1,4 +1,4 @@
-/* The Node-API addon: trilha/async.h for JavaScript. src/native.ts declares the same functions for TypeScript.
+/* The Node-API addon: trilha/async.h for JavaScript. src/session/native.ts declares the same functions for TypeScript.
  *
  * Functions that take a napi_env run on the JavaScript thread and never wait for I/O. They return a failure as a
  * string, the JSON of its trilha_error. Calls that block are jobs, which run on threads of their own. */
@@ -110,7 +110,7 @@ void node_password_free(node_session *session);
 
 /* --- job.c ------------------------------------------------------------------------------------------------------- */
 
-/* The same numbers as MessageKind in src/native.ts. */
+/* The same numbers as MessageKind in src/session/native.ts. */
 typedef enum node_message_kind { NODE_RESULT, NODE_FAILURE, NODE_PART, NODE_PASSWORD_WANTED } node_message_kind;
 
 /* Sends a copy of `json` to JavaScript, from any thread. False: out of memory. */

@@ -5,7 +5,7 @@
  * database work while JavaScript goes through the rest of a large batch. */
 enum { TURN_ITEMS = 128 };
 
-/* The arguments of ItemSink in src/native.ts. */
+/* The arguments of ItemSink in src/session/native.ts. */
 enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, PUBLISH, FAILED_BEFORE, ARGUMENTS };
 
 typedef struct conversion {

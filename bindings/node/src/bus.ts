@@ -1,5 +1,5 @@
-import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
-import { restartAfterFailures } from './consumer-restarts.js';
+import { type ConsumerOptions, RunningConsumer, handlerName } from './log/consumer.js';
+import { restartAfterFailures } from './log/consumer-restarts.js';
 import {
   type DeadMessage,
   type DeadMessageFilter,
@@ -8,9 +8,9 @@ import {
   type WhichOutbox,
   listDeadMessages,
   retryDeadMessage,
-} from './dead-messages.js';
-import type { ManipuladorEvento } from './delivery.js';
-import type { Handler } from './running-delivery.js';
+} from './relay/dead-messages.js';
+import type { ManipuladorEvento } from './handlers/delivery.js';
+import type { Handler } from './handlers/running-delivery.js';
 import {
   type ConsultarEventosDto,
   type ConsumerState,
@@ -26,11 +26,11 @@ import {
   type StoredEvent,
   reviveEvent,
   reviveRows,
-} from './dto.js';
-import { TrilhaError, invalidArgument } from './errors.js';
-import { withHostFaults } from './host-faults.js';
-import { KafkaSubscriptions } from './kafka.js';
-import { type OptionNames, refuseUnknownOptions } from './native.js';
+} from './foundation/dto.js';
+import { TrilhaError, invalidArgument } from './foundation/errors.js';
+import { withHostFaults } from './health/host-faults.js';
+import { KafkaSubscriptions } from './log/kafka.js';
+import { type OptionNames, refuseUnknownOptions } from './session/native.js';
 import {
   ARCHIVE_OPTIONS,
   type ArchiveOptions,
@@ -38,13 +38,19 @@ import {
   type TypeSource,
   checkMilliseconds,
 } from './options.js';
-import { type OutboxOperator, outboxOperator } from './outbox-operator.js';
-import { snapshotPayload } from './payload.js';
-import { acceptProxies, markTarget } from './proxies.js';
-import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
-import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
-import { type RetryOptions, retryArguments, retryOf } from './retry.js';
-import { Session } from './session.js';
+import { type OutboxOperator, outboxOperator } from './relay/outbox-operator.js';
+import { snapshotPayload } from './foundation/payload.js';
+import { acceptProxies, markTarget } from './foundation/proxies.js';
+import {
+  type InstallOutboxOptions,
+  type Relay,
+  type RelayOptions,
+  RunningRelay,
+  installOutbox,
+} from './relay/relay.js';
+import { type SearchOptions, type SearchPage, searchEvents } from './log/search.js';
+import { type RetryOptions, retryArguments, retryOf } from './log/retry.js';
+import { Session } from './session/session.js';
 import {
   type EraseSubjectOptions,
   type ExportSubjectOptions,
@@ -53,11 +59,11 @@ import {
   type SubjectReport,
   eraseSubject,
   searchSubject,
-} from './subjects.js';
-import { Checks, type HealthFinding, type HealthWarning } from './checks.js';
-import { now, sleep, within } from './timers.js';
-import { typeArguments } from './type-files.js';
-import { RunningWorker, type Worker } from './worker.js';
+} from './log/subjects.js';
+import { Checks, type HealthFinding, type HealthWarning } from './health/checks.js';
+import { now, sleep, within } from './foundation/timers.js';
+import { typeArguments } from './log/type-files.js';
+import { RunningWorker, type Worker } from './session/worker.js';
 
 /** Who acts and why, for the audit trail. */
 export interface Audited {

@@ -1,7 +1,7 @@
 export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus.js';
-export type { ConcurrencyOptions } from './concurrency.js';
-export type { ConsumerOptions } from './consumer.js';
-export type { RetryOptions } from './retry.js';
+export type { ConcurrencyOptions } from './log/concurrency.js';
+export type { ConsumerOptions } from './log/consumer.js';
+export type { RetryOptions } from './log/retry.js';
 export {
   type AroundDelivery,
   type Delivery,
@@ -10,7 +10,7 @@ export {
   type Query,
   currentDelivery,
   outsideDelivery,
-} from './delivery.js';
+} from './handlers/delivery.js';
 export type {
   ConsultarEventosDto,
   ConsumerState,
@@ -33,9 +33,9 @@ export type {
   StoredEventTypes,
   StoredPayloadOf,
   TypeVersion,
-} from './dto.js';
-export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './errors.js';
-export type { KafkaSettings } from './kafka.js';
+} from './foundation/dto.js';
+export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './foundation/errors.js';
+export type { KafkaSettings } from './log/kafka.js';
 export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
 export type {
   InstallOutboxOptions,
@@ -44,9 +44,9 @@ export type {
   OutboxLocation,
   Relay,
   RelayOptions,
-} from './relay.js';
-export type { SearchOptions, SearchPage, SearchValue } from './search.js';
-export { SubjectIncompleteError } from './subjects.js';
+} from './relay/relay.js';
+export type { SearchOptions, SearchPage, SearchValue } from './log/search.js';
+export { SubjectIncompleteError } from './log/subjects.js';
 export type {
   EraseSubjectOptions,
   ExportSubjectOptions,
@@ -57,12 +57,12 @@ export type {
   SubjectRecordState,
   SubjectReport,
   SubjectSource,
-} from './subjects.js';
-export type { Worker } from './worker.js';
-export type { HealthFinding, HealthWarning } from './checks.js';
-export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './dead-messages.js';
-export { DeliveryError, type DeliveryErrorOptions } from './delivery-error.js';
-export type { PasswordProvider } from './password.js';
+} from './log/subjects.js';
+export type { Worker } from './session/worker.js';
+export type { HealthFinding, HealthWarning } from './health/checks.js';
+export type { DeadMessage, DeadMessageFilter, DeadMessageId, RetryDeadMessageOptions } from './relay/dead-messages.js';
+export { DeliveryError, type DeliveryErrorOptions } from './handlers/delivery-error.js';
+export type { PasswordProvider } from './session/password.js';
 export type {
   CorrectOptions,
   DiscardOptions,
@@ -72,7 +72,7 @@ export type {
   PauseOptions,
   ReceiptOptions,
   ResendOptions,
-} from './outbox-operator.js';
+} from './relay/outbox-operator.js';
 export type {
   CorrectedMessage,
   InspectedMessage,
@@ -88,5 +88,5 @@ export type {
   ReceiptFact,
   ResentMessages,
   RevealedErrors,
-} from './outbox-records.js';
-export type { RetentionOptions, RetentionPeriods } from './retention.js';
+} from './relay/outbox-records.js';
+export type { RetentionOptions, RetentionPeriods } from './relay/retention.js';

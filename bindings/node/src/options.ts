@@ -1,10 +1,10 @@
 // The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
-import type { AroundDelivery, HandlerErrorHook } from './delivery.js';
-import type { TypeVersion } from './dto.js';
-import { invalidArgument } from './errors.js';
-import { type KafkaSettings, kafkaSettings } from './kafka.js';
-import { type OptionNames, refuseUnknownOptions, toJobJson } from './native.js';
-import type { PasswordProvider } from './password.js';
+import type { AroundDelivery, HandlerErrorHook } from './handlers/delivery.js';
+import type { TypeVersion } from './foundation/dto.js';
+import { invalidArgument } from './foundation/errors.js';
+import { type KafkaSettings, kafkaSettings } from './log/kafka.js';
+import { type OptionNames, refuseUnknownOptions, toJobJson } from './session/native.js';
+import type { PasswordProvider } from './session/password.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 

@@ -1,7 +1,7 @@
 // Finds the addon and the program that were built for this machine.
 import { closeSync, existsSync, openSync, readSync, readdirSync } from 'node:fs';
 import { join, normalize } from 'node:path';
-import { TrilhaError } from './errors.js';
+import { TrilhaError } from './foundation/errors.js';
 
 const unusable = (message: string): TrilhaError =>
   new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message });
@@ -36,6 +36,22 @@ export const WINDOWS_ADVICE =
 
 const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'linux', darwin: 'darwin', win32: 'win' };
 
+/** The name that `make dist` has for this machine. */
+function thisTarget(): string {
+  const musl = process.platform === 'linux' && runsOnMusl();
+  return `${SYSTEMS[process.platform] ?? process.platform}-${process.arch}${musl ? '-musl' : ''}`;
+}
+
+/** How to get a package that runs on this machine. */
+export function buildAdvice(): string {
+  if (process.arch !== 'x64' && process.arch !== 'arm64') return "run 'make node-package' on a system like this one";
+  const where = process.platform === 'win32' ? 'Debian, which may run in WSL 2' : 'Debian';
+  return (
+    `install the package that 'make dist T=${thisTarget()}' builds on ${where}; ` +
+    "that of 'make node-package' needs Linux with its build machine's architecture and a glibc at least as new"
+  );
+}
+
 /** The path of the addon or the program. A package that was built on one machine does not name its C library. */
 export function prebuilt(name: string): string {
   const system = SYSTEMS[process.platform];
@@ -54,15 +70,12 @@ export function prebuilt(name: string): string {
     );
   }
   const folder = join(__dirname, '../../prebuilds');
-  const machine = `${system}-${process.arch}`;
-  const targets = process.platform === 'linux' && runsOnMusl() ? [`${machine}-musl`, machine] : [machine];
+  const targets = [thisTarget(), `${system}-${process.arch}`];
   const found = targets.map((target) => join(folder, target, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   const others = existsSync(folder) ? readdirSync(folder).filter((each) => existsSync(join(folder, each, name))) : [];
   throw unusable(
     `this package has no ${name} for ${targets[0]}${others.length > 0 ? `, only for ${others.join(', ')}` : ''}: ` +
-      (system === 'win'
-        ? "install the one that 'make dist T=win-x64' builds on Debian, which may run in WSL 2"
-        : "install the one that 'make dist' builds, or run 'make node-package' on a system like this one"),
+      buildAdvice(),
   );
 }

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { type EventBus, openBus } from './bus.js';
-import { TrilhaError, invalidArgument } from './errors.js';
+import { TrilhaError, invalidArgument } from './foundation/errors.js';
 import { checkDelayMs } from './outbox/delay.js';
 import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
-import { createTemporaryStore } from './temporary-stores.js';
-import { now, sleep } from './timers.js';
+import { createTemporaryStore } from './session/temporary-stores.js';
+import { now, sleep } from './foundation/timers.js';
 
-export { type SelfTestFinding, selfTest } from './self-test.js';
+export { type SelfTestFinding, selfTest } from './health/self-test.js';
 
 export interface TestBusOptions extends BusOptions {
   /** The database of outboxes that name none: the one that your ORM uses in the test. Default: the bus's store. */

@@ -66,7 +66,7 @@ test('the declarations of every entry point compile without skipLibCheck', () =>
   assert.doesNotMatch(stdout, /^(node_modules\/trilha\/|all\.ts|error).*TS\d+/m);
 });
 
-test('a missing system library is reported with its Debian package', () => {
+test('a missing library is reported by name', () => {
   // The copy asks for a version of the library that no system has.
   const bytes = readFileSync(addon)
     .toString('latin1')
@@ -78,7 +78,7 @@ test('a missing system library is reported with its Debian package', () => {
     "require('trilha').openBus().catch((error) => console.log(error.code, error.message))",
     { TRILHA_NODE_ADDON: 'other.node' },
   );
-  assert.equal(said, "LIBRARY_MISSING Trilha needs libutf8proc.so.0: install it (Debian's package libutf8proc2)\n");
+  assert.match(said, /^LIBRARY_MISSING Trilha needs libutf8proc\.so\.0: .*make node-package/);
 });
 
 test('the package excludes no platform and no version of an ORM, and explains where it cannot load', () => {
@@ -98,9 +98,15 @@ test('the package excludes no platform and no version of an ORM, and explains wh
   assert.match(on('aix'), /^ADDON_UNUSABLE .*only on Linux, macOS and Windows, and this is aix/);
   assert.match(on('win32'), /^ADDON_UNUSABLE .*no trilha.node for win-x64, only for linux-.*make dist T=win-x64/);
   assert.match(on('win32', 'arm64'), /^ADDON_UNUSABLE .*needs Node for x64, and this one is for arm64.*WSL 2/);
-  assert.match(on('darwin'), /^ADDON_UNUSABLE .*no trilha.node for darwin-\w+, only for linux-/);
+  assert.match(
+    on('darwin'),
+    /^ADDON_UNUSABLE .*no trilha.node for darwin-x64, only for linux-.*make dist T=darwin-x64/,
+  );
   const other = `Object.defineProperty(process, 'arch', { value: 's390x' }); require('trilha')${open}`;
-  assert.match(run(app, 's390x.cjs', other), /^ADDON_UNUSABLE .*no trilha.node for linux-s390x, only for linux-/);
+  assert.match(
+    run(app, 's390x.cjs', other),
+    /^ADDON_UNUSABLE .*no trilha.node for linux-s390x, only for linux-\w+: run 'make node-package'/,
+  );
   // A bundle has the same code at another path.
   cpSync(join(app, 'node_modules/trilha/dist/src'), join(app, 'bundle'), { recursive: true });
   assert.match(run(app, 'bundled.cjs', `require('./bundle/index.js')${open}`), /^ADDON_UNUSABLE .*keep it external/);

@@ -13,7 +13,7 @@ import {
   VERSION_NEUTRAL,
 } from '@nestjs/common';
 import { ApplicationConfig, HttpAdapterHost } from '@nestjs/core';
-import { invalidArgument } from '../errors.js';
+import { invalidArgument } from '../foundation/errors.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
 import { type HostRequest, Mount } from './mount.js';
 import { type ConsoleOptions, checkOptions, pathOf } from './options.js';

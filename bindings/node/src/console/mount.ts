@@ -1,7 +1,7 @@
 // Passes requests to the C library, which has the console's files, routes and access rules.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Logger } from '@nestjs/common';
-import type { Session } from '../session.js';
+import type { Session } from '../session/session.js';
 import { parsedBody, takeBody } from './body.js';
 import { type ConsoleOptions, callerArguments } from './options.js';
 import { outboxArguments } from './outboxes.js';

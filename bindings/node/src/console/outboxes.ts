@@ -1,7 +1,7 @@
 // The outboxes that a mounted console shows.
-import { refuseUnknownOptions } from '../native.js';
-import { type RetentionOptions, daysToMs } from '../retention.js';
-import type { Session } from '../session.js';
+import { refuseUnknownOptions } from '../session/native.js';
+import { type RetentionOptions, daysToMs } from '../relay/retention.js';
+import type { Session } from '../session/session.js';
 
 export interface ConsoleOutbox {
   /** Default: the bus's store. On PostgreSQL its login needs the duty reader, and operator for repairs. */

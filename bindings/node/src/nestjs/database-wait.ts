@@ -1,7 +1,7 @@
 // An application and its database often start together, so the modules wait for it, as TypeOrmModule does.
-import { TrilhaError } from '../errors.js';
+import { TrilhaError } from '../foundation/errors.js';
 import type { Diagnostic } from '../options.js';
-import { now, sleep } from '../timers.js';
+import { now, sleep } from '../foundation/timers.js';
 
 const WAIT_MS = 30_000;
 const PAUSE_MS = 500;

@@ -2,14 +2,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
-import { DEFAULT_WINDOW } from '../concurrency.js';
-import type { ConsumerOptions } from '../consumer.js';
-import type { Handler, LimitedHandler } from '../running-delivery.js';
-import { invalidArgument } from '../errors.js';
-import { fanOut } from '../fan-out.js';
-import type { HostFault } from '../host-faults.js';
+import { DEFAULT_WINDOW } from '../log/concurrency.js';
+import type { ConsumerOptions } from '../log/consumer.js';
+import type { Handler, LimitedHandler } from '../handlers/running-delivery.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { fanOut } from '../handlers/fan-out.js';
+import type { HostFault } from '../health/host-faults.js';
 import { noteAmbientSource } from '../outbox/ambient.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, setInterval } from '../foundation/timers.js';
 import {
   type DeclaredHandler,
   classOf,

@@ -1,9 +1,9 @@
 // The decorators that declare handlers. discovery.ts finds what they record.
 import type { SubscribeOptions } from '../bus.js';
-import type { ConsumerOptions } from '../consumer.js';
-import type { Delivery } from '../delivery.js';
-import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventTypes } from '../dto.js';
-import { invalidArgument } from '../errors.js';
+import type { ConsumerOptions } from '../log/consumer.js';
+import type { Delivery } from '../handlers/delivery.js';
+import type { EventTypes, EventoConsultado, PayloadOf, StoredEvent, StoredEventTypes } from '../foundation/dto.js';
+import { invalidArgument } from '../foundation/errors.js';
 import { checkMilliseconds } from '../options.js';
 
 const NOT_FOR_METHODS = ['colonia', 'tipos', 'grupo', 'handler', 'batchHandler', 'once'] as const;

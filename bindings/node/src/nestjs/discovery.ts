@@ -1,8 +1,8 @@
 // Finds the decorated methods of an application's providers and controllers.
 import { type ContextId, ContextIdFactory, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
-import type { Delivery } from '../delivery.js';
-import type { Handler } from '../running-delivery.js';
+import type { Delivery } from '../handlers/delivery.js';
+import type { Handler } from '../handlers/running-delivery.js';
 import { type Declaration, declarationsOf, decoratedClasses } from './decorators.js';
 
 /** @internal */

@@ -15,8 +15,8 @@ import {
   SetMetadata,
   UseGuards,
 } from '@nestjs/common';
-import type { ConsultarEventosDto, EventoConsultado, ReprocessarDlqDto, Reprocessed } from '../dto.js';
-import { TrilhaError } from '../errors.js';
+import type { ConsultarEventosDto, EventoConsultado, ReprocessarDlqDto, Reprocessed } from '../foundation/dto.js';
+import { TrilhaError } from '../foundation/errors.js';
 import { EventBusService } from './event-bus.service.js';
 import { type OperatorRequest, PapelOperadorGuard } from './operator.guard.js';
 import { OperatorModuleBase } from './operator.options.js';

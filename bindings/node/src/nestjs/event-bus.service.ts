@@ -7,14 +7,14 @@ import {
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { EventBus, type Health } from '../bus.js';
-import { type ConsumerOptions, STARTUP_SEQUENCE } from '../consumer.js';
-import { type TrilhaError, invalidArgument } from '../errors.js';
-import { withHostFaults } from '../host-faults.js';
+import { type ConsumerOptions, STARTUP_SEQUENCE } from '../log/consumer.js';
+import { type TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { withHostFaults } from '../health/host-faults.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
-import { acceptProxies } from '../proxies.js';
-import { Session } from '../session.js';
-import { now } from '../timers.js';
-import type { Worker } from '../worker.js';
+import { acceptProxies } from '../foundation/proxies.js';
+import { Session } from '../session/session.js';
+import { now } from '../foundation/timers.js';
+import type { Worker } from '../session/worker.js';
 import { whenDatabaseAnswers } from './database-wait.js';
 import { DeclaredHandlers } from './declared-handlers.js';
 

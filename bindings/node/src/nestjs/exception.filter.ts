@@ -1,6 +1,6 @@
 import { type ArgumentsHost, Catch, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BaseExceptionFilter } from '@nestjs/core';
-import { TrilhaError } from '../errors.js';
+import { TrilhaError } from '../foundation/errors.js';
 
 /** Their kind blames the caller, but the caller is the application's code and not its HTTP client. */
 const SERVER_FAULTS = /^(DATABASE_ERROR|TRANSACTION_ABORTED|LEASE_LOST|PAYLOAD_NOT_JSON|EVENT_TYPE_.*)$/;

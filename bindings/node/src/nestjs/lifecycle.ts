@@ -8,7 +8,7 @@ import {
   type OnModuleInit,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { invalidArgument } from '../errors.js';
+import { invalidArgument } from '../foundation/errors.js';
 import { providersOf } from './discovery.js';
 import { EventBusService } from './event-bus.service.js';
 

@@ -9,9 +9,9 @@ import {
   type OnModuleInit,
   UnauthorizedException,
 } from '@nestjs/common';
-import { TrilhaError, invalidArgument } from '../errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import { acceptProxies, markTarget } from '../proxies.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { acceptProxies, markTarget } from '../foundation/proxies.js';
 import { OPERATOR_OPTIONS, type OperatorJwtOptions, type OperatorOptions } from './operator.options.js';
 import { type HttpResponse, RateLimit } from './rate-limit.js';
 

@@ -1,5 +1,5 @@
 // Notices work that is meant for an ambient transaction, that of nestjs-cls or typeorm-transactional, and runs outside it.
-import { type HostFault, reportToAll } from '../host-faults.js';
+import { type HostFault, reportToAll } from '../health/host-faults.js';
 import { type Shapes, dataSourceOf, isRunner, isTransaction } from './database.js';
 
 /** @internal */

@@ -1,8 +1,8 @@
 // Repeats a handler's transaction that lost a race. The database has rolled it back, so that uses no attempt.
-import type { Delivery } from '../delivery.js';
-import { DeliveryError } from '../delivery-error.js';
-import type { RunningDelivery } from '../running-delivery.js';
-import { now, within } from '../timers.js';
+import type { Delivery } from '../handlers/delivery.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { now, within } from '../foundation/timers.js';
 import { sqlStateOf } from './database-errors.js';
 
 /** A serialization failure, and a deadlock. */

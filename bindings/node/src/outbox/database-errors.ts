@@ -1,14 +1,7 @@
 // Turns the errors of drivers and ORMs into TrilhaErrors. Drizzle puts a statement's parameters into its error's message,
 // TypeORM into its properties, and PostgreSQL puts rows into DETAIL, so the original is never kept as `cause`.
-import { type ErrorKind, TrilhaError } from '../errors.js';
-import table from './error-table.json'; // a link to sql/errors.json, which all bindings share
-
-interface Rule {
-  sqlstate: string;
-  contains?: string;
-  code: string;
-  kind: ErrorKind;
-}
+import { type ErrorKind, TrilhaError } from '../foundation/errors.js';
+import table from './error-table.json';
 
 interface Wrapped {
   name?: unknown;
@@ -29,7 +22,6 @@ interface Wrapped {
 }
 
 const WRAPPERS_MAX = 6;
-const RULES = table.rules as Rule[];
 const ABORTED = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
 const NO_OUTBOX =
   "; if the outbox is missing from this transaction's database, create it with bus.installOutbox(), or give OutboxModule that url";
@@ -72,7 +64,7 @@ export function abortedError(what: string): TrilhaError {
 function sqliteFailure(what: string, text: string): TrilhaError {
   const failure = (code: string, kind: ErrorKind, message: string): TrilhaError =>
     new TrilhaError({ code, kind, retriable: kind === 'timeout', message: `${what} failed: ${message}` });
-  const raised = RULES.find(({ code }) => text.startsWith(`${code}: `));
+  const raised = table.rules.find(({ code }) => text.startsWith(`${code}: `));
   if (raised !== undefined) return failure(raised.code, raised.kind, text.slice(raised.code.length + 2));
   if (matches(table.sqlite.busy, text))
     return failure(
@@ -148,9 +140,9 @@ export function databaseError(what: string, error: unknown): TrilhaError {
     ? server.message
     : "the server's message is withheld because it can quote data";
   // The last rule matches everything.
-  const { code, kind } = RULES.find(
+  const { code, kind } = table.rules.find(
     (rule) => sqlstate.startsWith(rule.sqlstate) && server.message.includes(rule.contains ?? ''),
-  ) as Rule;
+  ) as (typeof table.rules)[number];
   if (code === 'TRANSACTION_ABORTED') message = ABORTED;
   if (matches(table.postgres.not_installed, sqlstate)) message += NO_OUTBOX;
   return new TrilhaError({

@@ -1,7 +1,7 @@
 // What differs between pg, Prisma, TypeORM, Drizzle and SQLite's drivers. They are recognised by shape, so none of them has to be installed.
 import { createRequire } from 'node:module';
-import { TrilhaError, invalidArgument } from '../errors.js';
-import { reportToAll } from '../host-faults.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { reportToAll } from '../health/host-faults.js';
 import { databaseError } from './database-errors.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { type Prisma8, prisma8Queries } from './prisma8.js';

@@ -1,6 +1,6 @@
 // How a statement runs in an open transaction of each database, and how that transaction remembers its failures and
 // its afterCommit() callbacks. Both are kept in the database, so that ROLLBACK TO undoes them, whoever made the savepoint.
-import { TrilhaError } from '../errors.js';
+import { TrilhaError } from '../foundation/errors.js';
 import { type Connection, type Row, type Values, notInTransaction, refuseIfUnlikePg } from './database.js';
 import { abortedError, databaseError, sqliteErrorOf } from './database-errors.js';
 import type { StandbyWait } from './standby.js';

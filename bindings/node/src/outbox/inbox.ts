@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import type { Delivery } from '../delivery.js';
-import { TrilhaError, invalidArgument } from '../errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import { snapshotPayload } from '../payload.js';
-import { acceptProxies, markTarget } from '../proxies.js';
-import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
-import type { RunningDelivery } from '../running-delivery.js';
+import type { Delivery } from '../handlers/delivery.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { snapshotPayload } from '../foundation/payload.js';
+import { acceptProxies, markTarget } from '../foundation/proxies.js';
+import type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { ConflictQueue } from './conflict-queue.js';
 import {
   type QueryFunction,

@@ -1,5 +1,5 @@
-export type { Delivery } from '../delivery.js';
-export type { OutboxEnvelope, OutboxHandler } from '../relay.js';
+export type { Delivery } from '../handlers/delivery.js';
+export type { OutboxEnvelope, OutboxHandler } from '../relay/relay.js';
 export type { QueryFunction, TransactionOf, TransactionOptions, TransactionRunner } from './database.js';
 export { sqlStateOf } from './database-errors.js';
 export type { Delay, DelayedEnqueued } from './delay.js';

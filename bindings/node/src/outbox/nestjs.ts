@@ -7,10 +7,10 @@ import {
   type OnApplicationBootstrap,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { completionOf } from '../completion.js';
+import { completionOf } from '../handlers/completion.js';
 import { noteOutbox } from '../console/outboxes.js';
-import { invalidArgument } from '../errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { whenDatabaseAnswers } from '../nestjs/database-wait.js';
 import { declaring } from '../nestjs/decorators.js';
 import { handlersOfClasses, handlersOfValues, ofKind, providersOf } from '../nestjs/discovery.js';
@@ -23,10 +23,10 @@ import {
   type RelayOptions,
   RunningRelay,
   outboxUrl,
-} from '../relay.js';
-import type { RunningDelivery } from '../running-delivery.js';
-import { sqliteFileOf } from '../sqlite-lock.js';
-import { within } from '../timers.js';
+} from '../relay/relay.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
+import { sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { within } from '../foundation/timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { guardPool } from './pg-guard.js';
 import { isClient, warnIfUnreachable, warnOfOtherDatabase } from './reachability.js';

@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import type { EventBus } from '../bus.js';
-import { currentDelivery } from '../delivery.js';
-import type { RunningDelivery } from '../dispatcher.js';
-import { type PublishedPayloadOf, withToJson } from '../dto.js';
-import { TrilhaError, invalidArgument } from '../errors.js';
-import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import { snapshotPayload } from '../payload.js';
-import { acceptProxies, markTarget } from '../proxies.js';
-import { type Relay, type RelayOptions, outboxUrl } from '../relay.js';
-import { Session } from '../session.js';
-import { activeTrace } from '../tracing.js';
+import { currentDelivery } from '../handlers/delivery.js';
+import type { RunningDelivery } from '../handlers/dispatcher.js';
+import { type PublishedPayloadOf, withToJson } from '../foundation/dto.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import { snapshotPayload } from '../foundation/payload.js';
+import { acceptProxies, markTarget } from '../foundation/proxies.js';
+import { type Relay, type RelayOptions, outboxUrl } from '../relay/relay.js';
+import { Session } from '../session/session.js';
+import { activeTrace } from '../foundation/tracing.js';
 import {
   type Connection,
   type QueryFunction,

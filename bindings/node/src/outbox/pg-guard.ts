@@ -5,7 +5,7 @@
 // hook between the two steps, so query() is wrapped on the connections that have that setting.
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
-import { reportToAll } from '../host-faults.js';
+import { reportToAll } from '../health/host-faults.js';
 import { poolOf } from './pool-share.js';
 
 type Statement = string | { text?: string; query_timeout?: number };

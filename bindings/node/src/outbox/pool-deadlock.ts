@@ -1,7 +1,7 @@
 // Ends the deadlock in which every connection of a pool has an ambient transaction that waits for a second connection.
 import { AsyncResource } from 'node:async_hooks';
-import { TrilhaError } from '../errors.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { clearInterval, setInterval } from '../foundation/timers.js';
 import { PASS_RUNNER, ambientTransactionOn } from './ambient.js';
 import { poolOf } from './pool-share.js';
 

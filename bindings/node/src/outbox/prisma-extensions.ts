@@ -1,8 +1,8 @@
 // A Prisma extension can move each query into a batch transaction of its own, as the usual one for row security does.
 // The statements of a `tx` then commit one by one.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { TrilhaError } from '../errors.js';
-import { type HostFault, reportToAll } from '../host-faults.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { type HostFault, reportToAll } from '../health/host-faults.js';
 import type { Connection, PrismaEngine, PrismaExtensions } from './database.js';
 import { staysInTransaction } from './dialects.js';
 import type { Statement } from './statements.js';

@@ -1,6 +1,6 @@
 // Finds out at the start whether the application's database clients can write to its outbox.
-import type { Session } from '../session.js';
-import { sqliteFileOf } from '../sqlite-lock.js';
+import type { Session } from '../session/session.js';
+import { sqliteFileOf } from '../foundation/sqlite-lock.js';
 import { type Shapes, dialectOf, queriesOf } from './database.js';
 import { fileOf } from './sqlite-transaction.js';
 

@@ -5,9 +5,9 @@
 // transaction's asynchronous context waits for its end, and a write that cannot wait is refused.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
-import { TrilhaError } from '../errors.js';
-import { reportToAll } from '../host-faults.js';
-import { now, sleep } from '../timers.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { reportToAll } from '../health/host-faults.js';
+import { now, sleep } from '../foundation/timers.js';
 import { type Shapes, dataSourceOf, isSynchronous, libraryOf } from './database.js';
 import { LOCK_WAIT_MS, busyError, queued } from './sqlite-queue.js';
 

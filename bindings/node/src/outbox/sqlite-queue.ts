@@ -1,6 +1,6 @@
 // The callers of this process that wait for an SQLite file, in the order of their arrival.
-import { TrilhaError } from '../errors.js';
-import { sleep, within } from '../timers.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { sleep, within } from '../foundation/timers.js';
 
 /** @internal */
 export const LOCK_WAIT_MS = 30_000;

@@ -2,9 +2,9 @@
 //
 // They run one at a time for each file: drivers share one connection between callers, or block the event loop while they
 // wait for the lock. Each takes the write lock first, or a relay's commit between its read and its write would fail it.
-import { TrilhaError } from '../errors.js';
-import { holdingWriteLock, refuseDeadlock, sqliteFileOf } from '../sqlite-lock.js';
-import { now, sleep } from '../timers.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { holdingWriteLock, refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { now, sleep } from '../foundation/timers.js';
 import {
   type Shapes,
   type TransactionOptions,

@@ -1,5 +1,5 @@
 // Makes the commit of a transaction() wait for a synchronous standby, and notices when PostgreSQL gives up that wait.
-import { TrilhaError } from '../errors.js';
+import { TrilhaError } from '../foundation/errors.js';
 import type { Connection } from './database.js';
 import { databaseError } from './database-errors.js';
 

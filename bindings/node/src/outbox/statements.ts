@@ -2,7 +2,7 @@
 // a query function may replace placeholders by position. Results are text, in columns of one word, which no plugin renames.
 //
 // SQLite evaluates RETURNING after a view's trigger, so one statement makes the call and reads its result.
-import { invalidArgument } from '../errors.js';
+import { invalidArgument } from '../foundation/errors.js';
 import type { Queries, Row, Values } from './database.js';
 import type { StandbyFunction } from './standby.js';
 

@@ -1,10 +1,10 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
-import { type Delivery, currentDelivery } from '../delivery.js';
-import { DeliveryError } from '../delivery-error.js';
-import { TrilhaError, invalidArgument } from '../errors.js';
-import { type HostFault, reportToAll } from '../host-faults.js';
-import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import type { RunningDelivery } from '../running-delivery.js';
+import { type Delivery, currentDelivery } from '../handlers/delivery.js';
+import { DeliveryError } from '../handlers/delivery-error.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type HostFault, reportToAll } from '../health/host-faults.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { noteAmbientSource, reportBypassedRunner } from './ambient.js';
 import { ConflictQueue } from './conflict-queue.js';
 import {

@@ -1,0 +1,96 @@
+// Shows a handler's failure when it happens: the error goes to the hook, and its class and place to the log.
+import { type Delivery, type HandlerErrorHook, outsideDelivery } from './delivery.js';
+import { TrilhaError } from '../foundation/errors.js';
+import type { Diagnostic } from '../options.js';
+import { sqlStateOf } from '../outbox/database-errors.js';
+import { now } from '../foundation/timers.js';
+
+/** The same failure of the same handler is logged once in this time. */
+const REPEAT_AFTER_MS = 60_000;
+const REMEMBERED_MAX = 1000;
+const CAUSES_MAX = 4;
+const FRAMES_MAX = 30;
+const FRAME = /^ {4}at .*(:\d+:\d+\)?|<anonymous>\)?|\((native|index \d+)\))$/;
+
+/** A class, with the code of a system error, a database or Trilha. Another `code`, or a `name`, can be any value. */
+function classOf(thrown: unknown): string {
+  if (typeof thrown !== 'object' || thrown === null) return `a value of type ${typeof thrown}`;
+  const name = (Object.getPrototypeOf(thrown) as object | null)?.constructor?.name || 'Object';
+  if (thrown instanceof TrilhaError) return [name, thrown.code, thrown.sqlstate].filter(Boolean).join(' ');
+  const { code, syscall } = thrown as NodeJS.ErrnoException;
+  const sqlstate = sqlStateOf(thrown);
+  if (sqlstate !== undefined && /^[0-9A-Z]{5}$/.test(sqlstate)) return `${name} (SQLSTATE ${sqlstate})`;
+  if (typeof code === 'string' && /^SQLITE_[A-Z_]+$/.test(code)) return `${name} ${code}`;
+  return syscall !== undefined && /^E[A-Z_]+$/.test(String(code)) ? `${name} ${code}` : name;
+}
+
+/** A stack begins with the message, whose lines can look like frames. `[as key]` shows a computed property name. */
+function framesOf(thrown: unknown): string[] {
+  const { stack, message } = Object(thrown) as Partial<Error>;
+  if (typeof stack !== 'string') return [];
+  const lines = stack.replace(`${String(message)}\n`, '\n').split('\n');
+  const frames = lines.slice(1).filter((line) => FRAME.test(line));
+  return frames.slice(0, FRAMES_MAX).map((frame) => frame.replace(/ \[as .*\]/, ''));
+}
+
+function outline(thrown: unknown): { error: string; stack: string } {
+  try {
+    const lines = framesOf(thrown);
+    let current = thrown as { cause?: unknown; errors?: unknown[] } | undefined;
+    for (let depth = 0; depth < CAUSES_MAX && (current = (current?.cause ?? current?.errors?.[0]) as object); depth++)
+      lines.push(`Caused by ${classOf(current)}`, ...framesOf(current));
+    return { error: classOf(thrown), stack: lines.join('\n') };
+  } catch {
+    return { error: 'an unreadable value', stack: '' };
+  }
+}
+
+function fieldsOf({ colonia, event_id, attempt }: Delivery, handler: string): Diagnostic['fields'] {
+  return { handler, colonia, event_id, attempt: String(attempt) };
+}
+
+export class FailureReporter {
+  readonly #log: (diagnostic: Diagnostic) => void;
+  readonly #hook: HandlerErrorHook | undefined;
+  readonly #loggedAt = new Map<string, number>();
+
+  constructor(log: (diagnostic: Diagnostic) => void, hook: HandlerErrorHook | undefined) {
+    this.#log = log;
+    this.#hook = hook;
+  }
+
+  report(thrown: unknown, delivery: Delivery, handler: string): void {
+    const fields = { ...fieldsOf(delivery, handler), ...outline(thrown) };
+    const advice = this.#hook ? '' : '; its message can hold personal data, so only the option onHandlerError gets it';
+    this.#logError('handler.error', `${handler} threw ${fields.error}${advice}`, fields);
+    void this.#callHook(thrown, delivery, handler);
+  }
+
+  reportTimeout(error: TrilhaError, delivery: Delivery, handler: string): void {
+    this.#logError('handler.timed_out', error.message, fieldsOf(delivery, handler));
+    void this.#callHook(error, delivery, handler);
+  }
+
+  reportLateSuccess(delivery: Delivery & { handlerName: string; limitMs: number }, outcome: string): void {
+    const { handlerName, limitMs } = delivery;
+    const message = `${handlerName} succeeded after its time limit of ${limitMs} ms (timeoutMs): ${outcome}`;
+    this.#log({ level: 'warn', name: 'handler.late_success', message, fields: fieldsOf(delivery, handlerName) });
+  }
+
+  async #callHook(thrown: unknown, delivery: Delivery, handler: string): Promise<void> {
+    try {
+      await outsideDelivery(() => this.#hook?.(thrown, { handler, delivery }));
+    } catch (own) {
+      const fields = outline(own);
+      this.#logError('handler.hook_failed', `onHandlerError threw ${fields.error}`, fields);
+    }
+  }
+
+  #logError(name: string, message: string, fields: Diagnostic['fields']): void {
+    const key = [message, fields.colonia, fields.stack].join('\n');
+    if (now() < (this.#loggedAt.get(key) ?? -Infinity) + REPEAT_AFTER_MS) return;
+    if (this.#loggedAt.size >= REMEMBERED_MAX) this.#loggedAt.clear();
+    this.#loggedAt.set(key, now());
+    this.#log({ level: 'error', name, message, fields });
+  }
+}

@@ -1,0 +1,71 @@
+// Turns what a handler threw into the texts of its dead letter.
+import { DeliveryError, OUTCOMES } from './delivery-error.js';
+import type { Arguments } from '../session/native.js';
+
+type Members = Record<string, unknown>;
+
+const CAUSES_MAX = 4;
+const PARTS_MAX = 8;
+/** The members of a thrown object that usually hold its reason. Others may hold credentials or a whole response. */
+const REASONS = ['status', 'statusCode', 'statusText', 'code', 'name', 'type', 'title', 'error', 'reason', 'detail'];
+
+const isObject = (value: unknown): value is Members => typeof value === 'object' && value !== null;
+
+function describeMembers(thrown: Members, depth: number): string {
+  const known = REASONS.filter((name) => thrown[name] !== undefined && thrown[name] !== null);
+  if (known.length > 0) return known.map((name) => `${name}: ${reasonOf(thrown[name], depth + 1)}`).join(', ');
+  return `an object that is not an Error, with the members [${Object.keys(thrown).slice(0, PARTS_MAX).join(', ')}]`;
+}
+
+/** Where errors with a general message keep the specific one. */
+function detailOf({ errors, response, cause, message, getResponse }: Members): unknown {
+  if (Array.isArray(errors) && errors.length > 0) return errors;
+  if (typeof getResponse === 'function') return isObject(response) ? (response.message ?? response) : undefined; // Nest
+  return message === 'fetch failed' || (isObject(cause) && 'syscall' in cause) ? cause : undefined;
+}
+
+function reasonOf(thrown: unknown, depth: number): string {
+  if (!isObject(thrown)) return String(thrown);
+  if (depth > CAUSES_MAX) return '…';
+  if (Array.isArray(thrown)) {
+    const parts = thrown.slice(0, PARTS_MAX).map((part) => reasonOf(part, depth + 1));
+    return [...new Set(parts), ...(thrown.length > PARTS_MAX ? ['…'] : [])].join('; ');
+  }
+  let text = Array.isArray(thrown.message) ? reasonOf(thrown.message, depth + 1) : thrown.message;
+  if (typeof text !== 'string' || text === '') text = String(thrown);
+  if (text === '[object Object]') text = describeMembers(thrown, depth);
+  const detail = detailOf(thrown);
+  const more = detail === undefined ? '' : reasonOf(detail, depth + 1);
+  return (text as string).includes(more) ? (text as string) : `${text}: ${more}`;
+}
+
+function describe(thrown: unknown): Arguments {
+  const failure = ['message', reasonOf(thrown, 0)];
+  if (!isObject(thrown)) return failure;
+  const { stack, code, permanent } = thrown;
+  const stacks = typeof stack === 'string' ? [stack] : [];
+  for (let cause = thrown.cause; stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string';) {
+    stacks.push(`Caused by: ${(cause as Error).stack}`);
+    cause = (cause as Error).cause;
+  }
+  if (stacks.length > 0) failure.push('stack', stacks.join('\n'));
+  if (typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,46}$/.test(code)) failure.push('code', code);
+  if (permanent === true) failure.push('permanent', 'true');
+  if (thrown instanceof DeliveryError)
+    failure.push(
+      'outcome',
+      String(Math.max(OUTCOMES.indexOf(thrown.outcome), 0)),
+      'retryAfterMs',
+      String(thrown.retryAfterMs),
+    );
+  return failure;
+}
+
+/** @internal The arguments of a failed delivery's acknowledgement. */
+export function failureOf(thrown: unknown): Arguments {
+  try {
+    return describe(thrown);
+  } catch {
+    return ['message', 'the handler threw a value that has no text'];
+  }
+}

@@ -1,0 +1,181 @@
+// The Delivery that a handler gets: its time limit, its signal, and what its publishes inherit.
+import type { Delivery, Query } from './delivery.js';
+import { TrilhaError, closedError } from '../foundation/errors.js';
+import type { FailureReporter } from './failure-reporter.js';
+
+export type Handler = (subject: never, delivery: Delivery) => unknown;
+
+/** A handler and its own time limit. Without one, it has its colony's. */
+export interface LimitedHandler {
+  handler: Handler;
+  timeoutMs?: number;
+}
+
+export interface DeliveryOwner {
+  readonly failures: FailureReporter;
+  warnOnce(name: string, message: string): void;
+  /** Starts the delivery's clock, and returns its limit. Undefined: the delivery is over. */
+  begin(delivery: number, timeoutMs: number | undefined): number | undefined;
+  receipt(delivery: number): [sql: string, parameter: string];
+}
+
+/** What a delivery's JSON turned out to be. */
+export interface Subject extends LimitedHandler {
+  value: unknown;
+  colonia: string;
+  eventId: string | null;
+  correlationId: string | null;
+  tracestate?: string;
+  /** The handler starts when this has resolved. */
+  notBefore?: Promise<void>;
+  /** The calls that it gets before it becomes a dead letter. Default: 1. */
+  attempts?: number;
+  /** An outbox message stays leased while its call is late, so no retry has to wait for that call. */
+  keepsLease?: boolean;
+  /** Tells an outbox's retry from a resend. Both can have attempt 1. */
+  failedBefore?: boolean;
+}
+
+type Tenanted = { tenant_id?: string } | undefined;
+
+export class RunningDelivery implements Delivery {
+  readonly colonia: string;
+  readonly event_id: string | null;
+  readonly correlacao_id: string | null;
+  readonly tenant_id: string | undefined;
+  readonly attempt: number;
+  readonly traceparent: string | undefined;
+  readonly #owner: DeliveryOwner;
+  readonly #id: number;
+  readonly #depth: number;
+  readonly #mixedTenants: boolean;
+  #controller: AbortController | undefined;
+  #abortReason: TrilhaError | undefined;
+  #handler: Handler;
+  #limitMs = 0;
+  /** The handlers that have read `signal`. The first one stands for aroundDelivery too. */
+  #signalReaders: Set<Handler> | undefined;
+  readonly #firstHandler: Handler;
+  #unreliable = false;
+  #reported = false;
+
+  constructor(
+    owner: DeliveryOwner,
+    id: number,
+    subject: Subject,
+    attempt: number,
+    depth: number,
+    traceparent?: string,
+  ) {
+    this.colonia = subject.colonia;
+    this.event_id = subject.eventId;
+    this.correlacao_id = subject.correlationId;
+    const value = subject.value as Tenanted | Tenanted[];
+    const tenant = (Array.isArray(value) ? value[0] : value)?.tenant_id;
+    this.#mixedTenants = Array.isArray(value) && value.some((event) => event?.tenant_id !== tenant);
+    this.tenant_id = this.#mixedTenants ? undefined : tenant;
+    this.attempt = attempt;
+    this.traceparent = traceparent;
+    this.#owner = owner;
+    this.#id = id;
+    this.#depth = depth;
+    this.#handler = this.#firstHandler = subject.handler;
+  }
+
+  get signal(): AbortSignal {
+    (this.#signalReaders ??= new Set()).add(this.#handler);
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  // A property, so that a handler can take it out of its argument: `(event, { confirm }) => ...`.
+  get confirm(): (query: Query) => Promise<void> {
+    return async (query) => {
+      this.distrustLateResult(); // the commit decides
+      this.#controller?.signal.throwIfAborted();
+      const [sql, parameter] = this.#owner.receipt(this.#id);
+      await query(sql, [parameter]);
+    };
+  }
+
+  get depth(): number {
+    return this.#depth;
+  }
+
+  /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */
+  inheritedTenant(): string | undefined {
+    if (this.#mixedTenants) {
+      const message = `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`;
+      this.#owner.warnOnce('delivery.tenant_ambiguous', message);
+    }
+    return this.tenant_id === 'default' ? undefined : this.tenant_id;
+  }
+
+  get handlerName(): string {
+    return String(this.#handler.name) || 'a handler';
+  }
+
+  get limitMs(): number {
+    return this.#limitMs;
+  }
+
+  get aborted(): boolean {
+    return this.#abortReason !== undefined;
+  }
+
+  /** Whether a return after the limit means success. A handler that has seen its signal abort may have given up. */
+  get lateResultCounts(): boolean {
+    const readers = this.aborted ? this.#signalReaders : undefined;
+    return !this.#unreliable && !readers?.has(this.#handler) && !readers?.has(this.#firstHandler);
+  }
+
+  distrustLateResult(): void {
+    this.#unreliable = true;
+  }
+
+  /** Starts the time limit of a handler that is about to be called. False: the delivery is over. */
+  begin({ handler, timeoutMs }: LimitedHandler): boolean {
+    const limitMs = this.aborted ? undefined : this.#owner.begin(this.#id, timeoutMs);
+    if (limitMs === undefined) return false;
+    this.#limitMs = limitMs;
+    this.#handler = handler;
+    this.#reported = false;
+    return true;
+  }
+
+  /** The same inside a call that has begun, which fails if the delivery is over. */
+  beginOrThrow(next: LimitedHandler): void {
+    if (this.begin(next)) return;
+    this.#reported = true;
+    throw this.#abortReason ?? closedError();
+  }
+
+  /** Reports the current handler's failure. What its callers make of that error is not reported again. */
+  reportFailure(thrown: unknown): void {
+    const isAbort = this.aborted && (thrown === this.#abortReason || (thrown as Error)?.cause === this.#abortReason);
+    if (!this.#reported && !isAbort) this.#owner.failures.report(thrown, this, this.handlerName);
+    this.#reported = true;
+  }
+
+  abort(reason: TrilhaError): void {
+    (this.#controller ??= new AbortController()).abort((this.#abortReason ??= reason));
+  }
+
+  timeOut(): TrilhaError {
+    const message = `${this.handlerName} passed its time limit of ${this.#limitMs} ms; if it needs longer, give it the option timeoutMs`;
+    const error = new TrilhaError({ code: 'HANDLER_TIMED_OUT', kind: 'timeout', message });
+    this.abort(error);
+    this.#owner.failures.reportTimeout(error, this, this.handlerName);
+    return error;
+  }
+
+  /** The arguments that make this delivery the parent of a publish. Its id means nothing to another bus. */
+  asParent(publisher: DeliveryOwner): object {
+    return {
+      parentDelivery: publisher === this.#owner ? this.#id : 0,
+      parentDepth: this.#depth,
+      parentEventId: this.event_id,
+      parentCorrelationId: this.correlacao_id,
+      parentTraceparent: this.traceparent,
+    };
+  }
+}

@@ -1,0 +1,75 @@
+// Kafka between services: the settings, and subscriptions that are fed from a consumer group.
+import type { ConsumerOptions } from './consumer.js';
+import type { LimitedHandler } from '../handlers/running-delivery.js';
+import { TrilhaError } from '../foundation/errors.js';
+import { fanOut } from '../handlers/fan-out.js';
+import type { RetryOptions } from './retry.js';
+
+type Start = 'start' | 'end' | number;
+
+/** The section `kafka` of trilha.yaml. */
+export interface KafkaSettings {
+  brokers: readonly string[];
+  tls?: { ca_file?: string; certificate_file?: string; key_file?: string };
+  /** With OAUTHBEARER, the token comes from a file or from a program's output, and is renewed before it expires. */
+  sasl?:
+    | { mechanism?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'; username: string; password: string }
+    | { mechanism?: 'OAUTHBEARER'; token_file: string; extensions?: readonly string[] }
+    | { mechanism?: 'OAUTHBEARER'; token_command: readonly string[]; extensions?: readonly string[] };
+  /** Further librdkafka properties, each as 'name=value'. */
+  properties?: readonly string[];
+  /** A type belongs to the first topic that lists it, by name or by a prefix that ends in '*'. */
+  topics: readonly { name: string; types: readonly string[]; partitions?: number; replicas?: number }[];
+  /** The bus copies these types from its log to their topics. */
+  forward?: { types: readonly string[]; from?: Start };
+  /** inscrever() and consume() of these colonies read from consumer groups. */
+  consume?: { colonies: readonly string[]; from?: Start; group_prefix?: string; deduplicate_s?: number };
+}
+
+/** @internal As JSON: the option, else the variable TRILHA_KAFKA. */
+export function kafkaSettings(option: KafkaSettings | undefined): string | undefined {
+  return option === undefined ? process.env.TRILHA_KAFKA || undefined : JSON.stringify(option);
+}
+
+/**
+ * @internal Collects each colony's subscriptions, so that one consumer reads all its types in order per key.
+ *
+ * A consumer passes the types that it does not have. One that started before all were known would lose the others' backlog.
+ */
+export class KafkaSubscriptions {
+  readonly #colonies = new Map<string, Map<string, LimitedHandler[]>>();
+  /** One consumer has one backoff: that of the colony's subscription with the most attempts. */
+  readonly #retries = new Map<string, RetryOptions>();
+  readonly #started = new Set<string>();
+
+  add(colonia: string, tipo: string, handler: LimitedHandler, retry?: RetryOptions): void {
+    const types = this.#colonies.get(colonia) ?? new Map<string, LimitedHandler[]>();
+    if (this.#started.has(colonia) && !types.has(tipo)) {
+      throw new TrilhaError({
+        code: 'KAFKA_SUBSCRIPTION_LATE',
+        kind: 'usage',
+        message:
+          `${colonia} already reads from Kafka, without ${tipo}; ` +
+          'make all its subscriptions in onModuleInit(), or, outside NestJS, with no await between them',
+      });
+    }
+    if (retry !== undefined && (retry.attempts ?? 0) > (this.#retries.get(colonia)?.attempts ?? 0))
+      this.#retries.set(colonia, retry);
+    this.#colonies.set(colonia, types.set(tipo, [...(types.get(tipo) ?? []), handler]));
+  }
+
+  /** Returns the consumers of the colonies that have none yet. */
+  take(): ConsumerOptions[] {
+    const waiting = [...this.#colonies].filter(([colonia]) => !this.#started.has(colonia));
+    return waiting.map(([colonia, types]) => {
+      this.#started.add(colonia);
+      return {
+        colonia,
+        grupo: 'inscrever',
+        tipos: [...types.keys()],
+        retry: this.#retries.get(colonia),
+        handler: fanOut(types) as ConsumerOptions['handler'],
+      };
+    });
+  }
+}

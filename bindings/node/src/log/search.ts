@@ -1,0 +1,88 @@
+import { type ConsultarEventosDto, type EventoConsultado, reviveEvent, withToJson } from '../foundation/dto.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
+import type { Session } from '../session/session.js';
+
+/** A string matches only strings. Any other value also matches the string that spells it. */
+export type SearchValue = string | number | bigint | boolean | null;
+
+export interface SearchOptions extends Omit<ConsultarEventosDto, 'deslocamento'> {
+  /** Fields and their values, which must all match. `'a.b'` is a nested field; in an array any item may match.
+   * With `tenant_id` it may be empty, to list that tenant's events. */
+  where: Record<string, SearchValue>;
+  tenant_id?: string;
+  aggregate_type?: string;
+  aggregate_key?: string;
+  /** For the next page: `proximo` of this one. */
+  apos?: bigint | number | null;
+  newestFirst?: boolean;
+  /** Default: 10,000. */
+  timeoutMs?: number;
+  /** Allows the clear value of a hashed field. Set it only for an operator; each call is audited and rate-limited. */
+  allowHashed?: boolean;
+  /** For the audit trail and the rate limit. Default: the bus's `user`. */
+  user?: string;
+  reason?: string;
+}
+
+export interface SearchPage {
+  linhas: EventoConsultado[];
+  /** null: there are no more matches. */
+  proximo: bigint | null;
+  /** The state of the payload index, which `trilha log index` builds on PostgreSQL. */
+  index: 'unsupported' | 'missing' | 'unfinished' | 'ready';
+  /** A field was searched by its tokens. */
+  hashed: boolean;
+  /** The time limit ended the page early, so it may be short or empty: continue from `proximo`. */
+  timed_out: boolean;
+  /** After a timeout: its cause and what to do. */
+  notice: string | null;
+}
+
+const OPTIONS: OptionNames<SearchOptions> = {
+  where: true,
+  tipo: true,
+  origem: true,
+  correlacao_id: true,
+  tenant_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  timestamp_inicio: true,
+  timestamp_fim: true,
+  sequence_inicio: true,
+  sequence_fim: true,
+  apos: true,
+  limite: true,
+  newestFirst: true,
+  timeoutMs: true,
+  allowHashed: true,
+  user: true,
+  reason: true,
+};
+
+function condition([field, value]: [string, unknown]): string {
+  const name = field.replace(/\\.|[\\=]/gs, (found) => (found.length === 1 ? `\\${found}` : found));
+  if (typeof value === 'string') return `${name}=${JSON.stringify(value)}`;
+  if (value === null || typeof value === 'boolean' || typeof value === 'bigint' || Number.isFinite(value))
+    return `${name}=${String(value)}`;
+  throw invalidArgument(
+    `where.${field} must be a string, a finite number, a boolean or null; write a nested field as 'a.b'`,
+  );
+}
+
+/** @internal */
+export async function searchEvents(session: Session, options: SearchOptions): Promise<SearchPage> {
+  refuseUnknownOptions('searchEvents', options, OPTIONS);
+  session.warnOfIgnoredValues('searchEvents', options);
+  if (typeof options.where !== 'object' || options.where === null || Array.isArray(options.where)) {
+    throw invalidArgument('where must be an object of fields and values');
+  }
+  const page = (await session.job('searchEvents', {
+    ...options,
+    where: Object.entries(options.where).map(condition),
+  })) as SearchPage;
+  page.linhas.forEach(reviveEvent);
+  if (page.proximo !== null) page.proximo = BigInt(page.proximo);
+  if (page.notice !== null) session.log({ level: 'warn', name: 'search.timeout', message: page.notice, fields: {} });
+  return withToJson(page);
+}

@@ -1,0 +1,123 @@
+// Lists and retries the outbox messages that have used up their attempts.
+import type { Audited } from '../bus.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, completeAdvice, refuseUnknownOptions } from '../session/native.js';
+import { outboxUrl } from './relay.js';
+import type { KnownOutbox, Session } from '../session/session.js';
+import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+
+/** Needed only if this bus knows several outboxes, or none. */
+export interface WhichOutbox {
+  schema?: string;
+  url?: string;
+}
+
+export interface DeadMessageFilter extends WhichOutbox {
+  destination?: string;
+  tenant_id?: string;
+  error_code?: string;
+  /** For the next page: the `place` of this page's last message. */
+  after?: string;
+  /** From 1 to 1,000. Default: 100. */
+  limit?: number;
+}
+
+export interface DeadMessageId extends WhichOutbox {
+  message_id: string;
+  destination: string;
+}
+
+/** It blocks the later messages of its aggregate for its destination. */
+export interface DeadMessage extends Omit<DeadMessageId, 'url'> {
+  message_type: string;
+  tenant_id: string;
+  aggregate_type: string;
+  aggregate_key: string;
+  attempts: number;
+  error_code: string | null;
+  /** The part that cannot quote the payload. */
+  error_text: string | null;
+  failed_at: string | null;
+  /** The messages that wait behind it, counted up to 1,000. */
+  behind: number;
+  /** A pagination cursor. */
+  place: string;
+}
+
+export interface RetryDeadMessageOptions extends Audited {
+  /** Retry a message that is older than `retryDays`. Its receiver may have forgotten the id, and repeat the effect. */
+  allowOld?: boolean;
+  /** The source's `retry_days`, if you have changed it. Default: 30. */
+  retryDays?: number;
+}
+
+const RETRY_DAYS = 30;
+const DAY_MS = 86_400_000;
+/** @internal */
+export const RETRY_OPTIONS: OptionNames<RetryDeadMessageOptions> = {
+  user: true,
+  reason: true,
+  allowOld: true,
+  retryDays: true,
+};
+const LIMIT_MAX = 1000;
+const FILTERS: OptionNames<DeadMessageFilter> = {
+  schema: true,
+  url: true,
+  destination: true,
+  tenant_id: true,
+  error_code: true,
+  after: true,
+  limit: true,
+};
+
+/** @internal */
+export function locate(session: Session, which: WhichOutbox): KnownOutbox {
+  const known = session.outboxes.filter(
+    ({ url, schema }) => (which.url ?? url) === url && (which.schema ?? schema) === schema,
+  );
+  if (known.length > 1)
+    throw invalidArgument('this bus has several outboxes: name one by its schema, or by url and schema');
+  return known[0] ?? { url: outboxUrl(session, which), schema: which.schema };
+}
+
+/** @internal A hidden error then names the method that reveals it. */
+export function withAdvice<T extends { error_text: string | null }>(row: T): T {
+  return row.error_text ? { ...row, error_text: completeAdvice(row.error_text) } : row;
+}
+
+/** @internal */
+export async function listDeadMessages(session: Session, filter: DeadMessageFilter): Promise<DeadMessage[]> {
+  refuseUnknownOptions('listDeadMessages', filter, FILTERS);
+  session.warnOfIgnoredValues('listDeadMessages', filter);
+  const limit = filter.limit ?? 1;
+  if (limit < 1 || limit > LIMIT_MAX) throw invalidArgument(`limit must be from 1 to ${LIMIT_MAX}`);
+  const outbox = locate(session, filter);
+  const rows = (await session.job('listDeadMessages', { ...filter, ...outbox })) as DeadMessage[];
+  return rows.map((row) => ({ ...withAdvice(row), schema: outbox.schema }));
+}
+
+/** @internal */
+export async function retryDeadMessage(
+  session: Session,
+  message: DeadMessageId,
+  by: RetryDeadMessageOptions,
+): Promise<void> {
+  session.warnOfUnknownMembers('retryDeadMessage', by, RETRY_OPTIONS);
+  const { message_id, destination } = message ?? {};
+  if (typeof message_id !== 'string' || typeof destination !== 'string')
+    throw invalidArgument('retryDeadMessage takes a message of listDeadMessages(), or { message_id, destination }');
+  const days = by?.retryDays ?? RETRY_DAYS;
+  if (!Number.isFinite(days) || days <= 0) throw invalidArgument('retryDays must be a positive number');
+  const age = { retryMs: Math.ceil(days * DAY_MS), allowOld: by?.allowOld };
+  const audit = { user: by?.user ?? session.user, reason: by?.reason };
+  const outbox = locate(session, message);
+  refuseDeadlock(sqliteFileOf(outbox.url), 'retryDeadMessage()');
+  await session
+    .job('retryDeadMessage', { ...outbox, message_id, destination, ...audit, ...age })
+    .catch((error: TrilhaError) => {
+      if (error.code !== 'MESSAGE_TOO_OLD') throw error;
+      const text = `the message is older than ${days} days, so its receiver may have forgotten its id and repeat the effect: check the receiver, then pass allowOld: true`;
+      throw new TrilhaError({ code: error.code, kind: error.kind, message: text });
+    });
+}

@@ -1,0 +1,171 @@
+// An outbox's metrics and repairs. The library checks the arguments, and refuses an unknown one by name.
+import type { Audited } from '../bus.js';
+import {
+  RETRY_OPTIONS,
+  type RetryDeadMessageOptions,
+  type WhichOutbox,
+  locate,
+  retryDeadMessage,
+  withAdvice,
+} from './dead-messages.js';
+import type { Payload } from '../foundation/dto.js';
+import { invalidArgument } from '../foundation/errors.js';
+import { refuseUnknownOptions } from '../session/native.js';
+import type {
+  CorrectedMessage,
+  InspectedMessage,
+  MessageStatus,
+  OutboxLane,
+  OutboxMetric,
+  PurgedRows,
+  ReceiptFact,
+  ResentMessages,
+  RevealedErrors,
+} from './outbox-records.js';
+import { snapshotPayload } from '../foundation/payload.js';
+import { type RetentionPeriods, daysToMs, retentionArgument } from './retention.js';
+import type { Session } from '../session/session.js';
+import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+
+/** A lane, a dead message and an envelope all have these. */
+export interface MessageAtDestination {
+  message_id: string;
+  destination: string;
+}
+
+export interface LaneFilter {
+  destination?: string;
+  tenant_id?: string;
+  status?: Exclude<MessageStatus, 'Dispatched' | 'Discarded'> | 'ready' | 'waiting' | 'held';
+  error_code?: string;
+  /** For the next page: the `place` of this page's last lane. */
+  after?: string;
+  /** At most 1,000. Default: 100. */
+  limit?: number;
+}
+
+export interface CorrectOptions extends Audited {
+  /** The revision that you read. The call fails if somebody has corrected it since. */
+  revision?: number;
+  dryRun?: boolean;
+}
+
+export interface DiscardOptions extends Audited {
+  /** What the destination says about the message. Default: the last receipt since it failed. */
+  reconciliation?: string;
+  /** Discard it although nothing says whether the destination has it. */
+  override?: boolean;
+}
+
+/** Select by `message_id`, or by the time `since` which they were delivered. */
+export interface ResendOptions extends RetryDeadMessageOptions {
+  destination: string;
+  message_id?: string;
+  since?: string | Date;
+  tenant_id?: string;
+  dryRun?: boolean;
+}
+
+/** A destination, a tenant at every destination, or a tenant at one. */
+export interface PauseOptions extends Audited {
+  destination?: string;
+  tenant_id?: string;
+}
+
+export interface ReceiptOptions {
+  fact: ReceiptFact;
+  revision?: number;
+  /** The destination's own name for what it did. */
+  operation_id?: string;
+  stated_at?: string | Date;
+  note?: string;
+  user?: string;
+}
+
+const idOf = (message: MessageAtDestination): MessageAtDestination => ({
+  message_id: message?.message_id,
+  destination: message?.destination,
+});
+
+/** On PostgreSQL, metrics(), lanes() and inspect() need the reader duty. The others need the operator duty, and are audited. */
+export interface OutboxOperator {
+  /** Reads the outbox, so every replica returns the same values. `tenants` adds the metrics that name tenants. */
+  metrics(options?: { tenants?: boolean }): Promise<OutboxMetric[]>;
+  lanes(filter?: LaneFilter): Promise<OutboxLane[]>;
+  /** Returns a message's history, without its payload. */
+  inspect(messageId: string): Promise<InspectedMessage>;
+  reveal(messageId: string, options: Audited & { revision?: number }): Promise<{ revision: number; payload: Payload }>;
+  /** Returns the error texts that lanes() and inspect() hide. */
+  revealErrors(messageId: string, options: Audited): Promise<RevealedErrors>;
+  /** Makes a dead message due again, or ends the backoff of a failed one. */
+  retry(message: MessageAtDestination, options: RetryDeadMessageOptions): Promise<void>;
+  /** Replaces the whole payload. The message keeps its id and its order, and is due at once. */
+  correct(messageId: string, payload: object, options: CorrectOptions): Promise<CorrectedMessage>;
+  /** Gives up the first message of a lane, so that the later ones are delivered. */
+  discard(message: MessageAtDestination, options: DiscardOptions): Promise<void>;
+  /** Sends delivered messages again. */
+  resend(options: ResendOptions): Promise<ResentMessages>;
+  /** Holds delivery in every process. `known` is false for a tenant that the outbox has never seen. */
+  pause(options: PauseOptions): Promise<{ changed: boolean; known?: boolean }>;
+  resume(options: PauseOptions): Promise<{ changed: boolean; known?: boolean }>;
+  /** Tries a failing destination now. `asked` is false if nothing fails. */
+  probe(destination: string, options?: Partial<Audited>): Promise<{ asked: boolean }>;
+  /** Records what the destination says about a message. `recorded` is false if that was known. */
+  recordReceipt(message: MessageAtDestination, receipt: ReceiptOptions): Promise<{ recorded: boolean }>;
+  /** Purges once. The relay's option `retention` does it on a schedule. */
+  purge(retention: true | RetentionPeriods, options: Audited & { dryRun?: boolean }): Promise<PurgedRows>;
+}
+
+/** @internal Each call locates the outbox, because its relay may start after this. */
+export function outboxOperator(session: Session, which: WhichOutbox, wakeRelays: () => void): OutboxOperator {
+  refuseUnknownOptions('outboxOperator', which, { url: true, schema: true });
+  async function read<T>(job: string, options: object = {}, own: object = {}): Promise<T> {
+    if (typeof options !== 'object' || options === null) throw invalidArgument(`${job} takes an object of options`);
+    if ('url' in options || 'schema' in options) throw invalidArgument('give url and schema to outboxOperator()');
+    // A job would use only the first value.
+    const list = Object.entries({ ...options, ...own }).find(([, value]) => Array.isArray(value));
+    if (list !== undefined) throw invalidArgument(`${list[0]} takes one value, not a list`);
+    return (await session.job(job, { ...options, ...own, ...locate(session, which) })) as T;
+  }
+  async function change<T>(job: string, options: { user?: string } | undefined, own: object = {}): Promise<T> {
+    refuseDeadlock(sqliteFileOf(locate(session, which).url), job);
+    const result = await read<T>(job, options, { ...own, user: options?.user ?? session.user });
+    wakeRelays();
+    return result;
+  }
+  const warn = (message: string): void => session.warnOnce('payload.value_lost', message);
+  return {
+    metrics: (options) => read('outboxMetrics', options),
+    lanes: async (filter) => (await read<OutboxLane[]>('listLanes', filter)).map(withAdvice),
+    async inspect(message_id) {
+      const message = await read<InspectedMessage>('inspectMessage', { message_id });
+      return { ...message, attempts: message.attempts.map(withAdvice) };
+    },
+    async reveal(message_id, options) {
+      const stored = await change<{ revision: number; payload: string }>('revealMessage', options, { message_id });
+      return { ...stored, payload: JSON.parse(stored.payload) as Payload };
+    },
+    revealErrors: (message_id, options) => change('revealErrors', options, { message_id }),
+    async retry(message, options) {
+      refuseUnknownOptions('retry', options, RETRY_OPTIONS);
+      await retryDeadMessage(session, { ...idOf(message), ...which }, options);
+      wakeRelays();
+    },
+    async correct(message_id, payload, options) {
+      const { json } = snapshotPayload(payload, () => `the message ${message_id}`, { warn });
+      return await change('correctMessage', options, { message_id, payload: json });
+    },
+    discard: async (message, options) => void (await change('discardMessage', options, idOf(message))),
+    resend: async (options) =>
+      await change('resendMessages', options, {
+        retryDays: undefined,
+        retryMs: daysToMs('retryDays', options?.retryDays),
+      }),
+    pause: (options) => change('pauseDelivery', options),
+    resume: (options) => change('resumeDelivery', options),
+    probe: (destination, options) => change('probeDestination', options, { destination }),
+    recordReceipt: (message, receipt) => change('recordReceipt', receipt, idOf(message)),
+    purge: async (retention, options) =>
+      await change('purgeOutbox', options, { retention: retentionArgument(retention) }),
+  };
+}

@@ -1,0 +1,53 @@
+// The time limits of a relay's handlers.
+import { invalidArgument } from '../foundation/errors.js';
+import { checkMilliseconds } from '../options.js';
+import type { RelayOptions } from './relay.js';
+import type { Session } from '../session/session.js';
+
+const TIMEOUT_MS = 30_000;
+/** By which C wants a lease to outlive a send. */
+const LEASE_MARGIN_MS = 5000;
+/** After a crash, messages wait for their lease to end. A longer one must be asked for. */
+const INHERITED_LEASE_MAX_MS = 15 * 60_000;
+
+/** The bus's limit only lengthens a relay's, because earlier releases gave these handlers 30 s whatever it was. */
+function inheritedLimit(session: Session, { leaseMs }: RelayOptions): number {
+  const { handlerTimeoutMs } = session;
+  if (handlerTimeoutMs === TIMEOUT_MS) return TIMEOUT_MS;
+  if (handlerTimeoutMs > TIMEOUT_MS && handlerTimeoutMs + LEASE_MARGIN_MS < (leaseMs ?? INHERITED_LEASE_MAX_MS))
+    return handlerTimeoutMs;
+  const message = `outbox handlers have a time limit of ${TIMEOUT_MS} ms, not the bus's handlerTimeoutMs: give them or their relay the option timeoutMs`;
+  session.warnOnce('call.value_ignored', message);
+  return TIMEOUT_MS;
+}
+
+/** @internal The lease covers the `longest`. */
+export function relayLimits(session: Session, options: RelayOptions): { limits: Map<string, number>; longest: number } {
+  const destinations = Object.keys(options.handlers ?? {});
+  if (typeof (options.timeoutsMs ?? {}) !== 'object') throw invalidArgument('timeoutsMs maps destinations to limits');
+  const limits = new Map(Object.entries(options.timeoutsMs ?? {}));
+  for (const [destination, limit] of limits) {
+    if (!destinations.includes(destination))
+      throw invalidArgument(`timeoutsMs names '${destination}', which has no handler`);
+    if (checkMilliseconds('timeoutMs', limit) === 0)
+      throw invalidArgument(`the handler of '${destination}' needs a time limit, because its lease has one`);
+  }
+  const common = checkMilliseconds('timeoutMs', Number(options.timeoutMs ?? 0));
+  for (const destination of destinations)
+    if (!limits.has(destination)) limits.set(destination, common || inheritedLimit(session, options));
+  const longest = Math.max(...limits.values(), options.busDestination ? common || TIMEOUT_MS : 1);
+  return { limits, longest };
+}
+
+/** @internal `maxInFlight` as the library reads it: each destination, followed by its limit. */
+export function inFlightArguments(options: RelayOptions): (string | number)[] {
+  if (typeof (options.maxInFlight ?? {}) !== 'object') throw invalidArgument('maxInFlight maps destinations to limits');
+  const limits = Object.entries(options.maxInFlight ?? {});
+  for (const [destination, limit] of limits) {
+    if (!Object.hasOwn(options.handlers ?? {}, destination) && destination !== options.busDestination)
+      throw invalidArgument(`maxInFlight names '${destination}', which has no handler`);
+    if (!Number.isInteger(limit) || limit < 1)
+      throw invalidArgument(`maxInFlight of '${destination}' must be a whole number of 1 or more`);
+  }
+  return limits.flat();
+}

@@ -1,0 +1,269 @@
+// The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in the library's jobs/relay.c.
+import { noteOutbox } from '../console/outboxes.js';
+import type { Delivery } from '../handlers/delivery.js';
+import { type Payload, withToJson } from '../foundation/dto.js';
+import { TrilhaError, invalidArgument } from '../foundation/errors.js';
+import { type OptionNames, refuseUnknownOptions, toJobJson } from '../session/native.js';
+import { inFlightArguments, relayLimits } from './relay-limits.js';
+import { type RetentionOptions, retentionArgument } from './retention.js';
+import { type Route, storedRoutes, warnOfMissingRoute, warnOfUndeclaredRoutes } from './routes.js';
+import type { Session } from '../session/session.js';
+import { refuseDeadlock, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { RunningWorker, type Worker } from '../session/worker.js';
+
+/** One outbox message on its way to one destination. */
+export interface OutboxEnvelope<P = Payload> {
+  message_id: string;
+  destination: string;
+  tenant_id: string;
+  company_id?: string;
+  aggregate_type: string;
+  aggregate_key: string;
+  aggregate_sequence: bigint;
+  /** Of the message that this destination received before this one; 0n: none. */
+  previous_sequence: bigint;
+  message_type: string;
+  version: string;
+  origin: string;
+  correlation_id: string;
+  causation_id?: string;
+  traceparent?: string;
+  occurred_at: string;
+  revision: number;
+  attempt: number;
+  /** Of the payload's stored bytes, as an inbox needs it. */
+  payload_sha256: string;
+  payload: P;
+}
+
+/** A failure is retried with backoff. An error with `permanent: true` makes the message a dead letter at once; see also DeliveryError. */
+export type OutboxHandler = (envelope: OutboxEnvelope, delivery: Delivery) => unknown;
+
+export interface OutboxLocation {
+  /** The producer's database. Default: the bus's store. */
+  url?: string;
+  /** Required on PostgreSQL; on SQLite an optional prefix of the tables. */
+  schema?: string;
+  lockTimeoutMs?: number;
+}
+
+export interface InstallOutboxOptions extends OutboxLocation {
+  /** The destinations of each type pattern: a type, a prefix followed by '*', or '*'. Other stored routes stay, with a warning. */
+  routes?: Record<string, string | readonly string[]>;
+}
+
+export interface RelayOptions extends OutboxLocation {
+  /** The handler of each destination. Messages of one aggregate arrive one at a time, in order. */
+  handlers?: Record<string, OutboxHandler>;
+  /** The destination whose messages are published on this bus, usually 'bus'. */
+  busDestination?: string;
+  /** What the handlers promise, for operators. Default: 'durable'. */
+  guarantee?: 'atomic' | 'durable' | 'best effort';
+  /** Required with 'best effort': the reason. */
+  because?: string;
+  /** Threads, each with a connection. Default: 1. */
+  workers?: number;
+  /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog, when very quick handlers also get more prefetched. */
+  maxLanes?: number;
+  /** Counts all workers. Default: half of each worker's own lanes, and at least 8. */
+  maxLanesPerTenant?: number;
+  /** The most handler calls at once for single destinations, counting the relays of all processes. Default: no limit. */
+  maxInFlight?: Record<string, number>;
+  /** Default: 16. */
+  messagesPerLease?: number;
+  /** The time limit of one call of a handler. Default: 30,000, or a longer `handlerTimeoutMs` under 15 minutes. */
+  timeoutMs?: number;
+  /** The time limits of single destinations, in place of `timeoutMs`. */
+  timeoutsMs?: Record<string, number>;
+  /** Must exceed the longest time limit by more than 5,000. Default: that limit plus 20,000. */
+  leaseMs?: number;
+  /** The longest first pause after a failure; it doubles with each attempt. Default: 1,000. */
+  initialBackoffMs?: number;
+  /** Default: 300,000. */
+  maxBackoffMs?: number;
+  /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: as many as fit in a day; 10 if a backoff is set. */
+  maxAttempts?: number;
+  /** The longest pause of an idle relay. Default: 100. */
+  pollIntervalMs?: number;
+  /** Restart with backoff after an error, such as a missing schema or privilege, instead of rejecting `done`. Default: true in OutboxModule, otherwise false. */
+  restart?: boolean;
+  /** Purge every hour, in one of the replicas. `true` keeps settled messages for 30 days and inbox rows for 60. Default: nothing is deleted. */
+  retention?: boolean | RetentionOptions;
+  /** End when nothing is due. */
+  once?: boolean;
+  /** The service credential, where the outbox asks for one. Default: the PostgreSQL login. */
+  credential?: string;
+}
+
+export interface Relay extends Worker {
+  /** Makes the relay poll now. Call it after committing an enqueue, to save the wait for its next poll. */
+  wake(): void;
+}
+
+const LOCATION_OPTIONS: OptionNames<OutboxLocation> = { url: true, schema: true, lockTimeoutMs: true };
+const INSTALL_OPTIONS: OptionNames<InstallOutboxOptions> = { ...LOCATION_OPTIONS, routes: true };
+const RELAY_OPTIONS: OptionNames<RelayOptions> = {
+  ...LOCATION_OPTIONS,
+  handlers: true,
+  busDestination: true,
+  guarantee: true,
+  because: true,
+  workers: true,
+  maxLanes: true,
+  maxLanesPerTenant: true,
+  maxInFlight: true,
+  messagesPerLease: true,
+  timeoutMs: true,
+  timeoutsMs: true,
+  leaseMs: true,
+  initialBackoffMs: true,
+  maxBackoffMs: true,
+  maxAttempts: true,
+  pollIntervalMs: true,
+  restart: true,
+  retention: true,
+  once: true,
+  credential: true,
+};
+
+/** @internal The database of an outbox. */
+export function outboxUrl(session: Session, location: OutboxLocation): string {
+  if (Object.hasOwn(location, 'url') && location.url === undefined) {
+    const message =
+      "an outbox's url is undefined, so the bus's store is used: set the variable that it comes from, or leave the option out";
+    if (session.test.outboxUrl === undefined) session.warnOnce('outbox.url_undefined', message);
+  }
+  return location.url ?? session.test.outboxUrl ?? session.store;
+}
+
+/** @internal */
+export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
+  refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
+  const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) => {
+    if (destinations?.length === 0)
+      session.warnOnce('call.member_unknown', `the route '${pattern}' has no destination, and adds or removes nothing`);
+    return [destinations].flat().map((destination): Route => [pattern, destination]);
+  });
+  const location = { url: outboxUrl(session, options), schema: options.schema };
+  refuseDeadlock(sqliteFileOf(location.url), 'installOutbox()');
+  await session.job('installOutbox', { ...options, ...location, routes: routes.flat() });
+  session.addOutbox(location.url, location.schema);
+  if (options.routes) await warnOfUndeclaredRoutes(session, location, routes);
+}
+
+/** @internal */
+export class RunningRelay extends RunningWorker implements Relay {
+  readonly #session: Session;
+  readonly #location: OutboxLocation;
+  readonly #destinations: string[];
+
+  constructor(session: Session, options: RelayOptions) {
+    refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
+    const handlers = new Map(Object.entries(options.handlers ?? {}));
+    for (const [destination, handler] of handlers) {
+      if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
+    }
+    session.warnOfIgnoredValues('startRelay', options);
+    if (options.busDestination && !session.hasLog) {
+      const message = 'busDestination needs the event log: remove eventLog: false';
+      throw new TrilhaError({ code: 'LOG_NOT_OPEN', kind: 'usage', message });
+    }
+    const { limits, longest } = relayLimits(session, options);
+    const { retryDelayMs } = session.test;
+    const flat = {
+      ...options,
+      ...(retryDelayMs === undefined ? {} : { initialBackoffMs: retryDelayMs, maxBackoffMs: retryDelayMs }),
+      url: outboxUrl(session, options),
+      handlers: undefined,
+      destinations: [...handlers.keys()],
+      timeoutMs: longest,
+      timeoutsMs: undefined,
+      maxInFlight: inFlightArguments(options),
+      restart: options.restart ?? false,
+      retention: retentionArgument(options.retention),
+      erasures: session.erasures(),
+    };
+    const json = toJobJson(flat);
+    super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, { json }, (parsed) => {
+      const envelope = withToJson(parsed as OutboxEnvelope);
+      envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
+      envelope.previous_sequence = BigInt(envelope.previous_sequence);
+      return {
+        handler: handlers.get(envelope.destination) as OutboxHandler,
+        value: envelope,
+        timeoutMs: limits.get(envelope.destination),
+        attempts: Infinity, // only C knows which one is the last
+        keepsLease: true,
+        colonia: envelope.destination,
+        eventId: envelope.message_id,
+        correlationId: envelope.correlation_id,
+      };
+    });
+    this.#session = session;
+    session.addOutbox(flat.url, options.schema);
+    noteOutbox(session, flat.url, options.schema, options.retention);
+    this.#location = { url: flat.url, schema: options.schema };
+    this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
+  }
+
+  async #list(which: 'served' | 'busy'): Promise<string[]> {
+    return (await this.#session.job('listOutbox', { ...this.#location, which })) as string[];
+  }
+
+  /** Its destinations that have unfinished messages, apart from those behind a dead letter. */
+  async busyDestinations(): Promise<string[]> {
+    return (await this.#list('busy')).filter((destination) => this.#destinations.includes(destination));
+  }
+
+  /** The same for all relays of one outbox. */
+  get outboxKey(): string {
+    return JSON.stringify(this.#location);
+  }
+
+  /** Makes its outbox's delayed messages due `ms` earlier. */
+  async advanceDelayed(ms: number): Promise<void> {
+    await this.#session.job('advanceOutbox', { ...this.#location, ms });
+  }
+
+  /** Empties its outbox and inbox; see resetOutbox() of trilha/testing. */
+  async resetOutbox(confirmation: string): Promise<void> {
+    await this.#session.job('resetOutbox', { ...this.#location, confirmation });
+  }
+
+  /** Only warnings: another service may add the route, or start its relay later. */
+  async warnOfUnmatchedRoutes(): Promise<void> {
+    // The relay itself reports an outbox that cannot be read.
+    const routed = (await storedRoutes(this.#session, this.#location).catch(() => undefined))?.map(([, name]) => name);
+    if (routed === undefined) return;
+    const warn = (name: string, destination: string, problem: string): void =>
+      this.#session.warnOnce(name, `${this.name}: the destination '${destination}' ${problem}`, { destination });
+    for (const destination of this.#destinations.filter((own) => !routed.includes(own)))
+      warnOfMissingRoute(this.#session, this.#location.schema, destination);
+    const others = routed.filter((destination) => !this.#destinations.includes(destination));
+    if (others.length === 0) return;
+    // A role with only the relay's duty may not list workers.
+    const served = (await this.#list('served').catch(() => [])).flatMap((names) => names.split(', '));
+    for (const destination of others.filter((other) => !served.includes(other)))
+      warn(
+        'relay.handler_missing',
+        destination,
+        'has a route but no handler here: its messages wait for a relay that has one',
+      );
+  }
+
+  serves(destination: string): boolean {
+    return this.#destinations.includes(destination);
+  }
+
+  override warnOfRival(other: RunningWorker): void {
+    if (!(other instanceof RunningRelay) || other.outboxKey !== this.outboxKey) return;
+    for (const destination of this.#destinations.filter((own) => other.serves(own))) {
+      const message = `this bus has two relays for the destination '${destination}', and each message goes to only one: for two effects, use two destinations`;
+      this.#session.warnOnce('relay.duplicated', message, { destination });
+    }
+  }
+
+  wake(): void {
+    this.#session.wakeRelay(this.id);
+  }
+}

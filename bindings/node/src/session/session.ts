@@ -1,0 +1,658 @@
+// One open store in the addon: routes what C reports to promises, handlers and the logger.
+import { AsyncResource } from 'node:async_hooks';
+import { randomUUID } from 'node:crypto';
+import { type AroundDelivery, deliveries } from '../handlers/delivery.js';
+import { type Acknowledger, Dispatcher } from '../handlers/dispatcher.js';
+import {
+  type EventoConsultado,
+  type Payload,
+  type PublicarEventoDto,
+  reviveEvent,
+  withToJson,
+} from '../foundation/dto.js';
+import { TrilhaError, closedError, invalidArgument } from '../foundation/errors.js';
+import { type CrashWatch, watchForCrash } from './exit-watch.js';
+import { FailureReporter } from '../handlers/failure-reporter.js';
+import { type HostFault, openBuses } from '../health/host-faults.js';
+import { ignoredValues } from './ignored-values.js';
+import { Jobs } from './jobs.js';
+import { type KafkaSettings, kafkaSettings } from '../log/kafka.js';
+import {
+  type Addon,
+  type Arguments,
+  type Counts,
+  type Handle,
+  ItemKind,
+  type ItemSink,
+  MessageKind,
+  type OptionNames,
+  check,
+  loadAddon,
+  toArguments,
+  completeAdvice,
+  parseError,
+} from './native.js';
+import {
+  type BusOptions,
+  DEFAULT_STORE,
+  type Diagnostic,
+  LOG_LEVELS,
+  TEST_SETTINGS,
+  type TestSettings,
+  checkMilliseconds,
+  formatDiagnostic,
+  hasUnsetStore,
+  erasureArguments,
+  openArguments,
+} from '../options.js';
+import { inAmbientTransaction } from '../outbox/ambient.js';
+import { passwordOf } from './password.js';
+import { copyJson, snapshotPayload } from '../foundation/payload.js';
+import { PendingTable } from './pending.js';
+import { warnOfMissingRoute } from '../relay/routes.js';
+import { RunningDelivery, type Subject } from '../handlers/running-delivery.js';
+import { WriteLockGuard, sqliteFileOf } from '../foundation/sqlite-lock.js';
+import { holdTemporaryStore } from './temporary-stores.js';
+import { clearInterval, setImmediate, setInterval } from '../foundation/timers.js';
+import { activeTrace } from '../foundation/tracing.js';
+import { typeArguments } from '../log/type-files.js';
+
+const HANDLER_TIMEOUT_MS = 30_000;
+const SHUTDOWN_TIMEOUT_MS = 10_000;
+const KEEP_ALIVE_POLL_MS = 200;
+
+const WARNINGS_MAX = 1000;
+
+/** Those of a stored event are included, so that one can be published again. */
+const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
+  tipo: true,
+  payload: true,
+  origem: true,
+  event_id: true,
+  versao_schema: true,
+  timestamp: true,
+  correlacao_id: true,
+  tenant_id: true,
+  company_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  aggregate_sequence: true,
+  causation_id: true,
+  traceparent: true,
+  tracestate: true,
+  sequence_number: true,
+  criado_em: true,
+  payload_estado: true,
+};
+
+/** A subscription, consumer or relay. */
+export interface Receiver {
+  read(parsed: unknown): Subject;
+  /** A subscriber runs in the asynchronous context of its publisher. */
+  inheritsContext?: boolean;
+  /** A consumer or relay has ended. */
+  ended?(error: TrilhaError | undefined): void;
+}
+
+/** An outbox that this bus has installed or relayed. */
+export interface KnownOutbox {
+  url: string;
+  schema: string | undefined;
+}
+
+interface LaterPublishes {
+  firstToken: number;
+  maxDepth: number;
+  /** Without duplicates, whose ids are those of earlier events. */
+  storedIds: Set<string>;
+}
+
+interface Publishing {
+  /** Its token. */
+  id: number;
+  resolve(outcome: EventoConsultado | Promise<never>): void;
+  eventId: string;
+  /** The publisher's asynchronous context, if the type has subscribers. */
+  context: AsyncResource | undefined;
+  /** As it was at the call. The publisher gets this object back, and each handler a copy. */
+  payload: unknown;
+  event: EventoConsultado | undefined;
+}
+
+/** `json` is the stored event without its payload. It comes with the event's first item. */
+function eventOf(publishing: Publishing, json: string | undefined): EventoConsultado {
+  if (publishing.event === undefined) {
+    publishing.event = reviveEvent(JSON.parse(json as string));
+    publishing.event.payload = publishing.payload as Payload;
+  }
+  return publishing.event;
+}
+
+function optionalText(name: string, value: unknown): string | undefined {
+  if (typeof value === 'string') return value;
+  if (value === undefined || value === null) return undefined;
+  throw invalidArgument(`${name} must be a string`);
+}
+
+/** Creates the error once the publisher's promise follows this one, so that its stack shows who awaits the publish. */
+async function refusal(json: string, eventId: string): Promise<never> {
+  await null;
+  await null;
+  throw Object.assign(parseError(json), { eventId });
+}
+
+function logToConsole(diagnostic: Diagnostic): void {
+  console.error('%s', `trilha: ${diagnostic.level}: ${formatDiagnostic(diagnostic)}`);
+}
+
+export class Session implements Acknowledger {
+  readonly subscribedTypes = new Set<string>();
+  /** The types with a subscriber that inherits the publisher's context without having asked for it. */
+  readonly typesInheritingByDefault = new Set<string>();
+  readonly inheritContext: boolean | undefined;
+  /** By message. */
+  readonly hostFaults = new Map<string, HostFault>();
+  readonly shutdownTimeoutMs: number;
+  readonly handlerTimeoutMs: number;
+  readonly runsConsumers: boolean;
+  readonly hasLog: boolean;
+  readonly user: string;
+  readonly failures: FailureReporter;
+  readonly aroundDelivery: AroundDelivery | undefined;
+  /** @internal */
+  readonly test: TestSettings;
+  readonly #outboxes = new Map<string, KnownOutbox>();
+  readonly #warned = new Set<string>();
+  readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };
+  readonly #releaseStore: (() => void) | undefined;
+  readonly #store: string;
+  /** Undefined once the bus is released. */
+  #password: BusOptions['password'];
+  readonly #erasures: object | undefined;
+  readonly #kafka: string | undefined;
+  readonly #addon: Addon = loadAddon();
+  readonly #handle: Handle;
+  readonly #jobs: Jobs;
+  readonly #dispatcher = new Dispatcher(this);
+  readonly #publishing = new PendingTable<Publishing>();
+  readonly #receivers = new Map<number, Receiver>();
+  readonly #logger: (diagnostic: Diagnostic) => void;
+  readonly #logLevel: number;
+  /** During a round of finishCurrentWork(): what was published since it began. */
+  #publishedLater: LaterPublishes | undefined;
+  #writeLock: WriteLockGuard | undefined;
+  #lastToken = 0;
+  #workers = 0;
+  #keepAliveTimer: NodeJS.Timeout | undefined;
+  #open = false;
+  #closing: Promise<void> | undefined;
+  #crashWatch: CrashWatch | undefined;
+  #onClosed: (() => void) | undefined;
+
+  private constructor(options: BusOptions) {
+    this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
+    this.handlerTimeoutMs = options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS;
+    this.runsConsumers = options.consumers ?? true;
+    this.inheritContext = options.inheritContext ?? undefined;
+    this.user = options.user ?? 'unknown';
+    this.failures = new FailureReporter((diagnostic) => this.#logInOrder(diagnostic), options.onHandlerError);
+    this.#store = options.store ?? DEFAULT_STORE;
+    this.aroundDelivery = options.aroundDelivery ?? undefined;
+    this.test = (options as { [TEST_SETTINGS]?: TestSettings })[TEST_SETTINGS] ?? {};
+    this.hasLog = options.eventLog ?? true;
+    this.#password = options.password ?? undefined;
+    this.#kafka = this.hasLog ? kafkaSettings(options.kafka) : undefined;
+    this.#erasures = erasureArguments(options);
+    this.#logger = options.logger ?? logToConsole;
+    this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
+    this.#handle = check(
+      this.#addon.create((items) => {
+        if (!items) return this.#addon.takeMessages(this.#handle, this.#receiveMessage);
+        this.#addon.takeItems(this.#handle, this.#receive);
+      }),
+    );
+    this.#jobs = new Jobs(this.#addon, this.#handle);
+    this.#releaseStore = holdTemporaryStore(this.#store);
+  }
+
+  /** @internal It may hold keys, so it is no property that an inspection would print. */
+  erasures(): object | undefined {
+    return this.#erasures;
+  }
+
+  static async open(options: BusOptions): Promise<Session> {
+    const opening = openArguments(options);
+    const types = options.types === undefined ? undefined : await typeArguments(options.types);
+    const session = new Session(options);
+    session.#keepAlive();
+    try {
+      if (session.#password !== undefined) session.#setPassword(0, await passwordOf(session.#password, false));
+      await session.#jobs.run('open', opening, (diagnostic) => session.log(diagnostic as Diagnostic));
+      check(session.#addon.watch(session.#handle));
+    } catch (error) {
+      session.#release();
+      if (error instanceof TrilhaError && ['STORE_NOT_INITIALIZED', 'STORE_OUTDATED'].includes(error.code)) {
+        const orNone = error.code === 'STORE_OUTDATED' ? '' : ', or with { eventLog: false } if you use only an outbox';
+        throw new TrilhaError({
+          ...error,
+          message: `${error.message}; or open the bus with { migrate: true }${orNone}`,
+        });
+      }
+      throw error;
+    }
+    session.#open = true;
+    openBuses.add(session);
+    session.#crashWatch = watchForCrash({
+      running: () => session.#dispatcher.runningOfWorkers(),
+      onCrash: () => session.#addon.noteCrash(session.#handle),
+    });
+    session.warnOfIgnoredValues('openBus', options);
+    const file = sqliteFileOf(session.#store);
+    const isPending = (token: number): boolean => session.#publishing.get(token) !== undefined;
+    if (file !== undefined && session.hasLog)
+      session.#writeLock = new WriteLockGuard(file, isPending, session.warnOnce.bind(session));
+    if (
+      session.hasLog &&
+      (hasUnsetStore(options) || (options.store === undefined && process.env.NODE_ENV === 'production'))
+    )
+      session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
+    try {
+      session.setHandlerTimeout(undefined, session.handlerTimeoutMs);
+      if (options.archive) await session.job('configureArchive', options.archive);
+      if (types !== undefined) await session.job('registerTypes', { ...types, user: options.user });
+    } catch (error) {
+      await session.close();
+      throw error;
+    }
+    return session;
+  }
+
+  readonly #receiveMessage = (kind: MessageKind, token: number, json: string): void => {
+    if (kind !== MessageKind.PasswordWanted) return this.#jobs.receive(kind, token, json);
+    if (this.#password === undefined) return;
+    passwordOf(this.#password, json === 'true')
+      .then((password) => this.#setPassword(token, password))
+      .catch(({ code, message }: TrilhaError) => {
+        this.log({
+          level: 'warn',
+          name: 'bus.password_failed',
+          message: `${message}; the last password is used`,
+          fields: { code },
+        });
+        this.#setPassword(token, undefined);
+      });
+  };
+
+  #setPassword(request: number, password: string | undefined): void {
+    if (this.#password !== undefined)
+      check(this.#addon.setPassword(this.#handle, request, toArguments({ url: this.#store, password })));
+  }
+
+  /** A getter, so that printing the session shows no password. */
+  get store(): string {
+    return this.#store;
+  }
+
+  get outboxes(): KnownOutbox[] {
+    return [...this.#outboxes.values()];
+  }
+
+  addOutbox(url: string, schema: string | undefined): void {
+    this.#outboxes.set(JSON.stringify([url, schema]), { url, schema });
+  }
+
+  get forwardsToKafka(): boolean {
+    return this.#kafka !== undefined && (JSON.parse(this.#kafka) as KafkaSettings).forward !== undefined;
+  }
+
+  isFedFromKafka(colonia: string, tipo: string): boolean {
+    return (
+      this.#kafka !== undefined &&
+      check(this.#addon.kafkaFeeds(this.#opened(), 0, toArguments({ colonia, tipo }))) === 1
+    );
+  }
+
+  get closing(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** Keeps the process alive until nothing is in progress. A bus that is merely open does not. */
+  #keepAlive(): void {
+    this.#keepAliveTimer ??= setInterval(() => {
+      if (!this.#open || this.closing || this.#workers > 0 || this.#jobs.busy || !this.quiet) return;
+      clearInterval(this.#keepAliveTimer);
+      this.#keepAliveTimer = undefined;
+    }, KEEP_ALIVE_POLL_MS);
+  }
+
+  #release(): void {
+    openBuses.delete(this);
+    clearInterval(this.#keepAliveTimer);
+    this.#password = undefined;
+    this.#addon.release(this.#handle);
+    this.#releaseStore?.();
+  }
+
+  /** No publish, delivery or dead letter is in progress. */
+  get quiet(): boolean {
+    const { publishes, deliveries, items } = this.counts();
+    return publishes + deliveries + items === 0;
+  }
+
+  /**
+   * Waits for the publishes and deliveries that exist now and for those that they cause, with one round for each depth.
+   * A round ignores what is published during it, because a busy application never stops. `waitFor` polls a condition.
+   */
+  async finishCurrentWork(waitFor: (condition: () => boolean) => Promise<boolean>): Promise<void> {
+    if (!(await waitFor(this.#jobs.redeliveriesEnded()))) return;
+    try {
+      for (let depth = 0; ; depth++) {
+        const later = { firstToken: this.#lastToken + 1, maxDepth: 0, storedIds: new Set<string>() };
+        this.#publishedLater = later;
+        const tokens = this.#publishing.values().map(({ id }) => id);
+        if (!(await waitFor(() => !tokens.some((token) => this.#publishing.get(token))))) return;
+        if (!(await waitFor(() => this.#deliveredAllBut(later.storedIds)))) return;
+        if (later.maxDepth <= depth) return;
+      }
+    } finally {
+      this.#publishedLater = undefined;
+    }
+  }
+
+  /** C withholds what follows a delivery that may be retried, so an empty dispatcher alone proves nothing. */
+  #deliveredAllBut(events: ReadonlySet<string>): boolean {
+    if (!this.#open) return true;
+    const { items, retrying } = this.counts();
+    return items + retrying === 0 && this.#dispatcher.unfinished().every(({ event_id }) => events.has(event_id ?? ''));
+  }
+
+  #opened(): Handle {
+    if (!this.#open) throw closedError();
+    this.#keepAlive();
+    return this.#handle;
+  }
+
+  async job(name: string, options?: object, onPart?: (part: unknown) => void): Promise<unknown> {
+    this.#opened();
+    this.#writeLock?.beforeJob(name);
+    return await this.#jobs.run(name, options, onPart);
+  }
+
+  log(written: Diagnostic): void {
+    if (LOG_LEVELS.indexOf(written.level) < this.#logLevel) return;
+    const diagnostic = { ...written, message: completeAdvice(written.message, written.fields.schema) };
+    try {
+      this.#logger(diagnostic);
+    } catch {
+      logToConsole(diagnostic); // a logger that throws must not lose the items behind this one
+    }
+  }
+
+  /** OutboxModule checks the routes too, and each missing one is logged once. */
+  #logFromLibrary(diagnostic: Diagnostic): void {
+    if (diagnostic.name !== 'relay.route_missing') return this.log(diagnostic);
+    warnOfMissingRoute(this, diagnostic.fields.schema ?? undefined, String(diagnostic.fields.destination));
+  }
+
+  /** Logs after the diagnostics that C queues in this turn of the event loop, which come in the next. */
+  #logInOrder(diagnostic: Diagnostic): void {
+    setImmediate(() => setImmediate(() => this.log(diagnostic)));
+  }
+
+  /** Reports a caller's mistake that is not refused. */
+  warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}): void {
+    if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
+    this.#warned.add(message);
+    this.log({ level: 'warn', name, message, fields });
+  }
+
+  report(fault: HostFault): void {
+    if (this.hostFaults.has(fault.message)) return;
+    this.hostFaults.set(fault.message, fault);
+    this.log({ ...fault, fields: {} });
+  }
+
+  #reportJoinedSubscriber(tipo: string): void {
+    const message = `a subscriber of ${JSON.stringify(tipo)} runs in its publisher's ambient transaction, and its writes are lost if that rolls back: set inheritContext: false on the bus or in subscribe()`;
+    this.report({ level: 'warn', name: 'subscriber.in_transaction', message });
+  }
+
+  warnOfIgnoredValues(call: string, options: object): void {
+    for (const problem of ignoredValues(options)) this.warnOnce('call.value_ignored', `${call} ${problem}`);
+  }
+
+  warnOfUnknownMembers(call: string, given: object | undefined, known: Record<string, true>): void {
+    if (given !== undefined && typeof given !== 'object')
+      return this.warnOnce('call.value_ignored', `${call} ignores options that are not an object`);
+    for (const name in given) {
+      if (known[name] === true || !Object.hasOwn(given, name)) continue;
+      const message = `${call} ignores the member ${JSON.stringify(name)}; it knows ${Object.keys(known).join(', ')}`;
+      this.warnOnce('call.member_unknown', message);
+    }
+  }
+
+  publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
+    return new Promise((resolve) => {
+      if (typeof dto !== 'object' || dto === null)
+        throw invalidArgument('publicar takes an object with tipo, origem and payload');
+      this.warnOfUnknownMembers('publicar', dto, EVENT_MEMBERS);
+      const tipo = optionalText('tipo', dto.tipo);
+      const version = optionalText('versao_schema', dto.versao_schema);
+      const { json, value: payload } = snapshotPayload(
+        dto.payload,
+        () => `${tipo}@${version ?? '1.0.0'}`,
+        this.#payloadOptions,
+      );
+      // Made here and not in C, so that a refusal can name it.
+      const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
+      const id = ++this.#lastToken;
+      this.#writeLock?.beforePublish(id);
+      const parent = deliveries.getStore() as RunningDelivery | undefined;
+      const refused = this.#addon.publish(
+        this.#opened(),
+        id,
+        this.#rareMembers(dto),
+        tipo,
+        optionalText('origem', dto.origem),
+        json,
+        eventId,
+        version,
+        optionalText('correlacao_id', dto.correlacao_id),
+      );
+      if (refused !== undefined) parent?.distrustLateResult(); // the handler may not await this publish
+      check(refused);
+      const depth = (parent?.depth ?? -1) + 1;
+      const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
+      if (this.typesInheritingByDefault.has(dto.tipo) && inAmbientTransaction()) this.#reportJoinedSubscriber(dto.tipo);
+      if (this.#publishedLater) this.#publishedLater.maxDepth = Math.max(this.#publishedLater.maxDepth, depth);
+      this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
+    });
+  }
+
+  #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
+    const parent = deliveries.getStore() as RunningDelivery | undefined;
+    const trace = dto.traceparent === undefined ? activeTrace() : undefined;
+    const {
+      timestamp = this.test.now?.(),
+      tenant_id = parent?.inheritedTenant(),
+      company_id,
+      aggregate_type,
+      aggregate_key,
+      aggregate_sequence,
+      causation_id,
+      traceparent,
+      tracestate,
+    } = dto;
+    const any =
+      parent ??
+      trace ??
+      timestamp ??
+      tenant_id ??
+      company_id ??
+      aggregate_type ??
+      aggregate_key ??
+      aggregate_sequence ??
+      causation_id ??
+      traceparent ??
+      tracestate;
+    if (any === undefined) return undefined;
+    return toArguments({
+      timestamp,
+      tenant_id,
+      company_id,
+      aggregate_type,
+      aggregate_key,
+      aggregate_sequence,
+      causation_id,
+      traceparent,
+      tracestate,
+      ...trace,
+      ...parent?.asParent(this),
+    });
+  }
+
+  /** Returns the receiver's token, its id in C, and the function that stops it. */
+  register(
+    call: 'subscribe' | 'consume' | 'forward' | 'startRelay',
+    options: object,
+    receiver: Receiver,
+  ): { token: number; id: number; stop(): void } {
+    const token = ++this.#lastToken;
+    const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
+    this.#receivers.set(token, receiver);
+    if (call !== 'subscribe') this.#workers++;
+    return { token, id, stop: () => void (this.#open && check(this.#addon.stop(this.#handle, id))) };
+  }
+
+  wakeRelay(id: number): void {
+    if (this.#open) this.#addon.wakeRelay(this.#handle, id);
+  }
+
+  setHandlerTimeout(colonia: string | undefined, handlerTimeoutMs: number): void {
+    if (this.hasLog) check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
+  }
+
+  /** Gives each subscriber that waits to retry its last attempt now. An exit from now on is orderly. */
+  beginDrain(): void {
+    this.#crashWatch?.beginShutdown();
+    if (this.#open) this.#addon.endRetries(this.#handle);
+  }
+
+  counts(): Counts {
+    return check(this.#addon.counts(this.#opened()));
+  }
+
+  interrupt(subscribers: boolean): void {
+    this.#dispatcher.interrupt(subscribers);
+  }
+
+  begin(delivery: number, timeoutMs: number | undefined): number | undefined {
+    return this.#open ? this.#addon.begin(this.#handle, delivery, timeoutMs ?? -1) : undefined;
+  }
+
+  ack(delivery: number, failure?: Arguments): boolean {
+    return this.#open && this.#addon.ack(this.#handle, delivery, failure);
+  }
+
+  withdraw(delivery: number): void {
+    if (this.#open) this.#addon.withdraw(this.#handle, delivery);
+  }
+
+  receipt(delivery: number): [sql: string, parameter: string] {
+    return check(this.#addon.receipt(this.#opened(), delivery));
+  }
+
+  readonly #receive: ItemSink = (
+    kind,
+    token,
+    json,
+    error,
+    delivery,
+    queue,
+    attempt,
+    depth,
+    traceparent,
+    publishToken,
+    failedBefore,
+  ) => {
+    switch (kind) {
+      case ItemKind.Published:
+        return this.#published(token, json, error, publishToken !== undefined);
+      case ItemKind.Delivery: {
+        this.#keepAlive();
+        const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
+        const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
+        if (failedBefore) subject.failedBefore = true;
+        const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
+        const receiver = this.#receivers.get(token);
+        const publisher = receiver?.inheritsContext ? publishing?.context : undefined;
+        return this.#dispatcher.add(delivery, token, queue, subject, running, publisher);
+      }
+      case ItemKind.Overdue:
+        return this.#dispatcher.askToStop(delivery);
+      case ItemKind.Abandoned:
+        return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
+      case ItemKind.Diagnostic:
+        return error === undefined ? this.#logFromLibrary(JSON.parse(json as string) as Diagnostic) : undefined;
+      case ItemKind.Ended:
+        this.#workers--;
+        this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));
+        return void this.#receivers.delete(token);
+      case ItemKind.Closed:
+        return this.#onClosed?.();
+    }
+  };
+
+  #published(token: number, json: string | undefined, error: string | undefined, stored: boolean): void {
+    const publishing = this.#publishing.get(token) as Publishing;
+    this.#publishing.delete(token);
+    const later = this.#publishedLater;
+    if (stored && later && token >= later.firstToken) later.storedIds.add(publishing.eventId.toLowerCase());
+    if (error !== undefined) publishing.resolve(refusal(error, publishing.eventId));
+    else publishing.resolve(stored ? eventOf(publishing, json) : reviveEvent(JSON.parse(json as string)));
+  }
+
+  /** A delivery that cannot be read fails in its turn: an acknowledgement also covers the earlier ones of its queue. */
+  #subjectOf(
+    token: number,
+    json: string | undefined,
+    error: string | undefined,
+    live: boolean,
+    publishing?: Publishing,
+  ): Subject {
+    try {
+      if (error !== undefined) throw parseError(error);
+      let value: unknown;
+      if (publishing !== undefined)
+        value = withToJson({ ...eventOf(publishing, json), payload: copyJson(publishing.payload) });
+      else value = live ? reviveEvent(JSON.parse(json as string)) : JSON.parse(json as string);
+      return (this.#receivers.get(token) as Receiver).read(value);
+    } catch (thrown) {
+      return {
+        handler: () => Promise.reject(thrown),
+        value: undefined,
+        colonia: '',
+        eventId: null,
+        correlationId: null,
+      };
+    }
+  }
+
+  close(timeoutMs = this.shutdownTimeoutMs): Promise<void> {
+    checkMilliseconds('timeoutMs', timeoutMs);
+    this.#crashWatch?.beginShutdown();
+    if (this.#open) this.#addon.shutdown(this.#opened(), timeoutMs);
+    return (this.#closing ??= this.#finishClosing());
+  }
+
+  async #finishClosing(): Promise<void> {
+    await new Promise<void>((resolve) => (this.#onClosed = resolve));
+    this.#open = false;
+    await this.#jobs.drain();
+    try {
+      await this.#jobs.run('close');
+    } finally {
+      this.#release();
+    }
+  }
+}

@@ -1,0 +1,58 @@
+import type { TrilhaError } from '../foundation/errors.js';
+import type { Receiver, Session } from './session.js';
+
+/** A durable consumer or a relay that runs in the background. */
+export interface Worker {
+  /** Settles when it has ended. It rejects with an error that retrying cannot fix; that error is also logged. */
+  readonly done: Promise<void>;
+  /** Lets the running handlers finish, then releases its leases. Do not await it inside one of these handlers. */
+  stop(): Promise<void>;
+}
+
+/** @internal */
+export class RunningWorker implements Worker {
+  readonly done: Promise<void>;
+  readonly name: string;
+  readonly token: number;
+  protected readonly id: number;
+  ended = false;
+  stopping = false;
+  failure: TrilhaError | undefined;
+  readonly #stop: () => void;
+
+  constructor(
+    session: Session,
+    call: 'consume' | 'forward' | 'startRelay',
+    name: string,
+    options: object,
+    read: Receiver['read'],
+  ) {
+    let ended!: Receiver['ended'];
+    this.name = name;
+    this.done = new Promise((resolve, reject) => {
+      ended = (error) => {
+        this.ended = true;
+        this.failure = error;
+        if (error === undefined) return resolve();
+        session.log({
+          level: 'error',
+          name: 'worker.failed',
+          message: `${name} has stopped: ${error.message}`,
+          fields: { code: error.code },
+        });
+        reject(error);
+      };
+    });
+    this.done.catch(() => undefined); // logged above, so nobody has to await it
+    ({ token: this.token, id: this.id, stop: this.#stop } = session.register(call, options, { read, ended }));
+  }
+
+  /** Warns if another running worker of the bus takes this one's work. */
+  warnOfRival?(other: RunningWorker): void;
+
+  async stop(): Promise<void> {
+    this.stopping = true;
+    this.#stop();
+    await this.done.catch(() => undefined);
+  }
+}
