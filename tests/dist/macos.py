@@ -4,7 +4,7 @@ import re
 import shutil
 import tempfile
 
-from roots import run
+from roots import ROOT, run
 
 SYSTEM = "/usr/lib/libSystem.B.dylib"
 IMPORTS = {line for line in pathlib.Path(__file__).with_name("macos-imports.txt").read_text().splitlines() if not line.startswith("#")}
@@ -13,6 +13,7 @@ IMPORTS = {line for line in pathlib.Path(__file__).with_name("macos-imports.txt"
 def unpack(dist, target, stack):
     folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
     run("tar", "-xf", dist / "trilha-node.tgz", "--strip-components=3", "-C", folder, f"package/prebuilds/{target}")
+    run("tar", "-xf", next(dist.glob(f"libtrilha-*-{target}.tar.gz")), "--strip-components=2", "-C", folder, "libtrilha/lib")
     return {path.name: path for path in folder.iterdir() if path.suffix != ".txt"}
 
 
@@ -55,4 +56,14 @@ def what_no_library_has_comes_from_node_or_openssl(files):
         assert not {symbol for symbol in unbound if not (name == "trilha.node" and symbol.startswith(("napi_", "uv_")) and symbol in of_node)}, (name, unbound)
 
 
-CHECKS = (each_file_finds_its_libraries_beside_it, the_system_is_asked_only_for_what_the_list_has, what_no_library_has_comes_from_node_or_openssl)
+def libtrilha_has_the_api_and_libpq_and_needs_nothing_from_its_host(files):
+    library = files["libtrilha.dylib"]
+    assert {source for _, _, source in imports(library)} == {"libSystem", "libtrilha-idn2"}
+    assert exports(library) >= {*(ROOT / "src/api/lib/exports.txt").read_text().split(), "PQconnectPoll"}
+    # Each reference names its library, and no definition gives way to the host's.
+    header = run("llvm-objdump-14", "--macho", "--private-header", library)
+    assert "TWOLEVEL" in header and "BINDS_TO_WEAK" not in header, header
+
+
+CHECKS = (each_file_finds_its_libraries_beside_it, the_system_is_asked_only_for_what_the_list_has, what_no_library_has_comes_from_node_or_openssl,
+          libtrilha_has_the_api_and_libpq_and_needs_nothing_from_its_host)

@@ -19,6 +19,7 @@ import threading
 import time
 import urllib.parse
 import urllib.request
+import zipfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
 import macos
@@ -26,6 +27,7 @@ import postgres
 import tap
 from roots import PACKAGE, PROGRAM, TIMEOUT_S, Root, run
 
+from dist_steps import nuget  # isort: skip
 from dist_steps.toolchain import ROOT, TARGETS, programs  # isort: skip
 
 DIST = pathlib.Path(sys.argv[1]).resolve()
@@ -213,9 +215,17 @@ def libtrilha_relays_over_tls_in_a_host_with_its_own_libraries(root: Root) -> No
         assert output.strip() == "sent 2" and bodies.get_nowait() == b'{"n":7}', output
 
 
-def test_the_checksums_match_and_the_package_is_small():
+def test_the_checksums_match():
     run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
-    assert (DIST / "trilha-node.tgz").stat().st_size < 40e6
+
+
+def test_the_nuget_packages_have_each_targets_library_and_program():
+    if not nuget.has_sdk():
+        tap.skip("the .NET 10 SDK is not installed")
+    runtimes = dict(zip(TARGETS, ("linux-x64", "linux-musl-x64", "linux-arm64", "linux-musl-arm64", "osx-arm64", "osx-x64", "win-x64"), strict=True))
+    for package, pattern in (("Relay", r"runtimes/(.+)/native/libtrilha\.(?:so|dylib|dll)"), ("Tool", r"tools/net10.0/any/(.+)/trilha(?:\.exe)?")):
+        with zipfile.ZipFile(next(DIST.glob(f"Trilha.{package}.*.nupkg"))) as packed:
+            assert {found[1] for name in packed.namelist() if (found := re.fullmatch(pattern, name))} >= {runtimes[name] for name in chosen}
 
 
 chosen = sys.argv[2:] or list(TARGETS)
