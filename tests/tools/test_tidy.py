@@ -13,10 +13,10 @@ TOOLS = pathlib.Path(__file__).parent.parent.parent / "tools"
 TIDY = TOOLS / "tidy"
 sys.path.insert(0, str(TOOLS))
 sys.dont_write_bytecode = True
-from tidy_rules import code, documents, modules, systems  # pylint: disable=wrong-import-position
+from tidy_rules import checkout, code, documents, modules, systems  # pylint: disable=wrong-import-position
 from tidy_rules.source import Tree  # pylint: disable=wrong-import-position
 
-RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + systems.RULES + documents.RULES}
+RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + systems.RULES + checkout.RULES + documents.RULES}
 
 # A tree of two rooms that keeps every rule.
 CLEAN = {
@@ -103,6 +103,10 @@ BROKEN = {
                                       ({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { usleep (3); }\n"}, "'usleep'")],
     "what_differs_on_macos_comes_through_os": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(void) { eventfd(0, 0); }\n"}, "'eventfd'")],
     "what_differs_on_windows_comes_through_os": [({"src/log/append.c": "/* log/append: x. */\n#ifdef _WIN32\n#endif\n"}, "'_WIN32'")],
+    "files_can_be_checked_out_on_windows": [
+        ({"a/nul": ""}, "device"), ({"Aux.tar.gz": ""}, "device"), ({"com1/a": ""}, "device"), ({"a:b": ""}, "':'"), ({"a\\b": ""}, "forbids"),
+        ({"a./b": ""}, "'.'"), ({"a ": ""}, "' '"), ({"readme.md": ""}, "only in case"), ({"Docs/a": ""}, "only in case"),
+        ({"\u00e9": "", "e\u0301": ""}, "Unicode"), ({"a/" * 70 + "b": ""}, "141 characters")],
     "calls_that_went_wrong_before_are_not_used": [({"src/log/append.c": "/* log/append: x. */\nvoid trilha_x(char *a) { strcpy(a, a); }\n"},
                                                    "no bound")],
     "nothing_global_can_change": [
@@ -216,6 +220,17 @@ def test_files_that_version_control_ignores_are_not_checked():
         environment = {**os.environ, "GIT_CONFIG_GLOBAL": "/dev/null"}
         subprocess.run(["git", "init", "-q", folder], check=True, env=environment)
         assert tidy(folder).returncode == 0, tidy(folder).stdout
+
+
+def test_every_kind_of_symbolic_link_is_refused_and_no_name_that_only_resembles_a_device():
+    if not shutil.which("git"):
+        tap.skip("git is not installed")
+    with tree({"console/null.aux": "", "com10": ""}) as folder:
+        subprocess.run(["git", "init", "-q", folder], check=True)
+        links = {"build-link": "README.md", "dangling": "nothing", "folder": "docs"}
+        for name, target in links.items():
+            pathlib.Path(folder, name).symlink_to(target)
+        assert [path for path, _, _ in checkout.files_can_be_checked_out_on_windows(Tree(folder))] == list(links)
 
 
 tap.run(globals())

@@ -99,7 +99,8 @@ class Tree:
 
     def __init__(self, root):
         self.root = root
-        self.paths = sorted(path for path in self._list() if not NEVER.search(path))
+        self.entries = sorted(self._list())  # with links to folders or to nothing
+        self.paths = [path for path in self.entries if not NEVER.search(path) and os.path.isfile(os.path.join(root, path))]
         self._texts = {}
         self._sources = {}
 
@@ -109,12 +110,12 @@ class Tree:
                                   stdout=subprocess.PIPE, check=False)
             if done.returncode == 0:
                 names = done.stdout.decode("utf-8").split("\0")
-                return [name for name in names if name and os.path.isfile(os.path.join(self.root, name))]
+                return [name for name in names if name and os.path.lexists(os.path.join(self.root, name))]
         found = []
         for folder, _, names in os.walk(self.root):
             for name in names:
                 found.append(os.path.relpath(os.path.join(folder, name), self.root))
-        return found
+        return [path for path in found if not NEVER.search(path)]
 
     def has(self, path):
         return os.path.exists(os.path.join(self.root, path))
