@@ -68,7 +68,7 @@ static double rate_of(trilha_bench *b, const load *l, const char *statement) {
   double rate = 0;
   while (out != NULL && fgets(line, sizeof line, out) != NULL) sscanf(line, "tps = %lf", &rate);
   if (out == NULL || pclose(out) != 0 || rate <= 0)
-    trilha_bench_die("pgbench", "did not run: is it installed (postgresql-15)?");
+    trilha_bench_die("pgbench", "did not run: is it installed (postgresql)?");
   unlink(path);
   return rate;
 }

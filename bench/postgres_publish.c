@@ -229,7 +229,7 @@ static double rate_of_pgbench(bench *b, const void *what) {
   FILE *out = popen(command, "r");
   double rate = 0;
   while (out != NULL && fgets(line, sizeof line, out) != NULL) sscanf(line, "tps = %lf", &rate);
-  if (out == NULL || pclose(out) != 0 || rate <= 0) die("pgbench", "did not run: is it installed (postgresql-15)?");
+  if (out == NULL || pclose(out) != 0 || rate <= 0) die("pgbench", "did not run: is it installed (postgresql)?");
   unlink(path);
   return rate;
 }

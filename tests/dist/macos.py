@@ -19,16 +19,16 @@ def unpack(dist, target, stack):
 
 def imports(path):
     """Triples of "weak " or "", the symbol, and its library. Without a library, any file of the process may have it."""
-    return re.findall(r"\(undefined\) (weak )?external _?(\S+)(?: \(from (\S+)\))?", run("llvm-nm-14", "-m", "-u", path))
+    return re.findall(r"\(undefined\) (weak )?external _?(\S+)(?: \(from (\S+)\))?", run("llvm-nm", "-m", "-u", path))
 
 
 def exports(path):
-    return set(re.findall(r"^0x\S+\s+_(\S+)", run("llvm-objdump-14", "--macho", "--exports-trie", path), re.MULTILINE))
+    return set(re.findall(r"^0x\S+\s+_(\S+)", run("llvm-objdump", "--macho", "--exports-trie", path), re.MULTILINE))
 
 
 def each_file_finds_its_libraries_beside_it(files):
     for name, path in files.items():
-        commands = run("llvm-objdump-14", "--macho", "--private-headers", path)
+        commands = run("llvm-objdump", "--macho", "--private-headers", path)
         needed = set(re.findall(r"LC_LOAD_DYLIB\n.*\n\s+name (\S+)", commands)) - {SYSTEM}
         assert needed <= {f"@rpath/{other}" for other in files}, (name, needed)
         assert set(re.findall(r"LC_RPATH\n.*\n\s+path (\S+)", commands)) == ({"@loader_path"} if needed else set()), name
@@ -61,7 +61,7 @@ def libtrilha_has_the_api_and_libpq_and_needs_nothing_from_its_host(files):
     assert {source for _, _, source in imports(library)} == {"libSystem", "libtrilha-idn2"}
     assert exports(library) >= {*(ROOT / "src/api/lib/exports.txt").read_text().split(), "PQconnectPoll"}
     # Each reference names its library, and no definition gives way to the host's.
-    header = run("llvm-objdump-14", "--macho", "--private-header", library)
+    header = run("llvm-objdump", "--macho", "--private-header", library)
     assert "TWOLEVEL" in header and "BINDS_TO_WEAK" not in header, header
 
 

@@ -45,7 +45,7 @@ def test_the_files_need_only_windows_and_each_other_and_have_their_licences() ->
     files = [path for path in (project() / PREBUILT).iterdir() if path.suffix != ".txt"]
     assert {path.suffix for path in files} == {".dll", ".exe", ".node"}
     for path in files:
-        headers = on_linux("llvm-readobj-14", "--coff-imports", "--file-headers", path)
+        headers = on_linux("llvm-readobj", "--coff-imports", "--file-headers", path)
         imported = set(re.findall(r"(?m)^  name: (\S+)", headers.lower())) - {each.name for each in files}
         assert imported and all(re.fullmatch(rf"({PART_OF_WINDOWS})\.dll", name) for name in imported), (path.name, imported)
         assert "DYNAMIC_BASE" in headers and "NX_COMPAT" in headers, path.name

@@ -40,7 +40,7 @@ bool fixture_skips(void) {
   char folder[64];
   snprintf(folder, sizeof folder, "/tmp/trilha-postgres-%ld", (long)getpid());
   if (start_server(folder)) return false;
-  puts("1..0 # SKIP no PostgreSQL server could be started (Debian: apt-get install postgresql-15)");
+  puts("1..0 # SKIP no PostgreSQL server could be started (Debian: apt-get install postgresql)");
   return true;
 }
 

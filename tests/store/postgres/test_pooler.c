@@ -209,7 +209,7 @@ int main(void) {
   pooled p = {.folder = ""};
   if (!start(&p)) {
     puts(
-        "1..0 # SKIP no PostgreSQL server with pgbouncer could be started (Debian: apt-get install postgresql-15 "
+        "1..0 # SKIP no PostgreSQL server with pgbouncer could be started (Debian: apt-get install postgresql "
         "pgbouncer)");
     return 0;
   }

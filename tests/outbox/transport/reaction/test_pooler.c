@@ -188,7 +188,7 @@ int main(void) {
   snprintf(options, sizeof options, "--no-fsync --pgbouncer --pool-size 1 --owner %ld", (long)getpid());
   if (!server("start", options, &s.f)) {
     puts(
-        "1..0 # SKIP no PostgreSQL server with pgbouncer could be started (Debian: apt-get install postgresql-15 "
+        "1..0 # SKIP no PostgreSQL server with pgbouncer could be started (Debian: apt-get install postgresql "
         "pgbouncer)");
     return 0;
   }

@@ -1,0 +1,71 @@
+# tools: what install-deps says on other systems. Each is a PATH without sudo, for a user who is not root, so nothing is installed.
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "support"))
+import tap
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAMS = ("cc", "c++", "dirname", "dpkg", "head", "ls", "meson", "ninja", "pkg-config", "python3", "readelf", "sed", "xargs", "echo")
+with_dpkg = tap.only_if(shutil.which("dpkg"))
+
+
+def install(groups: str, *, kernel: str = "Linux", libc: str = "", old_curl: bool = False, meson_flags: str = "") -> tuple[int, str]:
+    """With `libc`, the system has apt and no other package."""
+    scripts = {"id": "echo 1000", "uname": f'[ "$1" = -s ] && echo {kernel} || echo x86_64'}
+    if libc:
+        scripts |= {"apt-get": "exit 1", "dpkg-query": f'[ "$4" = libc6 ] && echo {libc}'}
+    with tempfile.TemporaryDirectory() as folder:
+        tools = pathlib.Path(folder, "tools")
+        tools.mkdir()
+        shutil.copy(ROOT / "meson.build", folder)
+        shutil.copy(ROOT / "tools/install-deps", tools)
+        for name in PROGRAMS:
+            (tools / name).symlink_to(shutil.which(name) or "missing")
+        for name, script in scripts.items():
+            (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+            (tools / name).chmod(0o755)
+        if old_curl:
+            pathlib.Path(folder, "libcurl.pc").write_text("Name: libcurl\nDescription: old\nVersion: 7.81.0\n")
+        done = subprocess.run([tools / "install-deps", *groups.split()], cwd=folder, capture_output=True, text=True, check=False,
+                              env={"PATH": str(tools), "PKG_CONFIG_PATH": folder, "MESON_FLAGS": meson_flags})
+    return done.returncode, done.stdout + done.stderr
+
+
+def test_macos_and_git_bash_stop_with_their_target_of_make_dist() -> None:
+    for kernel, target in (("Darwin", "darwin-x64"), ("MINGW64_NT-10.0", "win-x64")):
+        status, said = install("build", kernel=kernel)
+        assert status == 1 and f"make dist T={target} " in said, said
+
+
+def test_another_linux_with_the_libraries_goes_on() -> None:
+    assert install("build") == (0, "")
+    status, said = install("build core")
+    assert status == 0 and "libcmocka-dev" in said, said
+
+
+def test_another_linux_stops_with_what_it_lacks_unless_meson_looks_elsewhere() -> None:
+    status, said = install("build", old_curl=True)
+    assert status == 1 and "lacks: libcurl >= 7.85\n" in said, said
+    assert install("build", old_curl=True, meson_flags="-Dpkg_config_path=/opt/curl")[0] == 0
+
+
+@with_dpkg
+def test_an_old_ubuntu_stops_before_apt_unless_it_has_newer_libraries() -> None:
+    status, said = install("build", libc="2.35-0ubuntu3", old_curl=True)
+    assert status == 1 and "too old" in said and "apt-get" not in said, said
+    assert "apt-get install" in install("build", libc="2.35-0ubuntu3")[1]
+
+
+@with_dpkg
+def test_apt_is_asked_only_for_packages_that_the_release_has() -> None:
+    clang = {"clang-format-14", "clang-tidy-14"}
+    for libc, expected in (("2.36-9", {"chromium", *clang}), ("2.39-0ubuntu8", clang), ("2.41-12", {"chromium"})):
+        asked = install("build test check dist roots wine", libc=libc)[1].partition("apt-get install")[2].split()
+        assert {name for name in asked if name == "chromium" or "-1" in name} == expected, asked
+
+
+tap.run(globals())
