@@ -47,9 +47,9 @@ def test_every_printed_c_sample_compiles_without_a_warning():
 
 def test_every_test_that_the_page_of_guarantees_names_exists():
     page = pages.read("docs/reference/guarantees.md")
-    names = re.findall(r"`([a-z]+(?:_[a-z0-9]+){4,})`", page)
-    files = [*ROOT.glob("tests/**/test_*.[cp]*"), *ROOT.glob("tests/kafka/*.py")]
-    sources = "".join(path.read_text(encoding="utf-8") for path in files if path.suffix in (".c", ".py"))
+    names = re.findall(r"`([A-Za-z]+(?:_[a-z0-9]+){4,})`", page)
+    files = [*ROOT.glob("tests/**/test_*.[cp]*"), *ROOT.glob("tests/kafka/*.py"), *ROOT.glob("bindings/dotnet/tests/**/*Tests.cs")]
+    sources = "".join(path.read_text(encoding="utf-8") for path in files if path.suffix in (".c", ".py", ".cs"))
     assert len(names) >= 10 and [name for name in names if name not in sources] == []
     assert [path for path in re.findall(r"`((?:tests|bindings)/[^`]*)`", page) if not (ROOT / path).exists()] == []
 

@@ -144,5 +144,17 @@ def test_proxied_providers_work_on_postgresql() -> None:
         use_the_other_providers("postgresql", DATABASE_URL=site.url())
 
 
+def test_the_files_of_the_guide_compile_and_pass_its_test() -> None:
+    files = re.findall(r"(?s)```ts\n// (\S+)\n(.*?)```", (ROOT / "docs/guide/nestjs.md").read_text(encoding="utf-8"))
+    for kind in ("esm", "cjs"):
+        app = generate(f"guide-{kind}", f"--type {kind}")
+        for name, text in files:
+            (app / name).write_text(text if kind == "esm" else text.replace(".js'", "'"), encoding="utf-8")
+        shell("npm run build", app)
+        with Deployment("postgresql", sys.argv[1]) as site:
+            said = shell(f"DATABASE_URL='{site.url()}' npm test -- orders.spec", app)
+        assert "1 passed" in said and "mailed order" in said, said
+
+
 threading.Thread(target=COLLECTOR.serve_forever, daemon=True).start()
 tap.run(globals())

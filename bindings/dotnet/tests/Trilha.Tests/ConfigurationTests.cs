@@ -86,7 +86,7 @@ public class ConfigurationTests
     [Fact]
     public void The_settings_that_the_guide_shows_are_read()
     {
-        var shown = File.ReadAllText(TestDatabase.Folder("Root") + "docs/guide/dotnet.md")
+        var shown = File.ReadAllText(TestDatabase.Folder("Root") + "docs/reference/dotnet.md")
             .Split("```json")[1]
             .Split("```")[0];
         using var services = new ServiceCollection()

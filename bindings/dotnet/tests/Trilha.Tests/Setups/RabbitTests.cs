@@ -89,7 +89,7 @@ public sealed class RabbitTests : IDisposable
     private static async Task<IHost> BuildReceiverAsync(Uri broker, string database)
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
-        await new Snippets { services = builder.Services, brokerUri = broker }.dotnet_brokers_3();
+        await new Snippets { services = builder.Services, brokerUri = broker }.guide_dotnet_brokers_3();
         builder
             .Services.AddDbContext<Guide.BudgetDb>(options => options.UseNpgsql(database))
             .AddTrilha<Guide.BudgetDb>("budget", t =>
@@ -119,7 +119,7 @@ public sealed class RabbitTests : IDisposable
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Logging.AddProvider(log);
-        await new Snippets { services = builder.Services, brokerUri = broker.Uri }.dotnet_brokers_1();
+        await new Snippets { services = builder.Services, brokerUri = broker.Uri }.guide_dotnet_brokers_1();
         builder
             .Services.AddDbContext<Guide.PurchasingDb>(options => options.UseSqlite(outbox.ConnectionString))
             .AddSingleton(new SendTwice(sent))
