@@ -37,6 +37,11 @@ def test_released_migrations_are_unchanged():
     assert not (found := changed_migrations(ROOT)), "\n".join(found)
 
 
+def test_the_frozen_sql_of_the_dotnet_migrations_is_unchanged():
+    found = {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(ROOT)}" for path in ROOT.glob("bindings/dotnet/src/Trilha/Sql/Releases/*")}
+    assert not (changed := found ^ set((HERE / "dotnet-sql.sha256").read_text().splitlines())), changed
+
+
 def test_an_edited_a_deleted_and_a_backdated_migration_are_found():
     with tempfile.TemporaryDirectory() as folder:
         sql = shutil.copytree(ROOT / "sql", pathlib.Path(folder, "sql"))

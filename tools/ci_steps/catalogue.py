@@ -39,6 +39,8 @@ RELEASE_STEPS = {
     "portable": "make test-portable",
     "other-nodes": f"{BUILT} && make test-node",
     "postgresql-18": f"{BUILT} && tools/test-on-postgres 18 {BUILD}",
+    # The group kafka fails without Apache Kafka, and once that is installed no test may skip for lack of it.
+    "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T=kafka",
     "all-gcc": "make test-all",
     "all-address": f"{ALL_TOOLS} && {ADDRESS.command}",
     "all-thread": f"{ALL_TOOLS} && {THREAD.command}",

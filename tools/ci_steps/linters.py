@@ -17,6 +17,7 @@ SETTINGS = {
     "*csharpier*": (".cs",),
     "ruff.toml": (".py", ""),
     "tools/*-check.txt": (".py", ""),
+    "tools/conda-workflows.txt": (".yml",),
     ".prettier*": SCRIPT_SUFFIXES,
     "tools/node/*": SCRIPT_SUFFIXES,
     "*tsconfig*": SCRIPT_SUFFIXES,
@@ -49,6 +50,7 @@ def commands(paths: list[str]) -> dict[str, str]:
     scripts = [path for path in paths if Path(path).suffix in ("", ".py", ".sh", *SCRIPT_SUFFIXES) and not path.startswith("tests/fuzz/corpus/")]
     checks = {
         "lint": ("tools/lint", scripts),
+        "workflows": ("tools/lint", [path for path in paths if path.startswith(".github/workflows/")]),
         "format-c": ("clang-format-14 --dry-run -Werror", in_c),
         "format-csharp": ("tools/csharpier check", [path for path in paths if path.endswith(".cs")]),
         "clang-tidy": (f"tools/lint --quick --build {BUILD}", in_c),
