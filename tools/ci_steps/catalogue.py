@@ -39,8 +39,8 @@ RELEASE_STEPS = {
     "portable": "make test-portable",
     "other-nodes": f"{BUILT} && make test-node",
     "postgresql-18": f"{BUILT} && tools/test-on-postgres 18 {BUILD}",
-    # The group kafka fails without Apache Kafka, and once that is installed no test may skip for lack of it.
-    "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T=kafka",
+    # The group kafka fails without Apache Kafka, and the tests use their mock only if that group fails.
+    "real-kafka": "tools/install-deps test && tools/install-tools kafka orm && make test T='kafka kafka-first-start kafka-identity kafka-outages'",
     "all-gcc": "make test-all",
     "all-address": f"{ALL_TOOLS} && {ADDRESS.command}",
     "all-thread": f"{ALL_TOOLS} && {THREAD.command}",

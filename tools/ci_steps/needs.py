@@ -28,6 +28,7 @@ NEEDS = (
     Need("nest-generator", "tools/install-tools nest-new", 25, "tests/nest-new/"),
     Need("node-hosts", "tools/install-tools node-hosts", 45, "tests/node-hosts/"),
     Need("mounted-hosts", "tools/install-tools mounted", 15, "mounted-express-* mounted-fastify-*"),
+    Need("npm-registry", "tools/install-tools registry", 15, "publication-publish"),
     Need("postgres-18", "tools/install-postgres 18", 0, "postgres_*_18 connection-tls"),
     Need("minio", "tools/install-minio", 5, "archive-bucket node-archive tests/simulate/"),
     Need("nuget-packages", f"bindings/dotnet/scripts/pack {BUILD} {BUILD}/nuget", 30,

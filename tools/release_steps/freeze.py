@@ -46,7 +46,7 @@ def unshipped_members() -> dict[Path, set[str]]:
 def ship_members() -> None:
     for unshipped, members in unshipped_members().items():
         shipped = unshipped.with_name("PublicAPI.Shipped.txt")
-        write_lines(shipped, [API_HEADING, *sorted(members | set(lines_of(shipped)) - {API_HEADING, ""}, key=lambda line: (line.lower(), line))])
+        write_lines(shipped, [API_HEADING, *sorted(members | set(lines_of(shipped)) - {API_HEADING, ""})])
         write_lines(unshipped, [API_HEADING])
 
 
