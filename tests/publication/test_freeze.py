@@ -13,7 +13,7 @@ sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
 import tap
 from release_steps.version import PREFIXES
 
-COPIED = (*PREFIXES, ".ignore", ".gitattributes", "tools/release", "tools/*_steps/*.py", "tests/release/releases.txt", "tests/simulate/pairs.py",
+COPIED = (*PREFIXES, ".ignore", ".gitattributes", "tools/release", "tools/*_steps/*.*", "tests/release/releases.txt", "tests/simulate/pairs.py",
           "bindings/dotnet/src/*/PublicAPI.*", "sql/sqlite/outbox/20261130*")
 API = "bindings/dotnet/src/Trilha/PublicAPI"
 # The real recording needs a build of the scratch repository.

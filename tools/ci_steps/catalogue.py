@@ -32,6 +32,7 @@ FULL_STEPS = {
 BUILT = f"{ALL_TOOLS} && make test-build"
 RELEASE_STEPS = {
     "dist": "make test-dist BUILD=build-ci",
+    "production": "make test-production",
     "dotnet": "make test-dotnet BUILD=build-ci",
     **{f"windows-{part}": f"make test-windows T={part}" for part in ("hazards", "npm", "nuget", "bindings")},
     "install": f"tools/install-deps deb && {BUILT} && tools/try-install",

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
 
+from dist_steps.archives import Archives
+from dist_steps.nuget import runtime_of
 from dist_steps.toolchain import TARGETS, Target
 
 from .commands import ReleaseError
@@ -17,15 +19,13 @@ NUGET = ("Trilha", "Trilha.Relay", "Trilha.EntityFrameworkCore", "Trilha.AspNetC
 
 
 def archive_names(release: str) -> list[str]:
-    return [f"trilha-{release}-sources.tar",
-            *(f"trilha-{release}-{name}.{'zip' if target.windows else 'tar.gz'}" for name, target in TARGETS.items()),
-            *(f"libtrilha-{release}-{name}.tar.gz" for name, target in TARGETS.items() if not target.windows)]
+    built = [Archives(Path(), target) for target in TARGETS.values()]
+    return [f"trilha-{release}-sources.tar", *(path.name for each in built for path in each.files if path != each.addon)]
 
 
 def native_files(package: str, target: Target) -> list[str]:
     """The ends of their paths."""
-    system = "osx" if target.mac else "win" if target.windows else "linux-musl" if target.libc == "musl" else "linux"
-    runtime, program = f"{system}-{target.name.split('-')[1]}", "trilha.exe" if target.windows else "trilha"
+    runtime, program = runtime_of(target), "trilha.exe" if target.windows else "trilha"
     return {NPM: [f"prebuilds/{target.name}/trilha.node", f"prebuilds/{target.name}/{program}"],
             "Trilha.Relay": [f"runtimes/{runtime}/native/libtrilha{Path(target.library('core')).suffix}"],
             "Trilha.Tool": [f"{runtime}/{program}"]}.get(package, [])
