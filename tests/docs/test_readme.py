@@ -15,7 +15,7 @@ from pages import ROOT  # pylint: disable=wrong-import-position
 def test_both_readmes_lead_through_the_same_steps():
     english, portuguese = pages.read("README.md"), pages.read("LEIA-ME.md")
     assert len(re.findall("^## ", english, re.M)) == len(re.findall("^## ", portuguese, re.M))
-    assert re.findall(r"^\*\*(\d)\.", english, re.M) == re.findall(r"^\*\*(\d)\.", portuguese, re.M) == list("123456")
+    assert re.findall(r"^(\d)\. ", english, re.M) == re.findall(r"^(\d)\. ", portuguese, re.M) == list("12345")
     verbs = [[re.findall(r"^(?:  )?(?:.*\| )?(trilha [a-z]+)", block, re.M) for kind, block in pages.blocks_of(page) if kind == "sh"]
              for page in ("README.md", "LEIA-ME.md")]
     assert verbs[0] == verbs[1], verbs
