@@ -12,6 +12,8 @@ from deployment import HERE, RELEASES, ROOT, tap
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "trilha/releases").absolute()
 BUILD_VARIABLES = ("CC", "CXX", "CC_LD", "CXX_LD", "CFLAGS", "CXXFLAGS", "CPPFLAGS", "LDFLAGS", "NINJA")
+# Releases up to 0.5.0 expect Meson to pass these on from libtrilha.a, which Debian 13's does not.
+LINK_OPTION = "-Dc_link_args=-lcrypto -lsqlite3 -lutf8proc -lidn2"
 
 
 class BuildFailed(AssertionError):
@@ -55,7 +57,7 @@ class LockedTree:
         shutil.rmtree(self.path, ignore_errors=True)
         self.path.mkdir()
         self.run("tar", "-x", "-C", self.path, input=self.run("git", "-C", ROOT, "archive", commit))
-        self.run("meson", "setup", self.build, self.path, "-Doptimization=0", "-Ddebug=false", "-Dtests=false")
+        self.run("meson", "setup", self.build, self.path, "-Doptimization=0", "-Ddebug=false", "-Dtests=false", LINK_OPTION)
         (self.path / f".configured-{commit}").touch()
 
 
