@@ -30,10 +30,12 @@ static _Atomic int connects_begun, connects_ended;
 /* --- the host --- */
 
 static void (*last_handler)(void);
+static _Atomic bool last_handler_ran;
 
 static __attribute__((destructor(101))) void run_last_handler(void) {
   if (last_handler != NULL) last_handler();
   last_handler = NULL;
+  last_handler_ran = true;
 }
 
 /* As in Node, OpenSSL has installed its exit handler before Trilha's constructor runs. A plain host leaves that out. */
@@ -58,13 +60,12 @@ static void *hash_when_woken(void *unused) {
   return NULL;
 }
 
-/* Holds the lock of a stream, for which fflush(NULL) would wait. */
-static void *read_for_ever(void *unused) {
-  int ends[2];
-  char line[8];
-  FILE *input = pipe(ends) == 0 ? fdopen(ends[0], "r") : NULL;
-  if (input != NULL) (void)!fgets(line, sizeof line, input);
-  abort();
+/* Holds the lock of a stream, for which fflush(NULL) would wait. In newer glibc, so does the end of exit(). */
+static void *hold_a_stream(void *unused) {
+  flockfile(stdin);
+  while (!last_handler_ran) trilha_clock_sleep_ms(1);
+  funlockfile(stdin);
+  return NULL;
 }
 
 /* Runs after Trilha has given up. Its first line makes the test unlock the database, which wakes the writer. */
@@ -186,7 +187,7 @@ static int producing_host(void) {
   (void)snprintf(settings, sizeof settings,
                  "{\"brokers\":\"127.0.0.1:%d\",\"topics\":[{\"name\":\"t\",\"types\":\"*\"}]}",
                  bind_loopback(&broker));
-  start(read_for_ever); /* a sanitizer adds a thread of its own with the first */
+  start(hold_a_stream); /* a sanitizer adds a thread of its own with the first */
   threads_without_producer = count_threads();
   last_handler = free_when_its_threads_are_gone;
   return trilha_kafka_producer_new(trilha_text_of(settings), NULL, &producer, NULL) == TRILHA_OK ? EXIT_STATUS : 1;
@@ -210,7 +211,7 @@ static int exporting_host(const trilha_options *options, trilha_text tipo) {
 static int blocked_host(const trilha_options *options) {
   pthread_t sleeper;
   last_handler = drain_and_close;
-  start(read_for_ever);
+  start(hold_a_stream);
   if (trilha_thread_start(&sleeper, hash_when_woken, NULL) != 0 || trilha_open(options, &blocking, NULL) != TRILHA_OK)
     return 1;
   for (int i = 0; i < BACKLOG; i++)
