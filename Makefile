@@ -87,7 +87,7 @@ reference: ## refresh the reference pages from the sources
 
 # Both with clang, and unoptimised except for the hot modules (meson.build). Without the tests in which they meet no code that others do not show them.
 # Line tables are all the debug information that reports need, and lld links the many test programs much faster.
-LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
+LLD = $(if $(shell command -v ld.lld),CC_LD=lld CXX_LD=lld)
 # Meson finds ccache by itself only when it also chooses the compiler.
 CCACHE = $(if $(shell command -v ccache),ccache )
 SANITIZED = CC='$(CCACHE)clang' CXX='$(CCACHE)clang++' $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=0 \
@@ -289,4 +289,4 @@ fresh: ## prove `make demo` and `make test` on an empty Debian (root, needs debo
 clean: ## remove every build folder
 	@rm -rf build build-test build-asan build-tsan build-bench build-fuzz build-clang build-deb build-portable build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
-	  tests/orm/node_modules tests/nest-new/node_modules tests/node-hosts/*/node_modules tests/mounted/*/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist
+	  tests/orm/node_modules tests/nest-new/node_modules tests/publication/node_modules tests/node-hosts/*/node_modules tests/mounted/*/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

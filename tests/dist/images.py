@@ -9,7 +9,8 @@ import shlex
 import shutil
 import subprocess
 
-from roots import debian, node_archive, run
+from roots import debian, node_archive
+from test_package import shell
 
 from dist_steps.toolchain import TARGETS  # isort: skip
 
@@ -29,23 +30,22 @@ class Image:
         self.root, self.stage, self.context = folder / "root", folder / "stage", context
         self.variables, self.workdir, self.command, self.privileged = {"PATH": "/usr/bin"}, "/", [], True
         build, final = (re.findall(r"(?m)^([A-Z]+) (.*)", stage) for stage in re.split(r"(?m)^(?=FROM )", dockerfile.read_text())[1:])
-        self.output = self.build(build[1:])
+        self.build(build[1:])
         for instruction, text in final:
             self.apply(instruction, text)
 
     def build(self, steps):
-        arguments, output = {}, ""
+        arguments = ""
         for instruction, text in steps:
             if instruction == "ARG":
-                arguments.update([text.split("=")])
+                arguments += f"{text}; "
             elif instruction == "WORKDIR":
                 workdir = self.stage / text[1:]
             elif instruction == "RUN":
-                output += run("sh", "-ec", text, cwd=workdir, **arguments)
+                shell(f"{arguments}{text}", workdir)
             else:
                 assert (instruction, text) == ("COPY", ". .")
                 copy(self.context, workdir)
-        return output
 
     def inside(self, path):
         return self.root / os.path.join(self.workdir, path)[1:]
@@ -59,8 +59,6 @@ class Image:
                 self.inside(path).mkdir(exist_ok=True)
             case "COPY", "--from=build", source, destination:
                 copy(self.stage / source[1:], self.inside(destination))
-            case "COPY", source, destination:
-                copy(self.context / source, self.inside(destination))
             case "RUN", "install", "-d", *_, path:
                 self.add_writable(path)
             case "RUN", "apt-get", *_:

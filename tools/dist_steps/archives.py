@@ -31,8 +31,10 @@ def notices() -> str:
 
 
 def write(folder: pathlib.Path, archive: pathlib.Path) -> None:
-    """Adds the notices to the folder, and archives it."""
+    """Adds the notices and any licence to the folder, and archives it."""
     (folder / NOTICES).write_text(notices())
+    for licence in ROOT.glob("LICENSE*"):
+        shutil.copy(licence, folder)
     if archive.suffix == ".zip":
         with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as packed:
             for path in sorted(folder.iterdir()):

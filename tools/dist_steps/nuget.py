@@ -25,7 +25,7 @@ def pack(targets: list[Target], scratch: pathlib.Path, output: pathlib.Path) -> 
         native = content / "relay/runtimes" / runtime_of(target) / "native"
         archives.unpack_program(tool)
         if target.windows:
-            shutil.copytree(tool, native, ignore=shutil.ignore_patterns("*.exe", NOTICES))
+            shutil.copytree(tool, native, ignore=shutil.ignore_patterns("*.exe", "LICENSE*", NOTICES))
         else:
             archives.unpack_library(native)
         shutil.copy(tool / NOTICES, content / "relay")

@@ -93,11 +93,6 @@ libs_trilha = both_libraries('trilha', api_sources,
   link_args : never_unloaded, # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
   link_whole : rooms_of_library, version : meson.project_version(), soversion : '0', install : true)
 dep_trilha = declare_dependency(link_with : libs_trilha.get_shared_lib(), include_directories : include_public)
-# Meson 1.0 passes on the system libraries of the modules in an installed archive, but 1.7 does not.
-system_libraries = []
-foreach library : [dep_threads, dep_dl, dep_crypto, dep_sqlite, dep_utf8proc, dep_idn2]
-  system_libraries += library.partial_dependency(link_args : true)
-endforeach
 dep_trilha_static = declare_dependency(link_with : libs_trilha.get_static_lib(), include_directories : include_public,
   dependencies : system_libraries)
 
