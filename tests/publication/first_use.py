@@ -60,6 +60,7 @@ def wait_for_port(app: Program, port: int) -> None:
 
 @functools.cache
 def dotnet_application() -> Path:
+    shell("dotnet new globaljson --sdk-version 10.0.100 --roll-forward latestFeature", HOME)  # the machine may also have a newer SDK
     shell(printed(DOTNET, "dotnet new webapi"), HOME)
     (HOME / "Shop/Program.cs").write_text(printed(DOTNET, "CreateBuilder"), encoding="utf-8")
     shell(printed(DOTNET, "migrations add"), HOME / "Shop")
