@@ -25,7 +25,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - if: github.event_name == 'push'
-        run: tools/release check-tag "$GITHUB_REF_NAME" && tools/release check-settings
+        run: |
+          tools/release check-tag "$GITHUB_REF_NAME"
+          tools/release check-settings
+          compgen -G 'LICENSE*' || { echo "commit the licence's text as LICENSE: see CONTRIBUTING.md"; exit 1; }
         env:
           RELEASE_NPM_TOKEN: ${{ secrets.RELEASE_NPM_TOKEN }}
           RELEASE_NUGET_KEY: ${{ secrets.RELEASE_NUGET_KEY }}

@@ -91,6 +91,7 @@ class Image:
             copy(pathlib.Path(os.environ["DOTNET_ROOT"], part), self.root / "usr/share/dotnet" / part)
 
     def add_node(self):
+        """The version that roots.py pins, whichever the Dockerfile names."""
         packed, scratch = node_archive(TARGETS["linux-x64"]), self.stage / "node"
         shutil.unpack_archive(packed, scratch, "zip" if packed.suffix == ".whl" else "gztar")
         self.inside("/usr/bin").mkdir(exist_ok=True)

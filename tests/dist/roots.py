@@ -27,7 +27,7 @@ def node_archive(target: Target) -> pathlib.Path | None:
     """PyPI's wheel, or else npm's package, which exists only for glibc."""
     platform, folder = f"{'musllinux_1_2' if target.libc == 'musl' else 'manylinux2014'}_{target.cpu}", CACHE / "node" / target.name
     folder.mkdir(parents=True, exist_ok=True)
-    if not any(folder.iterdir()):
+    if not any(folder.iterdir()) and (TOOLS / "bin/pip").exists():
         subprocess.run([TOOLS / "bin/pip", "download", "--quiet", "--retries=1", "--no-deps", "--only-binary=:all:", "--platform", platform, "--dest", folder,
                         "--requirement", ROOT / "tests/dist/requirements.txt"], check=False)
     if (wheel := next(folder.glob("*.whl"), None)) or target.libc == "musl":

@@ -69,7 +69,8 @@ def dotnet_delivers(store):
     image = image_of_a_clone(shop.folder, "Dockerfile.dotnet")
     with image.start(["/app/efbundle"], subprocess.PIPE) as migration:
         output = migration.communicate(timeout=TIMEOUT_S)[0]
-    assert migration.returncode == 0, output
+    assert migration.returncode == 0 and "Sensitive data logging" not in output, output  # the application has that only in Development
+    assert not image.inside("/app/nuget.config").exists()
     order, invoices = REQUESTS.splitlines()
     with container(image, "--urls", "http://127.0.0.1:0") as (request, log):
         request(order)
@@ -95,6 +96,7 @@ def nestjs_image():
     shell(printed("mkdir").replace("/path/to/trilha/build/trilha-node.tgz", f"'{TARBALL}'"), app)
     shell(printed("npm install"), app)
     line = re.findall(r"(?m)^  (import .*)", shell(printed("npx trilha init"), app))[0]
+    shell(printed("printf"), app)
     edit(app / "src/app.module.ts", "import ", f"{line}\nimport ")
     edit(app / "src/app.module.ts", "imports: [", "imports: [OrdersModule,")
     edit(app / "src/main.ts", "await app.listen(process.env.PORT ?? 3000);",

@@ -97,7 +97,7 @@ def build_nuget(release):
     with LockedTree(release) as tree:
         if not (built / "nuget/.complete").exists():
             tree.make(f"src/api/lib/libtrilha.so.{release}")
-            tree.run(tree.path / "bindings/dotnet/scripts/pack", built, built / "nuget")
+            tree.run("env", "TRILHA_RELEASE=1", tree.path / "bindings/dotnet/scripts/pack", built, built / "nuget")
             (built / "nuget/.complete").touch()
     return built / "nuget"
 
