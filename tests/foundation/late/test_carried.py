@@ -15,9 +15,9 @@ def test_a_moved_folder_uses_its_own_libraries_also_for_those_loaded_on_first_us
     with tempfile.TemporaryDirectory(prefix="João Silva ") as scratch:
         subprocess.run([ROOT / "tools/carry-libraries", f"{scratch}/first", sys.argv[1]], check=True)
         folder = pathlib.Path(scratch, "first").rename(f"{scratch}/moved").resolve()
-        (folder / "trilha.yaml").write_text("serve:\n  event_log: false\n")
         store = os.environ.get("TRILHA_TEST_POSTGRES_URL") or tap.skip("no PostgreSQL server")
-        done = subprocess.run([folder / "trilha", "outbox", "lanes", "--store", store, "--schema", "never_installed", "--config", "trilha.yaml"], cwd=folder,
+        (folder / "trilha.yaml").write_text(f"store: {store}\n")
+        done = subprocess.run([folder / "trilha", "outbox", "lanes", "--schema", "never_installed"], cwd=folder,
                               env={"LD_DEBUG": "files"}, capture_output=True, encoding="utf-8", check=False)
         assert "outbox install" in done.stderr, done.stderr[-2000:]  # the server has answered
         loaded = {path.name.split(".so")[0]: path.parent for path in map(pathlib.Path, re.findall("calling init: (.+)", done.stderr))}
