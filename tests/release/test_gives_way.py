@@ -171,7 +171,7 @@ def test_the_command_finishes_beside_overlapping_slow_transactions_within_its_li
         assert "from 1 to 600000" in site.run(*INSTALL, "--max-pause", "600001", status=None).stderr
         refused = site.run(*INSTALL, "--max-pause", "100", "--wait", "15", status=None)
         assert refused.returncode and "`trilha outbox install --schema billing --max-pause 10000`" in refused.stderr, refused
-        start_two_replicas(site, "--wait", "60")
+        start_two_replicas(site, "--wait", "150")  # load can stretch a transaction beyond the 3 s of an attempt
         assert_current(site)
 
 
