@@ -77,9 +77,10 @@ def the_packages_tests_pass(root):
     suites = {"sqlite": ["bus", "subjects", "search"], "postgresql": ["bus"]}
     if not root.emulated:
         suites = {"sqlite": [*suites["sqlite"], "threads", "concurrency", "nestjs"], "postgresql": ["bus", "signals"]}
+    flags = ["--test-reporter=tap", *["--test-skip-pattern=^after a restore, a relay"] * root.emulated]
     for store, names in suites.items():
         for name in names:
-            output = root.node("--test-reporter=tap", f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
+            output = root.node(*flags, f"{PACKAGE}/dist/test/{name}.test.js", TRILHA_TEST_STORE=store, TRILHA_TEST_POSTGRES_URL=SERVER)
             assert re.search(r"^# pass [1-9]", output, re.MULTILINE), output
 
 

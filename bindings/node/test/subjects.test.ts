@@ -4,10 +4,13 @@ import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SubjectIncompleteError, openBus } from 'trilha';
+import { prebuilt } from '../src/platform.js';
 import { enqueue } from './enqueue.js';
 import { KEYS, freshBus, scratch } from './fixture.js';
 
-const program = join(String(process.env.TRILHA_NODE_ADDON), '../../../trilha');
+const addon = process.env.TRILHA_NODE_ADDON; // unset where a packed build is tested
+const name = process.platform === 'win32' ? 'trilha.exe' : 'trilha';
+const program = addon === undefined ? prebuilt(name) : join(addon, '../../..', name);
 const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
 const schema = { type: 'object', properties: { who: sealed, text: sealed, topic: { 'x-redacao': 'manter' } } };
 
