@@ -39,7 +39,9 @@ def through_the_log(outbox):
         outbox.say("acme", f"log-{key}", payload)
     with Collector() as collector:
         expect_clean(work(outbox, "--bus", OTEL_EXPORTER_OTLP_ENDPOINT=collector.endpoint), "event.published", "event.refused", "relay.dead_letter")
-    assert len(collector.spans()) == 1 + len(REFUSED), collector.spans()
+    refusals = sum("status" in span for span in collector.spans())
+    assert len(collector.spans()) == 1 + refusals, collector.spans()
+    assert len(REFUSED) <= refusals <= 2 * len(REFUSED), refusals  # what a batch refuses is sent again alone
     for signal, control in (("/v1/traces", "invoice.issued"), ("/v1/metrics", "publish")):
         expect_clean(json.dumps([request for request in collector.requests if request[0] == signal]), control)
 
