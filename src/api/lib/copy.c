@@ -8,6 +8,7 @@
 #include "outbox/outbox.h"
 #include "store/operator.h"
 #include "trilha/delivery.h"
+#include "trilha/kafka.h"
 
 static trilha_status read_options(const trilha_copy_options *given, trilha_copy_options *o, trilha_error *err) {
   trilha_status status = trilha_sized_read(o, sizeof *o, given, "trilha_copy_options", err);
@@ -44,7 +45,8 @@ static trilha_status move_cursors(const trilha_copy_options *o, int64_t end, int
     const trilha_consumer_state *c = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
     trilha_error own = {0};
-    if (details->is_subscription || (c->last_sequence == end && !details->needs_repair)) continue;
+    const bool has_cursor = !details->is_subscription && trilha_kafka_health_at(states, i) == NULL;
+    if (!has_cursor || (c->last_sequence == end && !details->needs_repair)) continue;
     if (!o->dry_run)
       status = trilha_consumer_set_cursor(o->log, trilha_text_of(c->colonia), trilha_text_of(c->tipo), end, o->user,
                                           o->reason, &own);

@@ -47,7 +47,7 @@ def test_a_detached_copy_sends_nothing_that_it_inherited_and_everything_new():
 
         counted = {row["schema"]: row for row in parsed(copy.run("restore", "detach", "--json").out)}
         assert [(counted[name]["messages"], counted[name]["unsettled"]) for name in ("billing", "other")] == [(4, 3), (1, 1)]
-        assert [counted[None][name] for name in ("cursors", "dead_letters", "requests", "kafka_colonies")] == [1, 1, 1, 1]
+        assert [counted[None][name] for name in ("cursors", "dead_letters", "requests", "kafka_colonies")] == [1, 1, 1, 1], counted
         assert len(lanes(copy)) == 2, "a dry run changes nothing"
         assert "COPY_NOT_CONFIRMED" in detach(app, name=address(copy), status=1).err
         assert "COPY_NOT_RECOGNISED" in detach(app, status=1).err
