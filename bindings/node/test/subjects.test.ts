@@ -97,7 +97,8 @@ for (const given of ['log', 'keyring', 'keys', 'a log elsewhere', 'nothing'] as 
     const url = given === 'a log elsewhere' ? `sqlite:${join(folder, 'shop.db')}` : store;
     await bus.installOutbox({ url, schema: 'shop', routes: { a: 'mail' } });
     for (const n of [4711, 4712]) await enqueue(url, 'k', 'a', n);
-    execFileSync(program, ['backup', copy, '--store', url], { stdio: 'pipe' });
+    // A sanitized program has its own runtime, and refuses the one that Node preloads.
+    execFileSync(program, ['backup', copy, '--store', url], { stdio: 'pipe', env: { ...process.env, LD_PRELOAD: '' } });
     await bus.eraseSubject({
       subject: 4711,
       tenantId: 'default',

@@ -219,7 +219,8 @@ static void what_was_delivered_is_settled_although_the_next_claim_fails(void **s
   trilha_producer p = trilha_producer_open(*state, true);
   const trilha_transport transport = {TRILHA_TEXT("everything"), break_claims, &p, .at_once = 1,
                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
-  const trilha_relay_options options = fast(p.f, &transport, 1);
+  trilha_relay_options options = fast(p.f, &transport, 1);
+  options.run = 1; /* so that the second message needs another claim */
   trilha_relay *relay = NULL;
   for (int i = 0; i < 2; i++) trilha_producer_say(&p, "acme", "1");
   CHECKED(trilha_relay_new(&options, &relay, error));
