@@ -6,6 +6,8 @@ import uuid
 from cluster import SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
 from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
+from produce_proxy import ProduceProxy
+from wire import OFFSET_FETCH
 
 UNVERIFIED = "kafka.position_unverified"
 
@@ -89,19 +91,36 @@ def test_a_topic_that_was_recreated_and_trimmed_to_the_position_is_a_warning_and
         assert s.ok(*ONCE).err == ""
 
 
+def recreate_during_a_call(topic, s):
+    """Returns the consumer, whose handler waits while the file `called` exists."""
+    write_abc(topic, "old")
+    topic.configure("cleanup.policy", "compact,delete")
+    topic.delete_before(2)  # so that no earlier record becomes an anchor
+    gated = "if grep -q oldc; then touch called; while test -e called; do sleep 0.1; done; fi"
+    consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
+    until((s.path / "called").exists, s.log)
+    with suspended(consumer):  # so that its client does not see the topic missing
+        recreate_without_offset_2(topic, s)
+    return consumer
+
+
+def test_a_recreated_topic_is_a_warning_although_the_coordinator_answers_late():
+    topic, delays = Topic(1), []
+    with Service(topic.settings(consume={})) as s, ProduceProxy(before=lambda key: key == OFFSET_FETCH and delays and time.sleep(delays.pop())) as proxy:
+        s.configure(brokers=proxy.brokers)
+        recreate_during_a_call(topic, s)
+        delays.append(3)
+        (s.path / "called").unlink()
+        until(lambda: UNVERIFIED in s.log(), s.log)
+        assert "kafka.coordinator_unavailable" in s.log(), s.log()
+
+
 @on_both_stores
 def test_a_topic_that_is_recreated_and_compacted_during_a_handler_call_is_a_warning(postgres):
     for stops in (False, True):
         topic = Topic(1)
         with Service(topic.settings(consume={}), postgres) as s:
-            write_abc(topic, "old")
-            topic.configure("cleanup.policy", "compact,delete")
-            topic.delete_before(2)  # so that no earlier record becomes an anchor
-            gated = "if grep -q oldc; then touch called; while test -e called; do sleep 0.1; done; fi"
-            consumer = s.spawn("consume", "--colony", "stock", "--type", TYPE, "--from", "start", "--each", "--shell", gated)
-            until((s.path / "called").exists, s.log)
-            with suspended(consumer):  # so that its client does not see the topic missing
-                recreate_without_offset_2(topic, s)
+            consumer = recreate_during_a_call(topic, s)
             if stops:
                 consumer.terminate()
             (s.path / "called").unlink()

@@ -108,21 +108,38 @@ static bool expects_offset(const trilha_kafka_assigned *a) {
   return a->state == TRILHA_KAFKA_READING && a->at.in_kafka;
 }
 
+static void log_coordinator_unavailable(trilha_kafka_feed *f, const trilha_error *why) {
+  if (f->logged_coordinator) return;
+  f->logged_coordinator = true;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", f->consumer->options.colonia);
+  trilha_fields_error(&fields, why);
+  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.coordinator_unavailable",
+              "the group's offsets cannot be read; delivery goes on, but until the coordinator answers, Kafka's tools "
+              "show too much lag and a recreated topic may go unnoticed",
+              &fields);
+}
+
 /* Deleting a topic deletes its groups' offsets. A coordinator that does not answer must not hold up the partitions. */
-void trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count) {
+bool trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count) {
   const int64_t began_ns = trilha_clock_monotonic_ns();
   TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new((int)count);
   for (const trilha_kafka_assigned *a = partitions; a < partitions + count; a++)
     if (expects_offset(a))
       rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number);
-  if (list->cnt == 0 || !trilha_deadline_passed(f->coordinator_at)) return;
-  if (trilha_kafka_read_committed(f, list, CHECK_TIMEOUT_MS, NULL) != TRILHA_OK) {
+  if (list->cnt == 0) return true;
+  if (!trilha_deadline_passed(f->coordinator_at)) return false;
+  trilha_error error = {0};
+  if (trilha_kafka_read_committed(f, list, CHECK_TIMEOUT_MS, &error) != TRILHA_OK) {
     f->coordinator_at = pause_after(began_ns);
-    return;
+    log_coordinator_unavailable(f, &error);
+    return false;
   }
+  f->logged_coordinator = false;
   for (size_t i = 0, answer = 0; i < count; i++)
     if (expects_offset(&partitions[i]) && list->elems[answer++].offset < 0)
       partitions[i].offset_vanished = f->must_retake = true;
+  return true;
 }
 
 /* The request for an offset fails at once without a leader, whereas a fetch waits for one. */

@@ -77,13 +77,12 @@ static bool commit(trilha_kafka_feed *f, bool wait) {
   return false;
 }
 
-/* A vanished offset may be the only sign that the topic was recreated since the last commit, so it is not replaced. */
+/* A vanished offset may be the only sign that the topic was recreated since the last commit, so it is not replaced.
+ * Neither is one that could not be read. */
 void trilha_kafka_commit(trilha_kafka_feed *f) {
   bool is_needed = false;
   for (size_t i = 0; i < f->assigned_count; i++) is_needed |= needs_commit(&f->assigned[i]);
-  if (!is_needed) return;
-  trilha_kafka_check_offsets(f, f->assigned, f->assigned_count);
-  commit(f, false);
+  if (is_needed && trilha_kafka_check_offsets(f, f->assigned, f->assigned_count)) commit(f, false);
 }
 
 /* The last anchor may be a record of the new topic, and then the next claim finds nothing wrong. */
@@ -124,6 +123,7 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
       trilha_kafka_entries_trim(f, &f->assigned[i], &error);
   }
   for (size_t i = 0; i < f->assigned_count; i++) trilha_buffer_done(&f->assigned[i].entries);
+  f->coordinator_at = trilha_deadline_in_ms(0); /* there is no later check to wait for */
   if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f);
   for (size_t i = 0; i < f->assigned_count; i++) log_if_moved_unchecked(f, &f->assigned[i]);
   trilha_kafka_forget_due(f);

@@ -175,6 +175,7 @@ typedef struct trilha_kafka_feed {
   rd_kafka_topic_t *probed_topics[TRILHA_KAFKA_TOPICS_MAX];
   trilha_deadline probe_at;       /* after a periodic check without an answer, there is none until then */
   trilha_deadline coordinator_at; /* the same for the checks of the offsets in Kafka */
+  bool logged_coordinator;        /* as unavailable, since its last answer */
   size_t next_checked;            /* the partition at which the periodic checks go on */
   char cluster[TRILHA_KAFKA_CLUSTER_SIZE];
   uint64_t compacted; /* one bit for each such topic */
@@ -306,8 +307,9 @@ void trilha_kafka_log_unverified(const trilha_kafka_feed *f, const trilha_kafka_
                                  const char *text);
 /* Warns of the claimed partitions that are unverified, unless another one shows that their topic is the same. */
 void trilha_kafka_log_doubts(const trilha_kafka_feed *f);
-/* Marks those of the partitions whose offset in Kafka has vanished, and then sets must_retake. */
-void trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count);
+/* Marks those of the partitions whose offset in Kafka has vanished, and then sets must_retake. Returns false if the
+ * coordinator did not answer, now or recently. */
+bool trilha_kafka_check_offsets(trilha_kafka_feed *f, trilha_kafka_assigned *partitions, size_t count);
 void trilha_kafka_note_checked(trilha_kafka_assigned *a);
 void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
 
