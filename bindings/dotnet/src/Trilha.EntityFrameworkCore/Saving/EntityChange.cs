@@ -107,6 +107,13 @@ internal sealed class EntityChange
     /// <summary>Whether any of its properties has a new value, whichever that is.</summary>
     public bool Overlaps(IUpdateEntry entry) => changed.Exists(each => !Holds(entry, each.Property, each.Before));
 
+    /// <summary>Whether a fresh copy changes one of its properties from a value that someone else stored, as the retry of an increment does.</summary>
+    public bool MayBeRecomputedIn(IUpdateEntry copy) =>
+        changed.Exists(each =>
+            HasNewValue(copy, each.Property)
+            && !each.Property.GetValueComparer().Equals(copy.GetOriginalValue(each.Property), each.Before)
+        );
+
     /// <summary>Whether the row of an entity that is unchanged again proves that nobody has stored this change.</summary>
     public bool IsRevertedIn(IUpdateEntry entry) =>
         (Kind == EntityState.Deleted || changed.Count > 0)

@@ -28,7 +28,7 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
         if (interceptors.Aggregate<IDbTransactionInterceptor>() is not null)
             return null;
         // One of the application's may check or rewrite the batch, and expects only EF Core's statements there.
-        if (interceptors.Aggregate<IDbCommandInterceptor>() is not Interceptor)
+        if (interceptors.Aggregate<IDbCommandInterceptor>() is not CommandInterceptor)
             return null;
         return new(connection, producer.Module.Schema);
     }
@@ -38,7 +38,7 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
 
     public void Dispose() => notices.Dispose();
 
-    private void AddTo(DbCommand batch)
+    public void AddTo(DbCommand batch)
     {
         if (isSent)
             return;
@@ -48,15 +48,5 @@ internal sealed class ReportRequest(DbConnection connection, string schema) : ID
         // The call has no result set and comes last, so the provider reads its own results as usual.
         batch.CommandText += $"{TransactionReport.CallSql(schema)};{Environment.NewLine}";
         isSent = true;
-    }
-
-    internal sealed class Interceptor(ContextLink link) : DbCommandInterceptor
-    {
-        public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)
-        {
-            if (eventData.CommandSource == CommandSource.SaveChanges)
-                link.UsedOutbox?.ReportRequest?.AddTo(result);
-            return result;
-        }
     }
 }

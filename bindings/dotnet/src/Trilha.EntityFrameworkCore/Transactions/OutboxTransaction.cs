@@ -58,7 +58,7 @@ internal sealed class OutboxTransaction : RelationalTransaction
     public TransactionRecord Record { get; }
 
     // EF Core's own savepoint around a save undoes none of the application's work.
-    private TransactionRecord? RecordOutsideSave => messages?.IsSaving == true ? null : Record;
+    public TransactionRecord? RecordOutsideSave => messages?.IsSaving == true ? null : Record;
 
     public override void Commit() => Session.Completed(CommitAsync(async: false, CancellationToken.None));
 

@@ -223,18 +223,26 @@ internal sealed class TransactionRecord
 
     public void RolledBackTo(string savepoint)
     {
-        foreach (var span in SpansSince(savepoint))
+        var undone = SpansSince(savepoint);
+        foreach (var span in undone)
         {
             span.Outcome = SpanOutcome.RolledBackToSavepoint;
             span.Savepoint = null;
         }
-        // The savepoint outlives a rollback to it.
-        SavepointCreated(savepoint);
+        // The savepoint outlives a rollback to it. One that was created unseen stays unknown, because it may be replaced unseen.
+        if (undone.Count > 0)
+            SavepointCreated(savepoint);
     }
 
     public void SavepointReleased(string name)
     {
         foreach (var span in SpansSince(name))
+            span.Savepoint = null;
+    }
+
+    public void ForgetSavepoints(string name)
+    {
+        foreach (var span in spans.Where(span => span.Savepoint == name))
             span.Savepoint = null;
     }
 
@@ -268,7 +276,7 @@ internal sealed class TransactionRecord
         return [.. saves.SelectMany(events => events), .. unmarked];
     }
 
-    // Empty for a savepoint that raw SQL created.
+    // Empty for a savepoint that Trilha did not see.
     private List<TransactionSpan> SpansSince(string savepoint)
     {
         var first = spans.FindLastIndex(span => span.Savepoint == savepoint);

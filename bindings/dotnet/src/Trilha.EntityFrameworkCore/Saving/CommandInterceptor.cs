@@ -1,0 +1,56 @@
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+
+namespace Trilha;
+
+/// <summary>Trilha's only command interceptor, so that <see cref="ReportRequest"/> can tell whether the application has one.</summary>
+internal sealed class CommandInterceptor(ContextLink link) : DbCommandInterceptor
+{
+    public override DbCommand CommandInitialized(CommandEndEventData eventData, DbCommand result)
+    {
+        if (eventData.CommandSource == CommandSource.SaveChanges)
+            link.UsedOutbox?.ReportRequest?.AddTo(result);
+        return result;
+    }
+
+    public override int NonQueryExecuted(DbCommand command, CommandExecutedEventData eventData, int result)
+    {
+        FollowSavepoints(eventData, hasFailed: false);
+        return result;
+    }
+
+    public override ValueTask<int> NonQueryExecutedAsync(
+        DbCommand command,
+        CommandExecutedEventData eventData,
+        int result,
+        CancellationToken cancellationToken = default
+    ) => new(NonQueryExecuted(command, eventData, result));
+
+    public override void CommandFailed(DbCommand command, CommandErrorEventData eventData) =>
+        FollowSavepoints(eventData, hasFailed: true);
+
+    public override Task CommandFailedAsync(
+        DbCommand command,
+        CommandErrorEventData eventData,
+        CancellationToken cancellationToken = default
+    ) => CommandCanceledAsync(command, eventData, cancellationToken);
+
+    public override Task CommandCanceledAsync(
+        DbCommand command,
+        CommandEndEventData eventData,
+        CancellationToken cancellationToken = default
+    )
+    {
+        FollowSavepoints(eventData, hasFailed: true);
+        return Task.CompletedTask;
+    }
+
+    private static void FollowSavepoints(CommandEventData ended, bool hasFailed)
+    {
+        if (
+            ended.CommandSource == CommandSource.ExecuteSqlRaw
+            && ended.Context?.Database.CurrentTransaction is OutboxTransaction { RecordOutsideSave: { } record }
+        )
+            RawSavepoints.Apply(ended.Command.CommandText, record, hasFailed);
+    }
+}
