@@ -106,7 +106,7 @@ static void add_type(trilha_doctor *d, trilha_text type) {
                            "{Seu tipo é|Todas as que falharam são} `%.*s`", TEXT_ARGUMENTS(type));
 }
 
-static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
+static void add_tenants(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
   if (group->tenant_id.data == NULL)
     trilha_doctor_evidence(d, "They belong to %lld tenants", "Elas são de %lld tenants", (long long)group->tenants);
   else if (group->lanes == 1)
@@ -114,6 +114,11 @@ static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group
   else
     trilha_doctor_evidence(d, "All %lld are %.*s's", "Todas as %lld são de %.*s", (long long)group->lanes,
                            TEXT_ARGUMENTS(group->tenant_id));
+}
+
+/* An application without tenants has the tenant "default", a name that its team never typed. */
+static void add_whose(trilha_doctor *d, const trilha_outbox_blocked_group *group) {
+  if (!trilha_text_is(group->tenant_id, "default")) add_tenants(d, group);
   add_type(d, group->message_type);
 }
 

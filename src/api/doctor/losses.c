@@ -65,7 +65,7 @@ void trilha_doctor_receiver(trilha_doctor *d) {
                            d->outbox != NULL ? "inbox" : "log");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
                        "this database receives messages, and may have lost some that their producers count as "
-                       "delivered. Reconcile on each producer, then send the lost ones again",
+                       "delivered. Reconcile on each producer in another database, then send the lost ones again",
                        "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por "
-                       "entregues. Concilie em cada produtor e reenvie as perdidas");
+                       "entregues. Concilie em cada produtor de outro banco e reenvie as perdidas");
 }

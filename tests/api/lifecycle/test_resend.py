@@ -108,7 +108,7 @@ def test_what_a_restored_inbox_lost_is_listed_and_sent_again_in_order():
         app.run(*PURGE, "--messages", "0s")
         assert sorted(ids(app)) == ["x2", "x3", "y2", "z2"], "a purge keeps what is lost"
         before = statuses(app)
-        assert app.run("outbox", "resend", *ERP, "--lost").out.startswith("3 messages in 3 lanes would be sent again\n")
+        assert app.run("outbox", "resend", *ERP, "--lost").out.startswith("messages that would be sent again: 3 (lanes: 3)\n")
         assert statuses(app) == before and app.number("SELECT count(*) FROM {p}outbox_operation") == 0
         assert apply(app, "--lost")["messages"] == 3
         assert apply(app, "--lost")["messages"] == 0

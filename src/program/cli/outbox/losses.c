@@ -9,9 +9,9 @@
                      "themselves: run `trilha restore reconcile`, then `trilha outbox resend --lost`", \
                      "%s responde como um inbox ordenado ao qual falta uma mensagem anterior. Se ele foi restaurado ou sofreu failover, suas faixas não " \
                      "escoam sozinhas: execute `trilha restore reconcile` e depois `trilha outbox resend --lost`"
-#define SAY_RECEIVER "this database receives messages, and may have lost some that their producers count as delivered: on each producer, run " \
+#define SAY_RECEIVER "this database receives messages, and may have lost some that their producers count as delivered: on each producer in another database, run " \
                      "`trilha restore reconcile`, then `trilha outbox resend --lost`", \
-                     "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por entregues: em cada produtor, execute " \
+                     "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por entregues: em cada produtor de outro banco, execute " \
                      "`trilha restore reconcile` e depois `trilha outbox resend --lost`"
 #define SAY_NEWLY_ORDERED \
   "if its inbox has just become ordered, and has purged none of these ids: `trilha outbox resend --destination %s --since 36500d --abandon-purged`", \

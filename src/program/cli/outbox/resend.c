@@ -9,8 +9,8 @@
 
 /* clang-format off */
 #define SAY_SELECT    "give either a message id, or --lost or --since", "indique um id de mensagem, ou --lost ou --since"
-#define SAY_WOULD     "%lld messages in %lld lanes would be sent again\n", "%lld mensagens em %lld faixas seriam reenviadas\n"
-#define SAY_WILL      "%lld messages in %lld lanes will be sent again\n", "%lld mensagens em %lld faixas serão reenviadas\n"
+#define SAY_WOULD     "messages that would be sent again: %lld (lanes: %lld)\n", "mensagens que seriam reenviadas: %lld (faixas: %lld)\n"
+#define SAY_WILL      "messages that will be sent again: %lld (lanes: %lld)\n", "mensagens que serão reenviadas: %lld (faixas: %lld)\n"
 #define SAY_FOLLOWING "  not selected, but after a selected message in their lane: %lld\n", "  não selecionadas, mas após uma selecionada em sua faixa: %lld\n"
 #define SAY_CORRECTED "  corrected since their delivery; an inbox that has the earlier content answers conflict: %lld\n", \
                       "  corrigidas após a entrega; um inbox com o conteúdo anterior responde conflict: %lld\n"

@@ -29,9 +29,9 @@
 #define SAY_RECONCILED  "reconciled\n", "conciliado\n"
 #define SAY_MISSING     "reconciled, %lld missing from the outbox\n", "conciliado, %lld ausentes do outbox\n"
 #define SAY_CURSOR      "; see `trilha consumers repair`\n", "; veja `trilha consumers repair`\n"
-#define SAY_NOT_ASKED   "destination %.*s was not reconciled; its unsettled messages (%lld) are sent again all the same. " \
+#define SAY_NOT_ASKED   "destination %.*s was not reconciled; that does not hold up its delivery. " \
                         "`trilha restore reconcile --since %s` can still list what only it has, for seven days", \
-                        "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim. " \
+                        "o destino %.*s não foi conciliado; isso não retém sua entrega. " \
                         "`trilha restore reconcile --since %s` ainda pode listar o que só ele tem, por sete dias"
 #define SAY_REAPPLIED   "erasures applied again: %lld", "apagamentos reaplicados: %lld"
 #define SAY_NOT_ERASED  "the erasures are not applied, so do not start the application. Repeat this command with the ledger or, if it is lost, with --accept-ledger-loss", \
@@ -175,8 +175,7 @@ typedef struct warning {
 
 static trilha_status warn_unreconciled(void *user, const trilha_restore_destination *d) {
   const warning *w = user;
-  if (d->reconciled_at.data == NULL)
-    trilha_cli_say(w->cli, SAY_NOT_ASKED, (int)d->name.size, d->name.data, (long long)d->unsettled, w->since);
+  if (d->reconciled_at.data == NULL) trilha_cli_say(w->cli, SAY_NOT_ASKED, (int)d->name.size, d->name.data, w->since);
   return TRILHA_OK;
 }
 
