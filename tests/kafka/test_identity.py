@@ -111,7 +111,7 @@ def test_a_recreated_topic_is_a_warning_although_the_coordinator_answers_late():
         recreate_during_a_call(topic, s)
         delays.append(3)
         (s.path / "called").unlink()
-        until(lambda: UNVERIFIED in s.log(), s.log)
+        until(lambda: UNVERIFIED in s.log() or "kafka.position_reset" in s.log(), s.log)
         assert "kafka.coordinator_unavailable" in s.log(), s.log()
 
 

@@ -175,15 +175,15 @@ typedef struct trilha_kafka_feed {
   rd_kafka_topic_t *probed_topics[TRILHA_KAFKA_TOPICS_MAX];
   trilha_deadline probe_at;       /* after a periodic check without an answer, there is none until then */
   trilha_deadline coordinator_at; /* the same for the checks of the offsets in Kafka */
-  bool logged_coordinator;        /* as unavailable, since its last answer */
   size_t next_checked;            /* the partition at which the periodic checks go on */
   char cluster[TRILHA_KAFKA_CLUSTER_SIZE];
   uint64_t compacted; /* one bit for each such topic */
 
   bool has_assignment;
-  bool must_retake;     /* a partition changed: all are released, and claimed and checked again */
-  trilha_error stopped; /* why the first stopped partition is */
-  bool paused;          /* the client fetches nothing: a record is retried, or the window is full */
+  bool must_retake;        /* a partition changed: all are released, and claimed and checked again */
+  bool logged_coordinator; /* as unavailable, since its last answer */
+  trilha_error stopped;    /* why the first stopped partition is */
+  bool paused;             /* the client fetches nothing: a record is retried, or the window is full */
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
   trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
