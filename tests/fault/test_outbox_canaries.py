@@ -41,7 +41,7 @@ def through_the_log(outbox):
         expect_clean(work(outbox, "--bus", OTEL_EXPORTER_OTLP_ENDPOINT=collector.endpoint), "event.published", "event.refused", "relay.dead_letter")
     refusals = sum("status" in span for span in collector.spans())
     assert len(collector.spans()) == 1 + refusals, collector.spans()
-    assert len(REFUSED) <= refusals <= 2 * len(REFUSED), refusals  # what a batch refuses is sent again alone
+    assert refusals == 2 * len(REFUSED), refusals  # what a batch refuses is sent again alone
     for signal, control in (("/v1/traces", "invoice.issued"), ("/v1/metrics", "publish")):
         expect_clean(json.dumps([request for request in collector.requests if request[0] == signal]), control)
 
