@@ -1,3 +1,6 @@
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+
 namespace Trilha.Tests;
 
 /// <summary>How an event ends when the application undoes, repeats or forgets its work.</summary>
@@ -368,6 +371,33 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
+    public async Task A_bulk_update_after_Clear_reports_its_missing_message(
+        bool updates,
+        bool enqueuesAgain,
+        bool saves
+    )
+    {
+        await using App app = new(Store.Sqlite);
+        var (db, order) = await StoredOrder(app);
+        db.Enqueue(new Approved(order.Name = "approved"), order);
+        await LoseConflict(app, db, order);
+        db.ChangeTracker.Clear();
+        await using (var transaction = await db.Database.BeginTransactionAsync())
+        {
+            if (updates)
+                db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "approved"));
+            if (enqueuesAgain)
+                await db.EnqueueNowAsync(new Approved("approved"), db.Orders.Single());
+            await transaction.CommitAsync();
+        }
+        if (saves)
+            await db.Save(new Order());
+        db.Dispose();
+        Assert.Equal(enqueuesAgain ? ["approved"] : [], app.Messages);
+        Assert.Equal(updates && !enqueuesAgain, app.Logged(Dropped));
+    }
+
+    [Theory, EveryCase]
     public async Task An_increment_after_Clear_reports_its_message_and_another_table_does_not(bool byKey, bool retries)
     {
         await using App app = new(Store.Sqlite);
@@ -421,9 +451,25 @@ public class EventStateTests
         await using var transaction = await db.Database.BeginTransactionAsync();
         db.Database.ExecuteSqlRaw("SAVEPOINT a");
         Approve(order);
-        await Assert.ThrowsAnyAsync<System.Data.Common.DbException>(() =>
+        await Assert.ThrowsAnyAsync<DbException>(() =>
             db.Database.ExecuteSqlRawAsync("SAVEPOINT a; SELECT no_such_column")
         );
+        db.Database.ExecuteSqlRaw("ROLLBACK TO a");
+        order.Name = "later";
+        await db.SaveChangesAsync();
+        await transaction.CommitAsync();
+        Assert.Equal(["approved"], app.Messages);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_savepoint_of_cancelled_SQL_is_not_taken_for_an_earlier_one(Store store)
+    {
+        await using App app = new(store) { Options = options => options.AddInterceptors(new CancelsAfterRunning()) };
+        var (db, order) = await StoredOrder(app);
+        await using var transaction = await db.Database.BeginTransactionAsync();
+        db.Database.ExecuteSqlRaw("SAVEPOINT a");
+        Approve(order);
+        Assert.Throws<OperationCanceledException>(() => db.Database.ExecuteSqlRaw(CancelsAfterRunning.Sql));
         db.Database.ExecuteSqlRaw("ROLLBACK TO a");
         order.Name = "later";
         await db.SaveChangesAsync();
@@ -472,5 +518,22 @@ public class EventStateTests
         app.Database.Query($"UPDATE orders SET version = 5 WHERE \"Id\" = {order.Id}");
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
         db.Entry(order).Reload();
+    }
+
+    private sealed class CancelsAfterRunning : DbCommandInterceptor
+    {
+        public const string Sql = "SAVEPOINT a; SELECT 1";
+
+        public override InterceptionResult<int> NonQueryExecuting(
+            DbCommand command,
+            CommandEventData eventData,
+            InterceptionResult<int> result
+        )
+        {
+            if (command.CommandText != Sql)
+                return result;
+            command.ExecuteNonQuery();
+            throw new OperationCanceledException();
+        }
     }
 }

@@ -10,6 +10,7 @@ internal sealed class ClearedWork(TrackedEntities entities)
 {
     private readonly List<(PendingMessage Message, object?[] Key)> dropped = [];
     private readonly HashSet<IEntityType> changedTypes = [];
+    private bool hasBulkWrite;
 
     public void Remember(IEnumerable<PendingMessage> messages)
     {
@@ -18,6 +19,16 @@ internal sealed class ClearedWork(TrackedEntities entities)
         if (dropped.Count > 0)
             changedTypes.UnionWith(entities.All.Where(EntityChange.IsWritten).Select(entry => entry.EntityType));
     }
+
+    public void BulkWriting() => hasBulkWrite = dropped.Count > 0;
+
+    /// <summary>Forgets those that this message, written outside a save, stands for.</summary>
+    public void ReplaceWith(object message) =>
+        dropped.RemoveAll(each => each.Message.Value.GetType() == message.GetType());
+
+    /// <summary>Those whose change ExecuteUpdate or ExecuteDelete may have written since.</summary>
+    public IEnumerable<PendingMessage> MissingFromBulkWrite() =>
+        hasBulkWrite ? dropped.Select(each => each.Message).Where(message => !ComesWithItsWork(message)) : [];
 
     /// <summary>Returns those whose change this save may write without a message of their type, and forgets all.</summary>
     public List<PendingMessage> TakeMissingFrom(SaveBatch batch)
@@ -30,11 +41,16 @@ internal sealed class ClearedWork(TrackedEntities entities)
             if (types.Contains(message.Value.GetType()))
                 continue;
             var copy = FindCopy(message, key);
-            if (ComesWithItsWork(message) ? Repeats(message.Change, copy) : MayRepeat(batch, message, copy))
+            if (
+                ComesWithItsWork(message)
+                    ? Repeats(message.Change, copy)
+                    : hasBulkWrite || MayRepeat(batch, message, copy)
+            )
                 missing.Add(message);
         }
         dropped.Clear();
         changedTypes.Clear();
+        hasBulkWrite = false;
         return missing;
     }
 

@@ -35,6 +35,9 @@ internal sealed class CommandInterceptor(ContextLink link) : DbCommandIntercepto
         CancellationToken cancellationToken = default
     ) => CommandCanceledAsync(command, eventData, cancellationToken);
 
+    public override void CommandCanceled(DbCommand command, CommandEndEventData eventData) =>
+        FollowSavepoints(eventData, hasFailed: true);
+
     public override Task CommandCanceledAsync(
         DbCommand command,
         CommandEndEventData eventData,

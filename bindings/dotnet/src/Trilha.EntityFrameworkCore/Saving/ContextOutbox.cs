@@ -163,6 +163,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                         cancellationToken
                     )
                     .ConfigureAwait(false);
+            Pending.ClearedWork.ReplaceWith(message);
         }
         catch (Exception error)
         {

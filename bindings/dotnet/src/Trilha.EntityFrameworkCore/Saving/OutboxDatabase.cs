@@ -56,6 +56,7 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
             {
                 outbox.CheckWrite();
                 outbox.Pending.Undo.BulkWriting();
+                outbox.Pending.ClearedWork.BulkWriting();
             }
             if (reload is not null && running.Context.GetService<ContextLink>().UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));

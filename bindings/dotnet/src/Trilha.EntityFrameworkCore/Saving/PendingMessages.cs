@@ -11,7 +11,6 @@ internal sealed class PendingMessages
     private readonly ClearedEventCheck cleared = new();
     private readonly StaleRows staleRows = new();
     private readonly MessageEndings endings;
-    private readonly ClearedWork clearedWork;
     private (SaveBatch Batch, TransactionRecord? Record)? lastSave;
     private (SaveBatch Batch, TransactionRecord? Record)? unacceptedSave;
     private bool hasSaved;
@@ -22,7 +21,7 @@ internal sealed class PendingMessages
         Producer = producer;
         endings = new(producer);
         Entities = new(context);
-        clearedWork = new(Entities);
+        ClearedWork = new(Entities);
         Events = new(producer.Module.Collectors);
         Tracker = new(Entities, Events);
         Undo = new(context, Entities, Tracker, staleRows);
@@ -33,6 +32,7 @@ internal sealed class PendingMessages
     public EntityEvents Events { get; }
     public MessageTracker Tracker { get; }
     public UndoDetector Undo { get; }
+    public ClearedWork ClearedWork { get; }
 
     /// <summary>Set from a managed transaction's save that did not accept its changes, until they are accepted.</summary>
     public bool AwaitsAcceptance { get; set; }
@@ -151,7 +151,7 @@ internal sealed class PendingMessages
             AddPending(batch);
         }
 
-        endings.WarnOfDrop(clearedWork.TakeMissingFrom(batch));
+        endings.WarnOfDrop(ClearedWork.TakeMissingFrom(batch));
         foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
         {
             var entity = row.EntityType.ClrType.Name;
@@ -192,7 +192,7 @@ internal sealed class PendingMessages
     public void Clear()
     {
         Tracker.Observe();
-        clearedWork.Remember(Tracker.Messages);
+        ClearedWork.Remember(Tracker.Messages);
         Forget(IsDiscardedWithChange);
     }
 
@@ -223,6 +223,7 @@ internal sealed class PendingMessages
                 delivery.Context.MessageId,
                 context.GetType().Name
             );
+        endings.WarnOfDrop(ClearedWork.MissingFromBulkWrite());
         // Another context may have stored a cleared event.
         Forget(message => message.IsCleared || IsRoutine(message));
 
