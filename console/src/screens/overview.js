@@ -25,11 +25,20 @@ const problems = (n) => count(n, 'problem|problems', 'problema|problemas');
 const warnings = (n) => count(n, 'warning|warnings', 'aviso|avisos');
 const cannotTell = () => t('Cannot tell whether anything is stuck', 'Não é possível saber se há algo travado');
 
+/** A warning about a destination or a consumer, unlike one about settings, may mean that work waits.
+ * @param {Overview} picture */
+const leadsWithWarnings = (picture) =>
+  picture.state === 'fine' &&
+  picture.findings.some(({ level, destination, colonia }) => level === 'warning' && (destination ?? colonia));
+/** @param {Overview} picture */
+const tone = (picture) => (leadsWithWarnings(picture) ? 'warn' : TONES[picture.state]);
+
 /** @param {Overview} picture */
 function title(picture) {
   if (picture.state === 'broken') return problems(picture.problems);
   if (picture.findings.some(({ kind }) => kind === 'no_tenant'))
     return t('Your login names no tenant', 'Seu login não indica nenhum tenant');
+  if (leadsWithWarnings(picture)) return warnings(picture.warnings);
   return picture.state === 'fine' ? t('Nothing is stuck', 'Nada travado') : cannotTell();
 }
 
@@ -42,7 +51,7 @@ const tally = (picture) =>
         'check could not run|checks could not run',
         'verificação não pôde ser feita|verificações não puderam ser feitas',
       ),
-    picture.warnings > 0 && warnings(picture.warnings),
+    picture.warnings > 0 && !leadsWithWarnings(picture) && warnings(picture.warnings),
     picture.passed > 0 &&
       count(picture.passed, 'check passed|checks passed', 'verificação sem problemas|verificações sem problemas'),
   ]
@@ -55,7 +64,7 @@ function healthCard({ data, error }) {
     all = data?.findings ?? [],
     shown = query().all ? all : all.slice(0, FINDINGS_SHOWN);
   return e(
-    `section.card.verdict.${current ? TONES[current.state] : error ? 'unknown' : ''}`,
+    `section.card.verdict.${current ? tone(current) : error ? 'unknown' : ''}`,
     h(
       'header',
       {},

@@ -185,6 +185,10 @@ const cases = {
     await show(page, 'workers');
     await button(page, 'Pause').click();
     await confirm(page, 'Pause', 'maintenance', 'ana@example.com: maintenance');
+    site.enqueue('acme', 'paused', '{}');
+    await show(page, '');
+    await page.locator('.verdict.warn h2', { hasText: /^\d+ warnings?$/ }).waitFor();
+    await show(page, 'workers');
     await button(page, 'Resume').click();
     await confirm(page, 'Resume', 'done', 'Destination resumed.');
     await show(page, 'consumers');
