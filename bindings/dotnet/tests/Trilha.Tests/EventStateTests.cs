@@ -1,13 +1,10 @@
-using System.Data.Common;
-using Microsoft.EntityFrameworkCore.Diagnostics;
-
 namespace Trilha.Tests;
 
 /// <summary>How an event ends when the application undoes, repeats or forgets its work.</summary>
 public class EventStateTests
 {
-    private const string Dropped = "Warning: Messages of type Approved are dropped";
-    private const string InDoubt = "Warning: Messages of type Approved are stored, although";
+    internal const string Dropped = "Warning: Messages of type Approved are dropped";
+    internal const string InDoubt = "Warning: Messages of type Approved are stored, although";
     private const string NotSaved = "Warning: Events of type Approved were raised but not saved";
 
     public enum Detour
@@ -333,151 +330,6 @@ public class EventStateTests
     }
 
     [Theory, EveryCase]
-    public async Task A_change_that_is_repeated_after_Clear_reports_its_missing_message(bool isSame, bool enqueuesAgain)
-    {
-        await using App app = new(Store.Sqlite);
-        var (db, order) = await StoredOrder(app);
-        db.Enqueue(new Approved(order.Name = "approved"), order);
-        await LoseConflict(app, db, order);
-        db.ChangeTracker.Clear();
-        order = db.Orders.Single();
-        order.Name = isSame ? "approved" : "failed";
-        if (enqueuesAgain)
-            db.Enqueue(new Approved(order.Name), order);
-        await db.SaveChangesAsync();
-        Assert.Equal(isSame && !enqueuesAgain, app.Logged(Dropped));
-    }
-
-    [Theory, EveryCase]
-    public async Task A_retry_after_Clear_reports_what_was_enqueued_before_it(bool byKey, bool enqueuesAgain)
-    {
-        await using App app = new(Store.Sqlite);
-        var (db, stale) = await StoredOrder(app);
-        stale.Name = "changed";
-        AddOrder(enqueues: true);
-        await LoseConflict(app, db, stale);
-        db.ChangeTracker.Clear();
-        AddOrder(enqueuesAgain);
-        await db.SaveChangesAsync();
-        Assert.Equal(enqueuesAgain ? ["new"] : [], app.Messages);
-        Assert.Equal(!enqueuesAgain, app.Logged(Dropped));
-
-        void AddOrder(bool enqueues)
-        {
-            var order = db.Add(new Order { Name = "new" }).Entity;
-            if (enqueues)
-                db.Enqueue(new Approved("new"), byKey ? new AggregateKey("order", "new") : order);
-        }
-    }
-
-    [Theory, EveryCase]
-    public async Task A_bulk_update_after_Clear_reports_its_missing_message(
-        bool updates,
-        bool enqueuesAgain,
-        bool saves
-    )
-    {
-        await using App app = new(Store.Sqlite);
-        var (db, order) = await StoredOrder(app);
-        db.Enqueue(new Approved(order.Name = "approved"), order);
-        await LoseConflict(app, db, order);
-        db.ChangeTracker.Clear();
-        await using (var transaction = await db.Database.BeginTransactionAsync())
-        {
-            if (updates)
-                db.Orders.ExecuteUpdate(set => set.SetProperty(each => each.Name, "approved"));
-            if (enqueuesAgain)
-                await db.EnqueueNowAsync(new Approved("approved"), db.Orders.Single());
-            await transaction.CommitAsync();
-        }
-        if (saves)
-            await db.Save(new Order());
-        db.Dispose();
-        Assert.Equal(enqueuesAgain ? ["approved"] : [], app.Messages);
-        Assert.Equal(updates && !enqueuesAgain, app.Logged(Dropped));
-    }
-
-    [Theory, EveryCase]
-    public async Task An_increment_after_Clear_reports_its_message_and_another_table_does_not(bool byKey, bool retries)
-    {
-        await using App app = new(Store.Sqlite);
-        var (db, order) = await StoredOrder(app);
-        db.Enqueue(new Approved(order.Name += "+"), byKey ? new AggregateKey("order", "1") : order);
-        app.Database.Query("UPDATE orders SET version = 5, name = 'other'");
-        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
-        db.ChangeTracker.Clear();
-        order = db.Orders.Single();
-        if (retries)
-            order.Name += "+";
-        else
-            order.Lines.Add(new());
-        await db.SaveChangesAsync();
-        Assert.Equal(retries, app.Logged(Dropped));
-    }
-
-    [Theory]
-    [InlineData(Store.Sqlite, "SAVEPOINT mine", "ROLLBACK TO mine", true)]
-    [InlineData(Store.Sqlite, "savepoint Mine;", "-- it's undone\nrollback transaction to savepoint MINE", true)]
-    [InlineData(Store.Postgres, "SELECT 1; SAVEPOINT \"A b\"", "ROLLBACK TO \"A b\"; RELEASE \"A b\";", true)]
-    [InlineData(Store.Postgres, "SAVEPOINT a", "SAVEPOINT a; RELEASE a; ROLLBACK TO a", true)]
-    [InlineData(Store.Postgres, "SAVEPOINT a", "SAVEPOINT a; ROLLBACK TO a", false)]
-    [InlineData(Store.Postgres, "SAVEPOINT a", "SELECT $x$; ROLLBACK TO a;$x$, E'\\'; ROLLBACK TO a;'", false)]
-    [InlineData(Store.Sqlite, "SAVEPOINT a", "SELECT '; ROLLBACK TO a;' /*; ROLLBACK TO a; */", false)]
-    public async Task An_unsaved_event_follows_a_savepoint_in_raw_SQL(
-        Store store,
-        string begin,
-        string end,
-        bool undoes
-    )
-    {
-        await using App app = new(store);
-        var (db, order) = await StoredOrder(app);
-        await using var transaction = await db.Database.BeginTransactionAsync();
-        db.Database.ExecuteSqlRaw(begin);
-        Approve(order);
-        await db.Database.ExecuteSqlRawAsync(end);
-        order.Name = "later";
-        await db.SaveChangesAsync();
-        await transaction.CommitAsync();
-        Assert.Equal(undoes ? [] : ["approved"], app.Messages);
-        Assert.Equal(undoes, app.Logged(Dropped));
-    }
-
-    [Theory, EveryCase]
-    public async Task A_savepoint_of_failed_SQL_is_not_taken_for_an_earlier_one(Store store)
-    {
-        await using App app = new(store);
-        var (db, order) = await StoredOrder(app);
-        await using var transaction = await db.Database.BeginTransactionAsync();
-        db.Database.ExecuteSqlRaw("SAVEPOINT a");
-        Approve(order);
-        await Assert.ThrowsAnyAsync<DbException>(() =>
-            db.Database.ExecuteSqlRawAsync("SAVEPOINT a; SELECT no_such_column")
-        );
-        db.Database.ExecuteSqlRaw("ROLLBACK TO a");
-        order.Name = "later";
-        await db.SaveChangesAsync();
-        await transaction.CommitAsync();
-        Assert.Equal(["approved"], app.Messages);
-    }
-
-    [Theory, EveryCase]
-    public async Task A_savepoint_of_cancelled_SQL_is_not_taken_for_an_earlier_one(Store store)
-    {
-        await using App app = new(store) { Options = options => options.AddInterceptors(new CancelsAfterRunning()) };
-        var (db, order) = await StoredOrder(app);
-        await using var transaction = await db.Database.BeginTransactionAsync();
-        db.Database.ExecuteSqlRaw("SAVEPOINT a");
-        Approve(order);
-        Assert.Throws<OperationCanceledException>(() => db.Database.ExecuteSqlRaw(CancelsAfterRunning.Sql));
-        db.Database.ExecuteSqlRaw("ROLLBACK TO a");
-        order.Name = "later";
-        await db.SaveChangesAsync();
-        await transaction.CommitAsync();
-        Assert.Equal(["approved"], app.Messages);
-    }
-
-    [Theory, EveryCase]
     public async Task An_event_that_outlives_the_rollback_of_a_TransactionScope_gets_a_warning(bool completes)
     {
         await using App app = new(Store.Postgres);
@@ -504,36 +356,19 @@ public class EventStateTests
         }
     }
 
-    private static void Approve(Order order) => order.Raise(new Approved(order.Name = "approved"));
+    internal static void Approve(Order order) => order.Raise(new Approved(order.Name = "approved"));
 
-    private static async Task<(PurchasingDb, Order)> StoredOrder(App app)
+    internal static async Task<(PurchasingDb, Order)> StoredOrder(App app)
     {
         var (db, order) = (app.Db(), new Order());
         await db.Save(order);
         return (db, order);
     }
 
-    private static async Task LoseConflict(App app, DbContext db, Order order)
+    internal static async Task LoseConflict(App app, DbContext db, Order order)
     {
         app.Database.Query($"UPDATE orders SET version = 5 WHERE \"Id\" = {order.Id}");
         await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
         db.Entry(order).Reload();
-    }
-
-    private sealed class CancelsAfterRunning : DbCommandInterceptor
-    {
-        public const string Sql = "SAVEPOINT a; SELECT 1";
-
-        public override InterceptionResult<int> NonQueryExecuting(
-            DbCommand command,
-            CommandEventData eventData,
-            InterceptionResult<int> result
-        )
-        {
-            if (command.CommandText != Sql)
-                return result;
-            command.ExecuteNonQuery();
-            throw new OperationCanceledException();
-        }
     }
 }

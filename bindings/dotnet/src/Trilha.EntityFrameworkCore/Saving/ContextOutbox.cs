@@ -42,6 +42,19 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
 
     public void Audit(AuditEntry entry) => Pending.Add(entry, CurrentSpan());
 
+    /// <summary>Call it before an ExecuteUpdate or ExecuteDelete on this type, and pass the number of changed rows to its result.</summary>
+    public Action<int> BeginBulkWrite(Type element)
+    {
+        CheckWrite();
+        Pending.Undo.BulkWriting();
+        var (type, span) = (context.Model.FindEntityType(element), CurrentSpan());
+        return rows =>
+        {
+            if (rows != 0)
+                Pending.FailedWork.BulkWrites.Add(type, span);
+        };
+    }
+
     public void BeginSave(bool hasInterceptors)
     {
         dueEvents = null;
@@ -163,7 +176,7 @@ internal sealed class ContextOutbox(DbContext context, PendingMessages pending, 
                         cancellationToken
                     )
                     .ConfigureAwait(false);
-            Pending.ClearedWork.ReplaceWith(message);
+            Pending.FailedWork.ReplaceWith([described]);
         }
         catch (Exception error)
         {

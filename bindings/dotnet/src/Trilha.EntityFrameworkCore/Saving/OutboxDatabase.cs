@@ -40,24 +40,20 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     public Func<QueryContext, TResult> CompileQuery<TResult>(Expression query, bool async)
     {
         var compiled = inner.CompileQuery<TResult>(query, async);
-        var writes =
+        if (
             query is MethodCallExpression
             {
                 Method.Name: nameof(EntityFrameworkQueryableExtensions.ExecuteUpdate)
                     or nameof(EntityFrameworkQueryableExtensions.ExecuteDelete)
-            };
+            } write
+        )
+            compiled = WatchBulkWrite(compiled, write.Method.GetGenericArguments().FirstOrDefault(typeof(object)));
         var reload = ReloadQuery.Match(query);
         // Contexts share compiled queries, so this must not capture the current one.
         return running =>
         {
             if (Delivery.Current is not null)
                 running.Context.GetService<ContextLink>().NoteUse();
-            if (writes && running.Context.GetService<ContextLink>().Outbox is { } outbox)
-            {
-                outbox.CheckWrite();
-                outbox.Pending.Undo.BulkWriting();
-                outbox.Pending.ClearedWork.BulkWriting();
-            }
             if (reload is not null && running.Context.GetService<ContextLink>().UsedPending is { } pending)
                 pending.Undo.ReadingDatabaseValues(pending.Entities.Find(reload.Key, [.. running.Parameters.Values]));
             if (ScopeWatcher.Current is { } scope)
@@ -69,4 +65,25 @@ internal sealed class OutboxDatabase(IDatabase inner, ContextLink link) : IDatab
     [Experimental("EF9100")]
     public Expression<Func<QueryContext, TResult>> CompileQueryExpression<TResult>(Expression query, bool async) =>
         inner.CompileQueryExpression<TResult>(query, async);
+
+    private static Func<QueryContext, TResult> WatchBulkWrite<TResult>(Func<QueryContext, TResult> write, Type element)
+    {
+        return running =>
+        {
+            if (running.Context.GetService<ContextLink>().Outbox is not { } outbox)
+                return write(running);
+            var end = outbox.BeginBulkWrite(element);
+            var result = write(running);
+            if (result is int rows)
+                end(rows);
+            return result is Task<int> writing ? (TResult)(object)EndAsync(writing, end) : result;
+        };
+
+        static async Task<int> EndAsync(Task<int> writing, Action<int> end)
+        {
+            var rows = await writing.ConfigureAwait(false);
+            end(rows);
+            return rows;
+        }
+    }
 }

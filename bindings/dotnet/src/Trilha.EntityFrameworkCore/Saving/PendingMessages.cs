@@ -21,7 +21,7 @@ internal sealed class PendingMessages
         Producer = producer;
         endings = new(producer);
         Entities = new(context);
-        ClearedWork = new(Entities);
+        FailedWork = new(Entities);
         Events = new(producer.Module.Collectors);
         Tracker = new(Entities, Events);
         Undo = new(context, Entities, Tracker, staleRows);
@@ -32,7 +32,7 @@ internal sealed class PendingMessages
     public EntityEvents Events { get; }
     public MessageTracker Tracker { get; }
     public UndoDetector Undo { get; }
-    public ClearedWork ClearedWork { get; }
+    public FailedWork FailedWork { get; }
 
     /// <summary>Set from a managed transaction's save that did not accept its changes, until they are accepted.</summary>
     public bool AwaitsAcceptance { get; set; }
@@ -151,7 +151,7 @@ internal sealed class PendingMessages
             AddPending(batch);
         }
 
-        endings.WarnOfDrop(ClearedWork.TakeMissingFrom(batch));
+        endings.WarnOfDrop(FailedWork.TakeMissingFrom(batch));
         foreach (var (row, message, outcome) in RolledBackMessages.MissingFrom(batch))
         {
             var entity = row.EntityType.ClrType.Name;
@@ -168,6 +168,7 @@ internal sealed class PendingMessages
     {
         hasSaved = true;
         endings.Saved(batch);
+        FailedWork.Saved(batch);
         // Only a mapper or a command's interceptor can have added these, too late for this save.
         endings.Unsaved(Tracker.Messages, isExpected: _ => false);
         Reset();
@@ -192,7 +193,7 @@ internal sealed class PendingMessages
     public void Clear()
     {
         Tracker.Observe();
-        ClearedWork.Remember(Tracker.Messages);
+        FailedWork.Remember(Tracker.Messages);
         Forget(IsDiscardedWithChange);
     }
 
@@ -208,12 +209,13 @@ internal sealed class PendingMessages
                 var source in Tracker.Sources.Where(source => source.Entry.EntityState == EntityState.Detached).ToList()
             )
                 Tracker.Observe(source.Entry);
+            FailedWork.Remember(Tracker.Messages);
             if (delivery is not null)
                 Entities.DetectChanges();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // Both run the application's code, which may need the disposed context. Dispose must not throw.
+            // These run the application's code, which may need the disposed context. Dispose must not throw.
             if (Producer.Host.IsFirstReport((context.GetType(), error.GetType())))
                 Producer.Host.Logger.DisposedContextNotChecked(context.GetType().Name, error.GetType());
         }
@@ -223,7 +225,7 @@ internal sealed class PendingMessages
                 delivery.Context.MessageId,
                 context.GetType().Name
             );
-        endings.WarnOfDrop(ClearedWork.MissingFromBulkWrite());
+        endings.WarnOfDrop(FailedWork.TakeWrittenInBulk());
         // Another context may have stored a cleared event.
         Forget(message => message.IsCleared || IsRoutine(message));
 

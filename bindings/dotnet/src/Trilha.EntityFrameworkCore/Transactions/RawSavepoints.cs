@@ -5,7 +5,7 @@ namespace Trilha;
 /// <summary>Finds the savepoint statements in an application's raw SQL, so that unsaved messages follow them as they follow EF Core's savepoints.</summary>
 internal static partial class RawSavepoints
 {
-    /// <summary>Call it after the SQL has run. Failed SQL may have run in part, so the savepoints that it names become unknown.</summary>
+    /// <summary>Call it after the SQL has run. Failed SQL may have run in part, so the savepoints that it may have created become unknown.</summary>
     public static void Apply(string sql, TransactionRecord record, bool hasFailed)
     {
         if (!Keyword().IsMatch(sql))
@@ -15,11 +15,14 @@ internal static partial class RawSavepoints
         {
             var quoted = statement.Groups["quoted"];
             var name = quoted.Success ? quoted.Value : statement.Groups["plain"].Value.ToLowerInvariant();
+            var (rollsBack, releases) = (statement.Groups["rollback"].Success, statement.Groups["release"].Success);
+            if (hasFailed && (rollsBack || releases))
+                continue;
             if (hasFailed)
                 record.ForgetSavepoints(name);
-            else if (statement.Groups["rollback"].Success)
+            else if (rollsBack)
                 record.RolledBackTo(name);
-            else if (statement.Groups["release"].Success)
+            else if (releases)
                 record.SavepointReleased(name);
             else
                 record.SavepointCreated(name);

@@ -242,7 +242,7 @@ internal sealed class TransactionRecord
 
     public void ForgetSavepoints(string name)
     {
-        foreach (var span in spans.Where(span => span.Savepoint == name))
+        foreach (var span in spans.Where(span => BeginsAt(span, name)))
             span.Savepoint = null;
     }
 
@@ -276,10 +276,17 @@ internal sealed class TransactionRecord
         return [.. saves.SelectMany(events => events), .. unmarked];
     }
 
+    // SQLite ignores case even in a quoted name.
+    private bool BeginsAt(TransactionSpan span, string savepoint) =>
+        savepoint.Equals(
+            span.Savepoint,
+            dialect == Dialect.Sqlite ? StringComparison.OrdinalIgnoreCase : StringComparison.Ordinal
+        );
+
     // Empty for a savepoint that Trilha did not see.
     private List<TransactionSpan> SpansSince(string savepoint)
     {
-        var first = spans.FindLastIndex(span => span.Savepoint == savepoint);
+        var first = spans.FindLastIndex(span => BeginsAt(span, savepoint));
         return first < 0 ? [] : spans[first..];
     }
 }
