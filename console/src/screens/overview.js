@@ -25,7 +25,7 @@ const problems = (n) => count(n, 'problem|problems', 'problema|problemas');
 const warnings = (n) => count(n, 'warning|warnings', 'aviso|avisos');
 const cannotTell = () => t('Cannot tell whether anything is stuck', 'Não é possível saber se há algo travado');
 
-/** A warning about a destination or a consumer, unlike one about settings, may mean that work waits.
+/** A warning that names a destination or a consumer may mean that work waits, so the headline must not deny that.
  * @param {Overview} picture */
 const leadsWithWarnings = (picture) =>
   picture.state === 'fine' &&

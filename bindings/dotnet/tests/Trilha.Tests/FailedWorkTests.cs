@@ -259,6 +259,99 @@ public class FailedWorkTests
         Assert.Equal(!enqueues, app.Logged(Dropped));
     }
 
+    [Fact]
+    public async Task The_retry_of_a_large_batch_takes_linear_work()
+    {
+        var (small, large) = (await BytesOfRetry(500), await BytesOfRetry(4000));
+        Assert.InRange(large, 0, small * 16);
+
+        static async Task<long> BytesOfRetry(int count)
+        {
+            await using App app = new(Store.Sqlite);
+            var db = app.Db();
+            db.AddRange(Enumerable.Range(0, count).Select(_ => new Order()));
+            await db.SaveChangesAsync();
+            db.Orders.ToList().ForEach(Approve);
+            await FailSave(app, db);
+            db.ChangeTracker.Clear();
+            db.Orders.ToList().ForEach(Approve);
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            db.SaveChanges();
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
+    [Fact]
+    public async Task Saves_that_keep_failing_do_not_keep_all_their_messages()
+    {
+        await using App app = new(Store.Sqlite);
+        var db = app.Db();
+        var messages = Enumerable.Range(1, 400).Select(FailOnMissingRow).ToList();
+        GC.Collect();
+        Assert.InRange(messages.Count(each => each.IsAlive), 0, 110);
+        GC.KeepAlive(db);
+
+        WeakReference FailOnMissingRow(int id)
+        {
+            var entry = db.Entry(new Order());
+            entry.Property(each => each.Id).CurrentValue = id;
+            entry.State = EntityState.Unchanged;
+            Approved message = new(entry.Entity.Name = "approved");
+            db.Enqueue(message, entry.Entity);
+            Assert.Throws<DbUpdateConcurrencyException>(() => db.SaveChanges());
+            db.ChangeTracker.Clear();
+            return new(message);
+        }
+    }
+
+    [Theory, EveryCase]
+    public async Task A_handler_that_throws_after_a_bulk_update_reports_nothing(Store store)
+    {
+        await using App app = new(store) { Register = services => services.AddTrilhaTesting() };
+        await app.Get<BudgetDb>().Save(new Reservation { Note = "open" });
+        app.Handle = async call =>
+        {
+            var rows = call.Db.Reservations.IgnoreQueryFilters();
+            Assert.Equal(1, await rows.ExecuteUpdateAsync(set => set.SetProperty(each => each.Note, "reserved")));
+            call.Db.Enqueue(new Reserved("reserved"), new AggregateKey("reservation", "1"));
+            throw new FormatException();
+        };
+        await app.SendAsync(new Approved("a"));
+        await Assert.ThrowsAsync<FormatException>(() => app.Tester.DeliverAsync());
+        Assert.Equal(["open"], app.Reservations);
+        Assert.False(app.Logged("Warning: Messages of type Reserved"));
+    }
+
+    [Theory, EveryCase]
+    public async Task A_projected_bulk_retry_reports_its_message(Store store, bool async)
+    {
+        await using App app = new(store);
+        var db = await ClearedApproval(app);
+        var projected = db.Orders.Select(each => new { Order = each, each.Version });
+        var rows = async
+            ? await projected.ExecuteUpdateAsync(set => set.SetProperty(each => each.Order.Name, "approved"))
+            : projected.ExecuteUpdate(set => set.SetProperty(each => each.Order.Name, "approved"));
+        Assert.Equal(1, rows);
+        db.Dispose();
+        AssertLossReported(app);
+    }
+
+    [Theory, EveryCase]
+    public async Task A_bulk_retry_in_a_TransactionScope_counts_only_if_it_commits(bool completes)
+    {
+        await using App app = new(Store.Postgres);
+        var db = await ClearedApproval(app);
+        using (System.Transactions.TransactionScope scope = new())
+        {
+            RenameInBulk(db);
+            if (completes)
+                scope.Complete();
+        }
+        db.Dispose();
+        Assert.Equal([completes ? "approved" : ""], app.Orders);
+        Assert.Equal(completes, app.Logged(Dropped));
+    }
+
     private static async Task FailSave(App app, DbContext db)
     {
         app.Database.Query("UPDATE orders SET version = 5");

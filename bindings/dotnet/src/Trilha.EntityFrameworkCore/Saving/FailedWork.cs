@@ -1,6 +1,6 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Metadata;
-using Microsoft.EntityFrameworkCore.Update;
 
 namespace Trilha;
 
@@ -9,7 +9,7 @@ namespace Trilha;
 internal sealed class FailedWork(TrackedEntities entities)
 {
     // Bounds the memory and the work of each save in a context that lives long.
-    private const int MaxKeptAfterSave = 100;
+    private const int MaxKept = 100;
 
     private readonly List<Dropped> dropped = [];
 
@@ -17,19 +17,34 @@ internal sealed class FailedWork(TrackedEntities entities)
 
     public void Remember(IEnumerable<PendingMessage> messages)
     {
-        HashSet<IEntityType>? changed = null;
-        foreach (var message in messages.Where(message => message.HasFailed))
-        {
-            changed ??= [.. entities.All.Where(EntityChange.IsWritten).Select(entry => entry.EntityType)];
-            dropped.Add(new(message, message.Change is null ? [] : KeyOf(message.Source!.Entry), changed));
-        }
+        var failed = messages.Where(message => message.HasFailed).ToList();
+        if (failed.Count == 0)
+            return;
+        Trim();
+        var changed = entities.All.Where(EntityChange.IsWritten).Select(entry => entry.EntityType).ToHashSet();
+        dropped.AddRange(failed.Select(message => new Dropped(message, Row.Of(message), changed)));
     }
 
     /// <summary>Forgets those that these messages stand for.</summary>
     public void ReplaceWith(IEnumerable<PendingMessage> stored)
     {
-        var byType = stored.ToLookup(message => message.Value.GetType());
-        dropped.RemoveAll(each => byType[each.Message.Value.GetType()].Any(other => !IsOfAnotherRow(each, other)));
+        if (dropped.Count == 0)
+            return;
+        var byType = stored.ToLookup(message => message.Value.GetType(), Row.Of);
+        foreach (var group in byType)
+        {
+            HashSet<Row?> rows = [.. group];
+            HashSet<IEntityType?> tables = [.. rows.Select(row => row?.Type)];
+            // Only stored rows of one entity type can be told apart: a retry may give a new entity another key.
+            dropped.RemoveAll(each =>
+                each.Message.Value.GetType() == group.Key
+                && (
+                    each.Message.Change?.Kind is null or EntityState.Added
+                    || rows.Contains(each.Row)
+                    || tables.Any(type => type != each.Row!.Type)
+                )
+            );
+        }
     }
 
     /// <summary>Returns and forgets those whose change a bulk write may have stored.</summary>
@@ -52,24 +67,14 @@ internal sealed class FailedWork(TrackedEntities entities)
             Remember(batch.Actions.Where(each => each.Value == SaveAction.Drop).Select(each => each.Key));
             ReplaceWith(batch.Actions.Keys.Where(batch.Stores));
         }
-        dropped.RemoveRange(0, Math.Max(0, dropped.Count - MaxKeptAfterSave));
+        Trim();
     }
 
     // A retry raises an entity's events again, and repeats what its transaction enqueued, though perhaps in a later save.
     private static bool ComesWithItsWork(PendingMessage message) =>
         message.Origin == MessageOrigin.Collected || message.Span is { Outcome: not SpanOutcome.Intact };
 
-    private static object?[] KeyOf(IUpdateEntry entry) =>
-        [.. entry.EntityType.FindPrimaryKey()!.Properties.Select(entry.GetCurrentValue)];
-
-    // Only the keys of stored rows can be compared: a retry may give a new entity another key.
-    private static bool IsOfAnotherRow(Dropped each, PendingMessage other) =>
-        each.Message is { Change.Kind: not EntityState.Added, Source.Entry.EntityType: var type }
-        && other.Source?.Entry is { } entry
-        && entry.EntityType == type
-        && type.FindPrimaryKey()!
-            .Properties.Where((part, i) => !part.GetKeyValueComparer().Equals(entry.GetCurrentValue(part), each.Key[i]))
-            .Any();
+    private void Trim() => dropped.RemoveRange(0, Math.Max(0, dropped.Count - MaxKept));
 
     private List<PendingMessage> Take(Func<Dropped, bool> isMissing)
     {
@@ -85,7 +90,7 @@ internal sealed class FailedWork(TrackedEntities entities)
 
     private bool MayBeWrittenBy(SaveBatch batch, Dropped each)
     {
-        var (message, key, changedTypes) = each;
+        var (message, _, changedTypes) = each;
         // Without a change of its own entity, it may describe any row that was cleared, or reloaded before that.
         if (message is not { Change: { } change, Source.Entry.EntityType: var type })
         {
@@ -98,13 +103,33 @@ internal sealed class FailedWork(TrackedEntities entities)
             return !ComesWithItsWork(message)
                 && batch.Rows.Any(row => row.EntityState == EntityState.Added && row.EntityType == type);
         }
-        if (entities.Find(type.FindPrimaryKey(), key) is not { } copy || copy.EntityType != type)
+        if (entities.Find(type.FindPrimaryKey(), each.Row!.Key) is not { } copy || copy.EntityType != type)
             return false;
         return ComesWithItsWork(message)
             ? change.Kind == EntityState.Modified && change.ExtentIn(copy) == ChangeExtent.Whole
             : change.ExtentIn(copy) != ChangeExtent.Nothing || change.MayBeRecomputedIn(copy);
     }
 
-    /// <summary>A message with its entity's key, and the types that had unsaved changes when it was dropped.</summary>
-    private sealed record Dropped(PendingMessage Message, object?[] Key, HashSet<IEntityType> ChangedTypes);
+    /// <summary>A message with its entity's row, and the types that had unsaved changes when it was dropped.</summary>
+    private sealed record Dropped(PendingMessage Message, Row? Row, HashSet<IEntityType> ChangedTypes);
+
+    private sealed record Row(IEntityType Type, object?[] Key)
+    {
+        private IEnumerable<ValueComparer> Comparers =>
+            Type.FindPrimaryKey()!.Properties.Select(part => part.GetKeyValueComparer());
+
+        public static Row? Of(PendingMessage message) =>
+            message.Source?.Entry is { EntityType: var type } entry
+                ? new(type, [.. type.FindPrimaryKey()!.Properties.Select(entry.GetCurrentValue)])
+                : null;
+
+        public bool Equals(Row? other) =>
+            Type == other?.Type
+            && Comparers.Zip(Key, other.Key).All(part => part.First.Equals(part.Second, part.Third));
+
+        public override int GetHashCode() =>
+            Comparers
+                .Zip(Key, (comparer, part) => part is null ? 0 : comparer.GetHashCode(part))
+                .Aggregate(HashCode.Combine);
+    }
 }
