@@ -14,7 +14,7 @@ from collections.abc import Callable
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "release"))
 import previous
 from deployment import ROOT, Deployment, tap
-from dotnet_application import CONTEXTS, Application, connection_string, use_sdk
+from dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
@@ -33,8 +33,7 @@ def updated() -> Application:
     application.command("dotnet", "build", "--no-restore")
     shutil.move(output, OLD)
 
-    subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, BUILD / "nuget"], stdout=sys.stderr, check=True)
-    version = next(BUILD.glob("nuget/Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
+    version = next(pack(BUILD).glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
     application.variables.update(TRILHA_PACKAGES=str(BUILD / "nuget"), TrilhaVersion=version)
     application.command("dotnet", "build")
     application.add_migrations("Update")

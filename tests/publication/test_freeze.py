@@ -19,7 +19,7 @@ API = "bindings/dotnet/src/Trilha/PublicAPI"
 # The real recording needs a build of the scratch repository.
 FREEZE = f"""PYTHONPATH=tools {sys.executable} -B -c 'from release_steps import freeze
 freeze.record = lambda v: freeze.run("sh", "-c", f"mkdir tests/release/{{v}} && sha256sum sql/*/*/2* >tests/release/{{v}}/migrations.sha256")
-freeze.freeze(None)'"""
+freeze.freeze(None, *freeze.sys.argv[1:])'"""
 
 
 def shell(command: str, status: int = 0) -> str:
@@ -54,6 +54,16 @@ def test_a_freeze_tags_the_release_and_begins_the_next_version() -> None:
         shell("git checkout v90.9.0 && tools/release check-tag v90.9.0")
         assert "is released" in shell("tools/release freeze", 1)
         assert "does not name this commit" in shell("git commit --allow-empty -m Later && tools/release check-tag v90.9.0", 1)
+
+
+def test_a_freeze_pins_an_earlier_commit_only_if_it_has_the_same_product() -> None:
+    with repository():
+        given = shell("git rev-parse HEAD")
+        assert "not a commit of this branch" in shell("tools/release freeze --commit unknown", 1)
+        shell("echo >>include/trilha/version.h && git commit -am Changed")
+        assert "include/trilha/version.h" in shell(f"tools/release freeze --commit {given}", 1)
+        shell(f"git revert --no-edit HEAD && {FREEZE} {given[:7]}")
+        assert shell("tail -n 1 tests/release/releases.txt") == f"90.9.0 {given}"
 
 
 def test_a_tag_without_a_freeze_is_refused() -> None:

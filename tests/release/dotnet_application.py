@@ -1,5 +1,5 @@
 # release: builds and runs the .NET application of a release's folder, on any version of the packages.
-"""dotnet_application.py RELEASE records that application's migrations and databases, with the release's own packages."""
+"""The application's source is in 0.5.0/dotnet. Each later release adds the migrations that its packages generated, and its databases."""
 import os
 import pathlib
 import shutil
@@ -8,10 +8,10 @@ import sys
 import tempfile
 import urllib.parse
 
-import previous
-from deployment import HERE, ROOT, TIMEOUT_S, Deployment, tap
+from deployment import HERE, RELEASES, ROOT, TIMEOUT_S, Deployment, tap
 
 CONTEXTS = {"sqlite": "SqliteDb", "postgresql": "PostgresDb"}
+RECORDED = list(RELEASES)[4:]  # since 0.5.0
 
 
 def use_sdk():
@@ -20,6 +20,12 @@ def use_sdk():
         tap.skip("the .NET 10 SDK is not installed")
     os.environ.update(PATH=f"{sdk}:{os.environ['PATH']}", DOTNET_ROOT=sdk, DOTNET_CLI_TELEMETRY_OPTOUT="1", DOTNET_NOLOGO="1",
                       DOTNET_GENERATE_ASPNET_CERTIFICATE="false", MSBUILDDISABLENODEREUSE="1", UseSharedCompilation="false")
+
+
+def pack(build):
+    """Returns the folder with this tree's packages."""
+    subprocess.run([ROOT / "bindings/dotnet/scripts/pack", build, build / "nuget"], stdout=sys.stderr, check=True)
+    return build / "nuget"
 
 
 def connection_string(site):
@@ -33,7 +39,9 @@ class Application:
     """A copy in `scratch`, built on `packages`. NuGet never unpacks a version twice, so `cache` must be the application's own."""
 
     def __init__(self, release, packages, scratch, cache):
-        self.folder = shutil.copytree(HERE / release / "dotnet", pathlib.Path(scratch, "Depot"))
+        self.folder = pathlib.Path(scratch, "Depot")
+        for each in RECORDED[:RECORDED.index(release) + 1]:
+            shutil.copytree(HERE / each / "dotnet", self.folder, dirs_exist_ok=True)
         version = next(packages.glob("Trilha.Relay.*.nupkg")).stem.removeprefix("Trilha.Relay.")
         self.variables = {"TRILHA_PACKAGES": str(packages), "TrilhaVersion": version, "NUGET_PACKAGES": str(cache)}
         for stale in cache.glob("trilha*"):
@@ -58,18 +66,20 @@ class Application:
         return self.command("bin/Debug/net10.0/Depot", action, timeout=TIMEOUT_S, Database=connection_string(site), Logging__LogLevel__Default="Warning")
 
 
-def record(release):
+def record(release, build):
+    """Updates the application of the last release to the packages of `build`, and keeps the migrations that this adds, and its databases."""
     use_sdk()
-    folder, packages = HERE / release / "dotnet", previous.build_nuget(release)
+    folder = HERE / release / "dotnet"
     with tempfile.TemporaryDirectory() as scratch:
-        application = Application(release, packages, scratch, packages.with_name("nuget-cache"))
-        application.add_migrations("Initial")
+        application = Application(RECORDED[-1], pack(build), scratch, build / "release-nuget-cache")
+        earlier = {path: path.read_bytes() for path in application.folder.glob("Migrations/*/*")}
+        application.add_migrations("Release_" + release.replace(".", "_"))
+        for path in application.folder.glob("Migrations/*/*"):
+            if path.read_bytes() != earlier.get(path):
+                copy = folder / path.relative_to(application.folder)
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(path, copy)
         for store in CONTEXTS:
-            with Deployment(store, packages.with_name("trilha")) as site:
+            with Deployment(store, build / "trilha") as site:
                 application.run(site, "create")
                 (folder / f"{store}.dump").write_text(site.dump(), encoding="utf-8")
-        shutil.copytree(application.folder / "Migrations", folder / "Migrations")
-
-
-if __name__ == "__main__":
-    record(sys.argv[1])

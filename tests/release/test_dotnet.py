@@ -1,24 +1,23 @@
-# release: a .NET application of 0.5.0, with its generated migrations and its databases, goes on with this tree's packages.
+# release: a .NET application with the migrations that each release generated, and each release's databases, goes on with this tree's packages.
 """test_dotnet.py BUILD_FOLDER"""
 import functools
+import itertools
 import pathlib
-import subprocess
 import sys
 import tempfile
 
-from deployment import ROOT, Deployment, tap
-from dotnet_application import CONTEXTS, Application, use_sdk
+from deployment import Deployment, tap
+from dotnet_application import CONTEXTS, RECORDED, Application, pack, use_sdk
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-RELEASE, ITEMS = "0.5.0", 16
+ITEMS = 16
 SCRATCH = tempfile.TemporaryDirectory()
 
 
 @functools.cache
 def updated():
     use_sdk()
-    subprocess.run([ROOT / "bindings/dotnet/scripts/pack", BUILD, BUILD / "nuget"], stdout=sys.stderr, check=True)
-    application = Application(RELEASE, BUILD / "nuget", SCRATCH.name, BUILD / "release-nuget-cache")
+    application = Application(RECORDED[-1], pack(BUILD), SCRATCH.name, BUILD / "release-nuget-cache")
     application.add_migrations("Update")
     return application
 
@@ -30,16 +29,16 @@ def messages(site):
     return sorted(sorted(row.items()) for row in rows)
 
 
-def its_migrations_and_a_save_give_the_recorded_aggregates_and_payloads(store):
+def its_migrations_and_a_save_give_the_recorded_aggregates_and_payloads(release, store):
     with Deployment(store, BUILD / "trilha") as recorded, Deployment(store, BUILD / "trilha") as new:
-        recorded.load_fixture(f"{RELEASE}/dotnet")
+        recorded.load_fixture(f"{release}/dotnet")
         updated().run(new, "create")
         assert len(messages(recorded)) == ITEMS and messages(new) == messages(recorded), messages(new)
 
 
-def new_messages_follow_the_stored_ones_in_the_same_aggregates(store):
+def new_messages_follow_the_stored_ones_in_the_same_aggregates(release, store):
     with Deployment(store, BUILD / "trilha") as site:
-        site.load_fixture(f"{RELEASE}/dotnet")
+        site.load_fixture(f"{release}/dotnet")
         first = messages(site)
         updated().run(site, "continue")
         second = [[(column, value.replace('"step":1', '"step":2')) for column, value in row] for row in first]
@@ -49,7 +48,7 @@ def new_messages_follow_the_stored_ones_in_the_same_aggregates(store):
 
 
 for check in (its_migrations_and_a_save_give_the_recorded_aggregates_and_payloads, new_messages_follow_the_stored_ones_in_the_same_aggregates):
-    for each in CONTEXTS:
-        globals()[f"test_{check.__name__}_on_{each}"] = functools.partial(check, each)
+    for each in itertools.product(RECORDED, CONTEXTS):
+        globals()[f"test_{check.__name__}_of_{'_on_'.join(each)}"] = functools.partial(check, *each)
 with SCRATCH:
     tap.run(globals())

@@ -12,6 +12,8 @@ from .commands import ROOT, ReleaseError, attempt, run, say
 RECORDS = ROOT / "tests/release"
 DOTNET = ROOT / "bindings/dotnet"
 FROZEN_SQL = DOTNET / "src/Trilha/Sql/Releases"
+# What a release's packages are built from.
+PRODUCT = ("bindings/dotnet/src", "bindings/node/native", "bindings/node/src", "console", "include", "meson.build", "sql", "src")
 API_HEADING = "#nullable enable"
 
 
@@ -31,6 +33,8 @@ def checksum_line(path: Path) -> str:
 def record(release: str) -> None:
     say("building, and checking the interfaces of the earlier releases")
     run("make", "test", "T=release-api routines", f"TEST_BUILD={BUILD}")
+    run("ninja", "-C", BUILD, "bindings/node/trilha.node")
+    run("bindings/node/scripts/compile")
     say(f"recording the data and the interfaces of {release}")
     with tempfile.TemporaryDirectory() as scratch:
         Path(scratch).chmod(0o755)  # the server may run as another user
@@ -63,7 +67,16 @@ def commit(subject: str) -> str:
     return run("git", "rev-parse", "HEAD")
 
 
-def freeze(following: str | None) -> None:
+def same_product(given: str) -> str:
+    """Returns the commit's full name. The records are made with this tree, so they are true only of a commit with the same product."""
+    if attempt("git", "merge-base", "--is-ancestor", given, "HEAD").returncode != 0:
+        raise ReleaseError(f"'{given}' is not a commit of this branch: give the commit that was released")
+    if changed := run("git", "diff", "--name-only", given, "HEAD", "--", *PRODUCT):
+        raise ReleaseError(f"the product has changed since {given}: freeze on a branch from that commit, and merge it. Changed:\n{changed}")
+    return run("git", "rev-parse", f"{given}^{{commit}}")
+
+
+def freeze(following: str | None, given: str | None = None) -> None:
     release = version.current()
     major, minor, _ = release.split(".")
     tag, following, start = f"v{release}", following or f"{major}.{int(minor) + 1}.0", run("git", "rev-parse", "HEAD")
@@ -73,6 +86,7 @@ def freeze(following: str | None) -> None:
         raise ReleaseError(f"commit or stash these changes first:\n{changes}")
     if run("git", "tag", "--list", tag):
         raise ReleaseError(f"the tag {tag} exists: delete it if nothing of it was published, or else run tools/release renumber")
+    pinned = same_product(given) if given else None
     run("git", "var", "GIT_COMMITTER_IDENT")
     try:
         record(release)
@@ -80,7 +94,7 @@ def freeze(following: str | None) -> None:
         hide_migrations(release)
         version.date()
         released = commit(f"Release {release}")
-        write_lines(version.RELEASES, [f"{release} {released}"], "a")
+        write_lines(version.RELEASES, [f"{release} {pinned or released}"], "a")
         version.replace("tests/simulate/pairs.py", r"^(EARLIER_RELEASES = .*)\)$", rf'\1, "{release}")')
         version.begin(following)
         commit(f"Begin {following}")
