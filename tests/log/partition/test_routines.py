@@ -44,6 +44,8 @@ def test_a_new_database_has_the_routines_of_the_sources():
         log.run("outbox", "install", "--schema", "billing")
         assert_catalog_matches(log, "plain", "outbox", "billing")
         assert_catalog_matches(log, "plain")
+        variants = log.sql("SELECT layout, routine, md5(definition) FROM core.partition_variants()")
+        assert variants == [(each.layout, each.name, hashlib.md5(each.sql.encode()).hexdigest()) for each in sources("core") if each.layout != "plain"]
         convert_until(log, "tracking")
         assert_catalog_matches(log, "converting")
         convert(log)

@@ -1,7 +1,6 @@
 # outbox: sql/STORE/outbox_schema.sql shows what the migrations make. TRILHA_UPDATE_SCHEMA=1 rewrites it.
 import os
 import pathlib
-import re
 import subprocess
 import sys
 
@@ -18,10 +17,8 @@ def dump(database):
         return "".join(f"\n{sql};\n" for sql, in rows)
     if database.number("SELECT current_setting('server_version_num')::int / 10000") != 15:
         program.tap.skip("the snapshot is that of PostgreSQL 15")
-    text = subprocess.run(["pg_dump", "--schema-only", "--no-owner", "--no-privileges", "--schema=billing", database.url],
-                          env={**os.environ, "PATH": "/usr/lib/postgresql/15/bin:" + os.environ["PATH"]},
-                          capture_output=True, text=True, check=True).stdout
-    return re.sub(r"^(--.*|SET .*|SELECT pg_catalog.set_config.*|.(un)?restrict .*|)\n", "", text, flags=re.M)
+    return "-- The omitted bodies of routines are in routines/outbox.\n" + subprocess.check_output(
+        [program.ROOT / "tools/dump-schema", "outbox", "--no-privileges", "--schema=billing", database.url], encoding="utf-8")
 
 
 def runs_on_another_version_on_purpose():

@@ -247,17 +247,13 @@ static void the_specified_seed_runs_unmodified(void **state) {
   assert_int_equal(seen.scanned_to, 3);
 }
 
-/* pg_dump's text without what differs from run to run: comments, settings, empty lines. */
-static void dump_schema(const fixture *f, trilha_buffer *out) {
-  char command[1024], line[4096];
-  snprintf(command, sizeof command,
-           "PATH=$PATH:/usr/lib/postgresql/15/bin pg_dump --schema-only --no-owner --schema=core '%s' 2>/dev/null | "
-           "grep -vE '^(--.*|SET .*|SELECT pg_catalog.set_config.*|.(un)?restrict .*|)$'",
-           f->url);
+static void dump_schema(const fixture *f, const char *root, trilha_buffer *out) {
+  char command[2048], line[4096];
+  snprintf(command, sizeof command, "'%s/tools/dump-schema' core --schema=core '%s'", root, f->url);
   FILE *dump = popen(command, "r");
   assert_non_null(dump);
   while (fgets(line, sizeof line, dump) != NULL) trilha_buffer_add_string(out, line);
-  pclose(dump);
+  assert_int_equal(pclose(dump), 0);
 }
 
 static void the_reviewed_schema_is_what_the_migrations_make(void **state) {
@@ -266,15 +262,14 @@ static void the_reviewed_schema_is_what_the_migrations_make(void **state) {
     skip(); /* others dump otherwise */
   TRILHA_BUFFER_SCOPED made;
   trilha_buffer_init(&made, 0);
-  trilha_buffer_add_string(
-      &made,
-      "-- What the migrations make, as pg_dump 15 tells it, for review; a test compares it with a fresh store.\n");
-  dump_schema(f, &made);
-  if (made.size < 1000) skip(); /* no pg_dump here */
-  const char *root = getenv("TRILHA_SOURCE_ROOT");
+  trilha_buffer_add_string(&made,
+                           "-- What the migrations make, for review; a test compares it with a fresh store.\n"
+                           "-- The omitted bodies of routines are in routines/core.\n");
+  const char *root = getenv("TRILHA_SOURCE_ROOT") != NULL ? getenv("TRILHA_SOURCE_ROOT") : ".";
+  dump_schema(f, root, &made);
   if (getenv("TRILHA_UPDATE_SCHEMA") != NULL) {
     char path[1024];
-    snprintf(path, sizeof path, "%s/sql/postgres/schema.sql", root == NULL ? "." : root);
+    snprintf(path, sizeof path, "%s/sql/postgres/schema.sql", root);
     FILE *file = fopen(path, "w");
     assert_non_null(file);
     assert_int_equal(fwrite(made.data, 1, made.size, file), made.size);
