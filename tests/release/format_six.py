@@ -73,8 +73,8 @@ def use_crashes(site):
     table, column = pause_column(site)
     later = "now() + interval '1 hour'" if site.postgres else "(unixepoch() + 3600) * 1000000"
     site.execute(f"UPDATE {table} SET {column} = {later} WHERE {column} IS NOT NULL")  # the recorded pause has ended since
-    status = site.run("status", role="operator", status=None).stdout
-    assert all(identifier(name) in status for name in SUSPECTS), status
+    findings = site.run("doctor", "--config", site.write("no-sources.yaml", "{}"), status=None).stdout
+    assert all(identifier(name) in findings for name in SUSPECTS), findings
     site.execute(f"UPDATE {{shipping}}outbox_lane SET {'due_at = now()' if site.postgres else 'due_us = 0'} WHERE state <> 'X'")
     assert deliver(site, "sorter", "--stdout") == []
     site.run("outbox", "probe", "--destination", "sorter", *SHIPPING, role="operator")
