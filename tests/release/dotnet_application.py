@@ -82,4 +82,4 @@ def record(release, build):
         for store in CONTEXTS:
             with Deployment(store, build / "trilha") as site:
                 application.run(site, "create")
-                (folder / f"{store}.dump").write_text(site.dump(), encoding="utf-8")
+                site.save_fixture(folder)

@@ -1,9 +1,23 @@
 # release: compares two sets of public headers, with the compiler as the judge of layouts and types.
+import gzip
+import io
 import re
 import subprocess
+import tarfile
 
 STRUCT = re.compile(r"(?:typedef )?struct ?(\w*) ?\{(.*)\} ?(\w*)")
 ENUM = re.compile(r"(?:typedef )?enum ?(\w*) ?\{(.*)\} ?\w*")
+
+
+def save(tree, archive):
+    """Archives the headers below TREE/include, without owners or times."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        for path in sorted(tree.glob("include/trilha/*.h*")):
+            member = tarfile.TarInfo(str(path.relative_to(tree)))
+            member.size = path.stat().st_size
+            tar.addfile(member, io.BytesIO(path.read_bytes()))
+    archive.write_bytes(gzip.compress(packed.getvalue(), mtime=0))
 
 
 def includes(folder):

@@ -8,10 +8,12 @@ import tempfile
 
 import headers
 import surface
-from deployment import HERE, RELEASED, RELEASES, ROOT, Deployment, tap
+from deployment import HERE, RELEASES, ROOT, Deployment, tap
 
 PROGRAM, LIBRARY, CC = sys.argv[1:4]
-OLD_HEADERS = RELEASED / "include"
+SCRATCH = tempfile.TemporaryDirectory()
+HEADERS = {release: pathlib.Path(SCRATCH.name, release, "include") for release in RELEASES}
+OLD_HEADERS = HEADERS["0.1.0"]
 
 
 def changed_migrations(tree):
@@ -54,11 +56,11 @@ def test_an_edited_a_deleted_and_a_backdated_migration_are_found():
 
 def test_released_structs_enums_and_signatures_are_unchanged():
     for release in RELEASES:
-        assert not (found := headers.breaks(CC, HERE / release / "include", ROOT / "include")), (release, found)
+        assert not (found := headers.breaks(CC, HEADERS[release], ROOT / "include")), (release, found)
 
 
 def test_a_struct_with_a_size_may_grow_only_past_its_old_end():
-    source = HERE / "0.2.0/include"
+    source = HEADERS["0.2.0"]
 
     def breaks(old, new, header):
         return with_edited_headers(lambda copy: headers.breaks(CC, source, copy), header, old, new, source)
@@ -123,4 +125,7 @@ def test_released_dotnet_members_are_still_there():
     assert released and not gone, "\n".join(gone)
 
 
-tap.run(globals())
+with SCRATCH:
+    for each, unpacked in HEADERS.items():
+        shutil.unpack_archive(HERE / each / "include.tar.gz", unpacked.parent)
+    tap.run(globals())
