@@ -114,7 +114,7 @@ threads: ## run the threaded tests under the thread sanitizer
 
 model: ## verify the model of the outbox protocol with Spin
 	@command -v spin >/dev/null || { echo "spin is needed: make deps installs it" >&2; exit 1; }
-	@TRILHA_TEST= python3 tests/model/test_outbox.py
+	@TRILHA_TEST= tools/test-python tests/model/test_outbox.py
 
 valgrind: ## every C test program under valgrind, on both stores (hours; T=NAME: one)
 	@tools/install-deps build test valgrind
@@ -131,7 +131,7 @@ fault-kafka: ## 100,000 messages through three brokers, while brokers, workers a
 	@test -f build-test/build.ninja || meson setup build-test -Dfault_points=true >/dev/null
 	@ninja -C build-test --quiet trilha tests/kafka/kafka_member
 	@$(if $(SEED),TRILHA_FAULT_SEED=$(SEED)) tools/private-postgres run "$$(mktemp -u)" --no-fsync -- \
-	  python3 tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
+	  tools/test-python tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
 
 simulate: ## random histories of the whole system against a model (SEED=N, HISTORIES=N, PROGRAM=PATH, FLAGS=…; tests/simulate/README.md)
 	@tools/install-deps build test
@@ -141,14 +141,14 @@ simulate: ## random histories of the whole system against a model (SEED=N, HISTO
 	@test -f $(TEST_BUILD)/build.ninja || meson setup $(TEST_BUILD) -Dfault_points=true -Ddebug=false -Doptimization=2 $(MESON_FLAGS) >/dev/null
 	@$(if $(PROGRAM),,ninja -C $(TEST_BUILD) --quiet trilha bindings/node/trilha.node)
 	@echo "building the earlier releases" && \
-	  PATH="$$(tools/install-node --find):$$PATH" python3 tests/release/previous.py >$(TEST_BUILD)/releases
+	  PATH="$$(tools/install-node --find):$$PATH" tools/test-python tests/release/previous.py >$(TEST_BUILD)/releases
 	@$(if $(TRILHA_TEST_POSTGRES_URL),,tools/private-postgres run "$$(mktemp -u)" --no-fsync --) \
-	  env PATH="$$(tools/install-node --find):$$PATH" python3 tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha --addon $(TEST_BUILD)/bindings/node/trilha.node) \
+	  env PATH="$$(tools/install-node --find):$$PATH" tools/test-python tests/simulate/simulate.py $(or $(PROGRAM),$(TEST_BUILD)/trilha --addon $(TEST_BUILD)/bindings/node/trilha.node) \
 	  $$(sed s/^/--release=/ $(TEST_BUILD)/releases) $(if $(SEED),--seed $(SEED)) $(if $(HISTORIES),--histories $(HISTORIES)) $(FLAGS)
 
 restore-drill: build ## back up under load, destroy, restore and reconcile on both stores; prints RPO, RTO and lost effects
 	@tools/install-deps build test
-	@for store in sqlite postgresql; do python3 tests/api/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 1000 --controls || exit 1; done
+	@for store in sqlite postgresql; do tools/test-python tests/api/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 1000 --controls || exit 1; done
 
 # consumer-handover  a consumer catches up with 260,000 events while it is killed at random (minutes)
 # memory-calls       the Nth allocation fails, for every public call and every N (half an hour)
@@ -231,20 +231,20 @@ dist: ## build the self-contained npm and NuGet packages, program and C library 
 
 test-dist: dist ## run them in root file systems that hold nothing else, arm64 under qemu; inspect those for macOS
 	@tools/install-deps core roots
-	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_dist.py $(BUILD)/dist $(T)
+	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- tools/test-python tests/dist/test_dist.py $(BUILD)/dist $(T)
 
 test-production: dotnet-package node-package ## follow the README to an image's files for .NET and NestJS, and deliver where only the runtime is installed
 	@tools/install-deps core
 	@tools/install-tools nest-new
-	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dist/test_production.py $(BUILD)
+	@tools/private-postgres run "$$(mktemp -u)" --no-fsync -- tools/test-python tests/dist/test_production.py $(BUILD)
 
 test-dotnet: ## test the NuGet packages on the self-contained library; installs the .NET SDK (700 MB, needs micromamba) unless the system has it
 	@tools/install-deps test
 	@tools/install-dotnet >/dev/null
 	@$(MAKE) --no-print-directory dist T=linux-x64 BUILD=$(BUILD)/example
-	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- python3 tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
-	@python3 tests/dotnet/test_tool.py $(BUILD)/example $(BUILD)/example/dist
-	@python3 tests/dotnet/test_deployment.py $(BUILD)/example $(BUILD)/example/dist
+	@TRILHA_TEST=first_use tools/private-postgres run "$$(mktemp -u)" --no-fsync -- tools/test-python tests/dotnet/test_package.py $(BUILD)/example $(BUILD)/example/dist
+	@tools/test-python tests/dotnet/test_tool.py $(BUILD)/example $(BUILD)/example/dist
+	@tools/test-python tests/dotnet/test_deployment.py $(BUILD)/example $(BUILD)/example/dist
 
 test-windows: build ## build for Windows, and test the program and the npm and NuGet packages under Wine (T=hazards, npm, nuget or bindings: one); needs micromamba
 	@tools/install-deps core wine

@@ -4,8 +4,11 @@ if get_option('tests')
     link_with : static_library('test_loud', 'support/loud.c', include_directories : include_tests))
   # For the env of a test that reads or changes server-wide state: support/skips starts a PostgreSQL server for it alone.
   own_server = ['TRILHA_TEST_OWN_SERVER=1']
-  add_test_setup('default', exe_wrapper : find_program('support/skips'), is_default : true)
-  add_test_setup('plain') # for --wrap: meson test --setup=plain --wrap='valgrind -q' base_text
+  # Python tests import the package `support`, and the tools' packages. Outside Meson, tools/test-python sets the same path.
+  python_path = environment()
+  python_path.prepend('PYTHONPATH', meson.project_source_root() / 'tests', meson.project_source_root() / 'tools')
+  add_test_setup('default', env : python_path, exe_wrapper : find_program('support/skips'), is_default : true)
+  add_test_setup('plain', env : python_path) # for --wrap: meson test --setup=plain --wrap='valgrind -q' base_text
   subdir('foundation/os')
   subdir('foundation/base')
   subdir('foundation/late')

@@ -96,6 +96,8 @@ jobs:
           name: release
           path: build/dist
       - run: python tests/publication/first_use.py build/dist ${{ matrix.flags }}
+        env:
+          PYTHONPATH: ${{ github.workspace }}/tests # Windows cannot run tools/test-python
 
   # Not a container job, because actions do not run in Alpine on ARM.
   first-use-alpine:
@@ -114,7 +116,7 @@ jobs:
           path: build/dist
       - run: >-
           docker run --rm --init --volume "$PWD:/trilha:ro" --workdir /trilha node:24-alpine3.23
-          sh -c 'apk add bash curl dotnet10-sdk python3 && python3 tests/publication/first_use.py build/dist'
+          sh -c 'apk add bash curl dotnet10-sdk python3 && tools/test-python tests/publication/first_use.py build/dist'
 
   rehearse:
     if: github.event_name == 'push'
@@ -123,7 +125,7 @@ jobs:
     with:
       name: rehearsal
       download: release
-      command: tools/install-tools registry && python3 tests/publication/test_publish.py build/dist
+      command: tools/install-tools registry && tools/test-python tests/publication/test_publish.py build/dist
 
   publish:
     if: github.event_name == 'push'

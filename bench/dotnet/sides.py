@@ -16,8 +16,8 @@ import urllib.parse
 from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/support"))
-import postgres
+sys.path.insert(0, str(ROOT / "tests"))
+from support import postgres
 
 ROUND_TRIP_US, COMMIT_US, ACCOUNTS, TIMEOUT_S, ANSWER_TIMEOUT_S = 1500, 3000, 10_000, 180, 60
 PROJECTS = {"plain EF": "Plain", "Trilha": "WithTrilha", "Wolverine": "WithWolverine", "CAP": "WithCap"}

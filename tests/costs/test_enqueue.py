@@ -1,13 +1,12 @@
 # costs: what SQLite compiles for an enqueue. A driver without prepared statements pays that each time, under the write lock.
 """test_enqueue.py PROGRAM"""
 import contextlib
-import pathlib
 import sqlite3
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "release"))
-from deployment import OUTBOX, Deployment, tap
+from release.deployment import OUTBOX, Deployment
+from support import tap
 
 Message = dict[str, object]
 UUID = "0123abcd-0000-4000-8000-00000000ABCD"

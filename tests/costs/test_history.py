@@ -5,15 +5,12 @@ SQLite: steps of its virtual machine. PostgreSQL: buffers of the log's tables an
 dead letters, erasures and audit rows. A start of the service or of an application opens the log, publishes, starts consumers and runs the idle jobs."""
 import json
 import os
-import pathlib
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "log/archive"))
-from rig import KIND, Scene, postgres, tap, wait_until  # noqa: E402
-from stores import order  # noqa: E402
-
-import test_postgres  # noqa: E402
+from support import postgres, postgres_store, tap, wait_until
+from support.archive import KIND, Scene
+from support.stores import order
 
 FILES, EVENTS_A_FILE, ERASURES = 2, 100, 10
 SEALED = {"tipo": "pessoa.vista", "versao": "1.0.0", "descricao": "Seen.",
@@ -54,7 +51,7 @@ def counters(log):
     """A server process reports its counts before it leaves pg_stat_activity."""
     name = log.url.partition("?")[0].rsplit("/", 1)[1]
     postgres.disconnect(log.url)
-    wait_until(lambda: not postgres.query(test_postgres.SERVER, f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"), "the sessions have ended")
+    wait_until(lambda: not postgres.query(postgres_store.SERVER, f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"), "the sessions have ended")
     [row] = log.sql("SELECT sum(heap_blks_hit + heap_blks_read + coalesce(idx_blks_hit + idx_blks_read, 0)), "
                     "(SELECT sum(seq_scan + coalesce(idx_scan, 0)) FROM pg_stat_user_tables) FROM pg_statio_user_tables")
     return {"buffers": int(row[0]), "scans": int(row[1])}

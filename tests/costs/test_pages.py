@@ -9,8 +9,7 @@ import sys
 import tempfile
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "program/serve"))
-from server import program, tap  # noqa: E402
+from support import program, tap
 
 EVENTS, PAYLOAD_BYTES = 100, 500_000
 

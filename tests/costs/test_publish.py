@@ -14,10 +14,10 @@ import subprocess
 import sys
 import tempfile
 
+from support import tap
+
 HERE = pathlib.Path(__file__).parent
 ROOT = HERE.parent.parent
-sys.path.insert(0, str(HERE.parent / "support"))
-import tap  # pylint: disable=wrong-import-position
 
 PROGRAM = os.path.realpath(sys.argv[1])
 KEPT = ROOT / "bench/results/instructions.json"

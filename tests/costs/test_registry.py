@@ -3,14 +3,12 @@
 #   test_registry.py TRILHA
 import json
 import os
-import pathlib
 import re
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "program" / "cli"))
-from program import PROGRAM, Folder, environment, tap  # pylint: disable=wrong-import-position
+from support import tap
+from support.program import PROGRAM, Folder, environment
 
 SCALE = int(os.environ.get("TRILHA_REGISTRY_SCALE", "1"))
 GROWTH, SLACK = 4, 1.1  # a quadratic cost would grow 16-fold

@@ -1,14 +1,12 @@
 # costs: docs/operating/sizing.md names every table, and has the bytes that a row of the log takes.
 """test_sizing.py PROGRAM. TRILHA_SIZING_EVENTS sets the number of events; the page's figures are for 50000."""
 import os
-import pathlib
 import random
 import re
-import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "log/archive"))
-from rig import KIND, Scene, program, tap  # noqa: E402
+from support import program, tap
+from support.archive import KIND, Scene
 
 PAGE = (program.ROOT / "docs/operating/sizing.md").read_text(encoding="utf-8")
 EVENTS = int(os.environ.get("TRILHA_SIZING_EVENTS", "10000"))

@@ -5,19 +5,16 @@ A start lasts until one event and one message have been delivered. The history h
 aggregates and receipts. Counted are the rows that PostgreSQL reads, and the steps of SQLite's virtual machine."""
 import json
 import os
-import pathlib
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "program/serve"))
-from server import KIND, program, tap  # noqa: E402
-from service import Site  # noqa: E402
-from test_outbox_history import add_history, postgres, wait_until  # noqa: E402
-
-import test_postgres  # noqa: E402
-from scene import Database  # noqa: E402
-from stores import CORRELATION, ORDER_TYPE  # noqa: E402
+from outbox_history import add_history
+from support import postgres, postgres_store, program, tap, wait_until
+from support.lifecycle import Database
+from support.server import KIND
+from support.service import Site
+from support.stores import CORRELATION, ORDER_TYPE
 
 FEW = 1200  # the metrics read the latest 1,000 events and receipts
 ATTEMPTS = 5
@@ -79,7 +76,7 @@ def rows_read(database):
     """A server process reports its counts before it leaves pg_stat_activity."""
     name = database.url.partition("?")[0].rsplit("/", 1)[1]
     postgres.disconnect(database.url)
-    wait_until(lambda: not postgres.query(test_postgres.SERVER, f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"), "the sessions have ended")
+    wait_until(lambda: not postgres.query(postgres_store.SERVER, f"SELECT 1 FROM pg_stat_activity WHERE datname = '{name}'"), "the sessions have ended")
     return {table: int(rows) for table, rows in database.sql(
         "SELECT relname, seq_tup_read + (SELECT coalesce(sum(idx_tup_read), 0) FROM pg_stat_user_indexes i WHERE i.relid = t.relid) "
         "FROM pg_stat_user_tables t")}

@@ -9,10 +9,9 @@ import shlex
 import shutil
 import subprocess
 
+from dist_steps.toolchain import TARGETS
+from dotnet.packed import shell
 from roots import debian, node_archive
-from test_package import shell
-
-from dist_steps.toolchain import TARGETS  # isort: skip
 
 USER = 1654
 C_RUNTIME = ["libc6", "libstdc++6", "libgcc-s1"]

@@ -10,7 +10,6 @@ import queue
 import re
 import secrets
 import shutil
-import socket
 import sqlite3
 import ssl
 import sys
@@ -21,14 +20,11 @@ import urllib.parse
 import urllib.request
 import zipfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
 import macos
-import postgres
-import tap
+from dist_steps import nuget
+from dist_steps.toolchain import ROOT, TARGETS, programs
 from roots import PACKAGE, PROGRAM, TIMEOUT_S, Root, run
-
-from dist_steps import nuget  # isort: skip
-from dist_steps.toolchain import ROOT, TARGETS, programs  # isort: skip
+from support import free_port, postgres, tap
 
 DIST = pathlib.Path(sys.argv[1]).resolve()
 SERVER = os.environ["TRILHA_TEST_POSTGRES_URL"]
@@ -114,11 +110,6 @@ def the_self_tests_pass(root):
         script = f"require('{PACKAGE}/dist/src/testing.js').selfTest().then((all) => console.log(JSON.stringify(all)))"
         findings = json.loads(root.node("-e", script))
         assert [finding["level"] for finding in findings] == ["ok"] * 4, findings
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
 
 
 def receiver(root):

@@ -13,12 +13,9 @@ import subprocess
 import sys
 import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("support", "dotnet")]
-import postgres
-import tap
+from dotnet.packed import REQUESTS, ROOT, SCRATCH, TIMEOUT_S, shell, shop_on
 from images import Image
-from replicas import until
-from test_package import REQUESTS, ROOT, SCRATCH, TIMEOUT_S, shell, shop_on
+from support import postgres, tap, wait_until
 
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]
 TARBALL = pathlib.Path(sys.argv[-1], "trilha-node.tgz").resolve()
@@ -48,7 +45,7 @@ def container(image, *words, **variables):
     log = image.stage / "log"
     with log.open("w") as output, image.start([*image.command, *words], output, **variables) as process:
         try:
-            until(lambda: "listening on: " in log.read_text() or process.poll() is not None, "the application listens")
+            wait_until(lambda: "listening on: " in log.read_text() or process.poll() is not None, "the application listens")
             address = re.findall(r"listening on: http://(\S+)", log.read_text())[0]
             yield (lambda request: shell(re.sub(r"localhost:\d+", address, request) + " -sf --noproxy '*'", image.stage)), log.read_text
             process.terminate()
@@ -74,7 +71,7 @@ def dotnet_delivers(store):
     order, invoices = REQUESTS.splitlines()
     with container(image, "--urls", "http://127.0.0.1:0") as (request, log):
         request(order)
-        until(lambda: [invoice["total"] for invoice in json.loads(request(invoices))] == [12], "the order gets its invoice")
+        wait_until(lambda: [invoice["total"] for invoice in json.loads(request(invoices))] == [12], "the order gets its invoice")
     assert "Content root path: /app" in log() and image.inside("/data/shop.db").exists() == (store == "sqlite")
 
 
@@ -111,7 +108,7 @@ def nestjs_delivers(**variables):
     image, keyring = nestjs_image()
     with container(image, KEYRING=keyring, **variables) as (request, log):
         request(printed("curl"))
-        until(lambda: printed("mailed") in log() and printed("billed") in log(), "both handlers get the order")
+        wait_until(lambda: printed("mailed") in log() and printed("billed") in log(), "both handlers get the order")
 
 
 def test_nestjs_delivers_on_sqlite():

@@ -2,20 +2,16 @@
 import functools
 import os
 import pathlib
-import random
 import re
 import shutil
 import signal
-import socket
 import subprocess
-import sys
 import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "program/cli")]
-import pages  # pylint: disable=wrong-import-position
-import program  # pylint: disable=wrong-import-position
-from program import PROGRAM, tap  # pylint: disable=wrong-import-position
-from test_postgres import Database  # pylint: disable=wrong-import-position
+import pages
+from support import free_port, program, tap
+from support.postgres_store import Database
+from support.program import PROGRAM
 
 BEFORE = pathlib.Path(__file__).parent / "before"
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
@@ -25,19 +21,6 @@ MARK = "\x1e"
 TOOLS = ("jq", "curl", "sqlite3", "psql", "pg_dump")
 FIRST_EFFECT = "docs/guide/first-effect.md"
 IN_NODE = 'shop="node node/shop.js" erp="node node/erp.js"'  # as that page prints it
-
-
-def free_port():
-    """Below the ports that systems hand out by themselves, so that nobody is given it in the meantime."""
-    while True:
-        port = random.randrange(15000, 30000)
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", port))
-                return str(port)
-            except OSError:
-                continue
 
 
 def before(page):
@@ -102,7 +85,7 @@ def run_page(page, change=lambda text: text, node_path=None):
         absent.append("python3-psycopg2")
     if absent:
         tap.skip("not installed: " + ", ".join(absent))
-    ports = {name: free_port() for name in ("api", "status", "collector")}
+    ports = {name: str(free_port()) for name in ("api", "status", "collector")}
     replaced = {"127.0.0.1:8080": "127.0.0.1:" + ports["api"], "127.0.0.1:9464": "127.0.0.1:" + ports["status"],
                 "127.0.0.1:4318": "127.0.0.1:" + ports["collector"]}
     env = {"TRILHA_SERVE_API_PORT": ports["api"], "TRILHA_SERVE_STATUS_PORT": ports["status"], **({"NODE_PATH": node_path} if node_path else {})}

@@ -3,13 +3,11 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "support")]
-import pages  # pylint: disable=wrong-import-position
-import tap  # pylint: disable=wrong-import-position
-from pages import ROOT  # pylint: disable=wrong-import-position
+import pages
+from pages import ROOT
+from support import tap
 
 
 def test_both_readmes_lead_through_the_same_steps():

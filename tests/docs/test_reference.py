@@ -4,12 +4,10 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "support")]
-import tap
 from pages import ROOT
+from support import tap
 
 
 def reference(root, *options):

@@ -14,20 +14,13 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable
 
-from test_package import ROOT, packages, shell
+from dotnet.packed import ROOT, packages, shell
+from support import wait_until
 
 SCRATCH = tempfile.TemporaryDirectory(prefix="trilha-deployed-")
 USER = pwd.getpwuid(os.getuid()) if os.getuid() else pwd.getpwnam("nobody")
 TIMEOUT_S, CLIENTS, REQUESTS_A_SECOND = 180, 25, 100
-
-
-def until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline, f"not in time: {what}"
-        time.sleep(0.1)
 
 
 @functools.cache
@@ -55,7 +48,7 @@ class Replica(contextlib.ExitStack):
             env={"DOTNET_ROOT": str(image() / "runtime"), "DOTNET_EnableDiagnostics": "0", "Database": database} | variables,
             **({} if os.getuid() else {"user": USER.pw_uid, "group": USER.pw_gid, "extra_groups": []})))
         self.callback(self.process.kill)
-        until(lambda: "Application started" in self.log() or self.process.poll() is not None, "the replica starts")
+        wait_until(lambda: "Application started" in self.log() or self.process.poll() is not None, "the replica starts")
         assert self.process.poll() is None, self.log()
         self.port = int(re.search(r"listening on: \S+:(\d+)", self.log())[1])
 
@@ -105,7 +98,7 @@ class Load(contextlib.ExitStack):
     def remove_oldest(self) -> Replica:
         with self.lock:
             replica = self.replicas.pop(0)
-        until(lambda: replica not in list(self.in_flight.values()), "the balancer's requests end")
+        wait_until(lambda: replica not in list(self.in_flight.values()), "the balancer's requests end")
         return replica
 
     def post_entries(self, account: int) -> None:
@@ -125,7 +118,7 @@ class Load(contextlib.ExitStack):
 
     def go_on(self, requests: int = 300) -> None:
         goal = len(self.acknowledged) + requests
-        until(lambda: len(self.acknowledged) >= goal, f"{requests} more requests succeed")
+        wait_until(lambda: len(self.acknowledged) >= goal, f"{requests} more requests succeed")
 
     def end(self) -> None:
         self.ending.set()

@@ -7,17 +7,14 @@ import os
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
 from collections.abc import Iterator
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("support", "failover", "program/cli")]
-import pair
-import postgres
-import tap
-from replicas import ROOT, SCRATCH, TIMEOUT_S, USER, Load, Replica, image, until
+from dotnet.packed import ROOT
+from dotnet.replicas import SCRATCH, TIMEOUT_S, USER, Load, Replica, image
+from support import pair, postgres, tap, wait_until
 
 MESSAGES = int(os.environ.get("TRILHA_TEST_MESSAGES", "500000"))
 EXITS = int(os.environ.get("TRILHA_TEST_EXITS", "100"))
@@ -57,7 +54,7 @@ def number(url: str, sql: str) -> int:
 
 
 def await_delivery(url: str) -> None:
-    until(lambda: number(url, "SELECT count(*) FROM outbox_ledger.producer_outbox WHERE status <> 'Dispatched'") == 0, "every message is delivered")
+    wait_until(lambda: number(url, "SELECT count(*) FROM outbox_ledger.producer_outbox WHERE status <> 'Dispatched'") == 0, "every message is delivered")
 
 
 def check_effects(url: str, acknowledged: list[tuple[int, int]]) -> None:
@@ -75,7 +72,7 @@ def test_the_published_application_needs_only_the_runtimes_and_no_root() -> None
             with Replica(database) as replica:
                 replica.post("/install")
                 replica.post("/entries/1/1")
-                until(lambda: replica.post("/count-effects") == 1, "the effect")
+                wait_until(lambda: replica.post("/count-effects") == 1, "the effect")
                 assert replica.status("Uid") != 0
                 mapped = set(re.findall(r"(?m) (/.*\.(?:dll|so[.\d]*))$", pathlib.Path(f"/proc/{replica.process.pid}/maps").read_text()))
                 foreign = [path for path in mapped if not path.startswith(str(image()))]
@@ -95,7 +92,7 @@ def serve_tls(url: str) -> pathlib.Path:
     os.chown(data / "server.key", data.stat().st_uid, data.stat().st_gid)
     for sql in (f"ALTER SYSTEM SET ssl_cert_file = '{certificate}'", "ALTER SYSTEM SET ssl = on", "SELECT pg_reload_conf()"):
         postgres.query(url, sql)
-    until(lambda: postgres.query(url, "SHOW ssl") == [("on",)], "the server has TLS")
+    wait_until(lambda: postgres.query(url, "SHOW ssl") == [("on",)], "the server has TLS")
     return certificate
 
 
@@ -103,7 +100,7 @@ def test_the_relay_verifies_the_server_beside_the_tls_library_of_dotnet() -> Non
     with server() as (url, _):
         certificate, database = serve_tls(url), npgsql(url) + ";SSL Mode=VerifyFull"
         with Replica(database) as untrusting:
-            until(lambda: "certificate verify failed" in untrusting.log(), "the relay refuses the certificate")
+            wait_until(lambda: "certificate verify failed" in untrusting.log(), "the relay refuses the certificate")
         with Replica(database, SSL_CERT_FILE=str(certificate)) as replica:
             replica.post("/entries/1/1")
             check_effects(url, [(1, 1)])
@@ -118,9 +115,9 @@ def test_a_burst_does_not_starve_the_default_thread_pool() -> None:
             with Replica(database, **pool) as replica:
                 replica.post("/install")
                 replica.post("/entries/-1/1")
-                until(lambda: replica.post("/count-effects") == 1, "the relay delivers")
+                wait_until(lambda: replica.post("/count-effects") == 1, "the relay delivers")
                 assert set(clients.map(replica.post, requests)) == {1}
-                until(lambda: replica.post("/count-effects") == 1 + len(requests), "every effect")
+                wait_until(lambda: replica.post("/count-effects") == 1 + len(requests), "every effect")
                 replica.stop()
 
 
@@ -133,7 +130,7 @@ def test_exits_while_the_relay_delivers_are_clean() -> None:
                     replica.post("/install")
                     earlier = replica.post("/count-effects")
                     replica.post(f"/accounts/{8 * turn}/8/100")
-                    until(lambda earlier=earlier: replica.post("/count-effects") > earlier, "the relay delivers")
+                    wait_until(lambda earlier=earlier: replica.post("/count-effects") > earlier, "the relay delivers")
                     with contextlib.suppress(ConnectionError):
                         replica.post("/exit")
                     assert replica.process.wait(TIMEOUT_S) == 0, replica.log()[-4000:]
@@ -190,7 +187,7 @@ def test_a_failover_to_a_synchronous_standby_harms_no_effect() -> None:
         with Load(npgsql(servers.both()) + ";Target Session Attributes=primary") as load:
             load.go_on(600)
             servers.do("kill", "a")
-            until(lambda: all("relay.store_away" in replica.log() for replica in load.replicas), "both relays give up on the primary")
+            wait_until(lambda: all("relay.store_away" in replica.log() for replica in load.replicas), "both relays give up on the primary")
             servers.do("promote", "b")
             load.go_on(600)
             load.end()
@@ -209,7 +206,7 @@ def test_memory_stays_flat() -> None:
                 replica.post(f"/accounts/{account}/10/{each}")
             measures = sent % (MESSAGES // 10) == 0
             goal = sent if measures else sent - batch
-            until(lambda goal=goal: number(url, 'SELECT coalesce(max("Id"), 0) FROM "Effects"') >= goal, "the handlers keep up")
+            wait_until(lambda goal=goal: number(url, 'SELECT coalesce(max("Id"), 0) FROM "Effects"') >= goal, "the handlers keep up")
             if measures:
                 samples.append((replica.post("/collect-garbage") / 2**20, replica.status("RssAnon") / 1024))
                 print(f"# after {sent} messages: {samples[-1][0]:.1f} MiB of live objects, {samples[-1][1]:.1f} MiB of private memory", flush=True)

@@ -9,7 +9,8 @@ import signal
 import subprocess
 import urllib.request
 
-from test_package import SCRATCH, TIMEOUT_S, packages, shell, tap
+from dotnet.packed import SCRATCH, TIMEOUT_S, packages, shell
+from support import tap
 
 STORE = "Data Source=loja são.db;Default Timeout=5"
 

@@ -11,10 +11,10 @@ import tempfile
 import time
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "release"))
-import previous
-from deployment import ROOT, Deployment, tap
-from dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
+from release import previous
+from release.deployment import ROOT, Deployment
+from release.dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
+from support import tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()

@@ -8,9 +8,9 @@ import subprocess
 import sys
 import tempfile
 
+from support import tap
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tests/support"))
-import tap  # pylint: disable=wrong-import-position
 
 PROGRAMS = pathlib.Path(sys.argv[1]).resolve()
 EXPECTED = ROOT / "examples/expected"

@@ -6,27 +6,12 @@ import pathlib
 import shutil
 import socket
 import subprocess
-import sys
-import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-import program
-from program import Folder, tap
-from test_postgres import Database, PostgresStore
-
-import postgres  # isort: skip
-
-
-@contextlib.contextmanager
-def login(database, password):
-    """A role with that password, which may read the log."""
-    role = database.name + "_login"
-    postgres.query(database.url, f"CREATE ROLE {role} LOGIN SUPERUSER PASSWORD $x${password}$x$")
-    try:
-        yield role
-    finally:
-        postgres.query(database.url, f"DROP ROLE {role}")
+from logins import login, npgsql_string
+from support import postgres, program, tap, wait_until
+from support.postgres_store import Database, PostgresStore
+from support.program import Folder
 
 
 def expect_working(folder, *texts):
@@ -53,11 +38,6 @@ def test_the_strings_of_other_clients_and_env_files_work():
             assert outcome.status == 0, outcome
         for words in (("init",), ("outbox", "install", "-S", "billing")):
             assert "plpgsql" in folder.run(*words, "--print-sql", TRILHA_STORE=pairs).out
-
-
-def npgsql_string(database: Database) -> str:
-    u = urllib.parse.urlsplit(database.url)
-    return f"Host={u.hostname};Port={u.port};Database={database.name};Username={u.username};Password={u.password}"
 
 
 def test_every_keyword_of_npgsql_is_accepted_in_any_position() -> None:
@@ -192,13 +172,6 @@ def test_a_session_that_a_server_time_limit_ended_is_an_outage():
                            "CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON core.event_log EXECUTE FUNCTION refuse()")
             outcome = store.publish({"pedido": "P-1"})
             assert outcome.status == 4 and sqlstate in outcome.err, outcome
-
-
-def wait_until(condition, what):
-    end = time.monotonic() + program.TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end, what
-        time.sleep(0.05)
 
 
 @contextlib.contextmanager

@@ -4,7 +4,6 @@ Arguments: the program, and the application built from service.c."""
 import functools
 import itertools
 import os
-import pathlib
 import re
 import socket
 import subprocess
@@ -13,15 +12,11 @@ import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-import program
-from forwarder import Forwarder
-from pair import CLEANUP, Pair, wait_until
-from program import tap
-from stores import CORRELATION
-from test_postgres import PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, program, tap, wait_until
+from support.forwarder import Forwarder
+from support.pair import CLEANUP, Pair
+from support.postgres_store import PostgresStore
+from support.stores import CORRELATION
 
 SERVICE = os.path.abspath(sys.argv[2])
 PROMISE_S = 30
@@ -92,16 +87,16 @@ class Scene:
         key = f"<{next(self.markers)}>"
         self.enqueue(key)
         for name in ("publisher", "strict publisher"):
-            wait_until(lambda name=name: self.publish(name)[0] == "ok", name, end)
+            wait_until(lambda name=name: self.publish(name)[0] == "ok", name, end - time.monotonic())
         stored = {row[0] for row in self.pair.sql("SELECT payload->>'pedido' FROM core.event_log")}
         assert self.acknowledged <= stored, "an acknowledged event is not on the primary"
         for name in ("tail", "strict tail", "consumer"):
-            wait_until(lambda name=name: all(marker in self.output(name) for marker in self.acknowledged), name, end)
-        wait_until(lambda: key in self.output("worker"), "worker", end)
-        wait_until(lambda: self.pair.sql(f"SELECT count(*) FROM effect WHERE key = '{key}'") == [("1",)], "reaction", end)
-        wait_until(self.is_ready, "/readyz", end)
+            wait_until(lambda name=name: all(marker in self.output(name) for marker in self.acknowledged), name, end - time.monotonic())
+        wait_until(lambda: key in self.output("worker"), "worker", end - time.monotonic())
+        wait_until(lambda: self.pair.sql(f"SELECT count(*) FROM effect WHERE key = '{key}'") == [("1",)], "reaction", end - time.monotonic())
+        wait_until(self.is_ready, "/readyz", end - time.monotonic())
         listeners = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND classid = 1953655148 AND objid = 1 AND mode = 'ShareLock'"
-        wait_until(lambda: int(self.pair.sql(listeners)[0][0]) >= 3, "the followers' LISTEN connections", end)
+        wait_until(lambda: int(self.pair.sql(listeners)[0][0]) >= 3, "the followers' LISTEN connections", end - time.monotonic())
 
     def fail_over(self):
         """Call it once the primary is out of service."""
@@ -167,7 +162,7 @@ def test_all_move_when_a_proxy_in_front_of_the_primary_passes_nothing():
     before, end = set(scene.forwarder.clients), time.monotonic() + 2 * PROMISE_S
     scene.forwarder.passes = False
     scene.fail_over()
-    wait_until(lambda: all(client.fileno() < 0 for client in before), "every connection has left the old primary", end)
+    wait_until(lambda: all(client.fileno() < 0 for client in before), "every connection has left the old primary", end - time.monotonic())
     assert scene.publish("idle publisher")[0] == "ok", "an idle handle notices by itself"
     assert "postgres.primary_changed" in scene.output("serve", "err")
     scene.rejoin()

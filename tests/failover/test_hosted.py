@@ -3,17 +3,13 @@
 Arguments: the program, and the application built from service.c."""
 import contextlib
 import os
-import pathlib
 import secrets
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-from program import tap  # isort: skip
-from pair import CLEANUP, ENQUEUE, Application
-from stores import order
-from test_postgres import SERVER, Database, PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, tap
+from support.pair import CLEANUP, ENQUEUE, Application
+from support.postgres_store import SERVER, Database, PostgresStore
+from support.stores import order
 
 SERVICE = os.path.abspath(sys.argv[2])
 POSITIONS = ("pg_current_wal_flush_lsn", "pg_current_wal_insert_lsn")

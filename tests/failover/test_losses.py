@@ -3,19 +3,14 @@
 import functools
 import json
 import os
-import pathlib
 import re
 import sys
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-import program
-from forwarder import Forwarder
-from pair import CLEANUP, ENQUEUE, Application, Pair, wait_until
-from program import tap
-from test_postgres import PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, program, tap, wait_until
+from support.forwarder import Forwarder
+from support.pair import CLEANUP, ENQUEUE, Application, Pair
+from support.postgres_store import PostgresStore
 
 SERVICE = os.path.abspath(sys.argv[2])
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -3,19 +3,14 @@
 import functools
 import json
 import os
-import pathlib
 import subprocess
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-import program
-from pair import CLEANUP, ENQUEUE, Application, Pair, Primary, wait_until
-from program import tap
-from stores import CORRELATION
-from test_postgres import PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, program, tap, wait_until
+from support.pair import CLEANUP, ENQUEUE, Application, Pair, Primary
+from support.postgres_store import PostgresStore
+from support.stores import CORRELATION
 
 PACKAGE = program.ROOT / "bindings/node"
 MODULES = program.ROOT / "tests/orm/node_modules"

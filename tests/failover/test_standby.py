@@ -3,19 +3,14 @@
 import functools
 import json
 import os
-import pathlib
 import subprocess
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-import program
-from pair import CLEANUP, ENQUEUE, Application, Primary, wait_until
-from program import tap
-from stores import CORRELATION, ORDER_TYPE
-from test_postgres import Database, PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, program, tap, wait_until
+from support.pair import CLEANUP, ENQUEUE, Application, Primary
+from support.postgres_store import Database, PostgresStore
+from support.stores import CORRELATION, ORDER_TYPE
 
 SERVICE = os.path.abspath(sys.argv[2])
 UNKNOWN = "STORE_COMMIT_UNKNOWN"

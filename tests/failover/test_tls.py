@@ -6,7 +6,10 @@ import pathlib
 import subprocess
 import urllib.parse
 
-from test_connection_strings import Database, Folder, PostgresStore, login, npgsql_string, postgres, program, tap, wait_until
+from logins import login, npgsql_string
+from support import postgres, program, tap, wait_until
+from support.postgres_store import Database, PostgresStore
+from support.program import Folder
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 

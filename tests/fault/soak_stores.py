@@ -5,16 +5,13 @@ import pathlib
 import shutil
 import sqlite3
 import subprocess
-import sys
 import tempfile
 import threading
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "api/lifecycle"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-import failure_times
-from failure_times import NOW_US
-from scene import Database, postgres, program
+from support import failure_times, postgres, program
+from support.failure_times import NOW_US
+from support.lifecycle import Database
 
 # As `trilha outbox probe` does: a webhook worker also pauses by its own clock, which SQL cannot move.
 REQUEST_PROBE = "requested = true, version = version + 1 WHERE failures > 0 AND NOT EXISTS (SELECT 1 FROM {p}outbox_lane WHERE state = 'L')"

@@ -10,9 +10,9 @@ import urllib.parse
 import uuid
 
 from soak_history import History, lane_of
-from soak_stores import program
-
-from scene import Receiver, order, wait_until  # isort: skip
+from support import program, wait_until
+from support.lifecycle import Receiver
+from support.stores import order
 
 BILLING = ("--schema", "billing")
 ATTEMPTS = 10

@@ -2,17 +2,13 @@
 """Messages go to the log, to a webhook whose receiver repeats them wherever an answer has room, and to a command that does so in its error
 text; an operator reveals and corrects one. The control is a name that may be told: the same look must find it in each place."""
 import json
-import pathlib
-import sys
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "program/serve"), str(TESTS / "net/otlp")]
-# pylint: disable=wrong-import-position
-from outboxes import Outbox
-from server import Server, tap
-from stores import ORDER_TYPE
-from test_cli import Collector
-from test_webhook import Receiver
+from support import tap
+from support.collector import Collector
+from support.outboxes import Outbox
+from support.server import Server
+from support.stores import ORDER_TYPE
+from support.webhooks import Receiver
 
 MARK = "zqcanary"
 VALID = json.dumps({"pedido": MARK, "cliente": MARK})  # what the log keeps is no more told than what it removes

@@ -3,7 +3,6 @@
 is done, and the process ends by itself. The control is a program that does not expect it, which the signal ends."""
 import json
 import os
-import pathlib
 import random
 import signal
 import sqlite3
@@ -11,12 +10,10 @@ import subprocess
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tests/program/cli"))
-import program  # pylint: disable=wrong-import-position
-from program import tap  # pylint: disable=wrong-import-position
-from stores import CORRELATION, Store, order, parsed  # pylint: disable=wrong-import-position
-from test_postgres import SERVER, Database, PostgresStore, query  # pylint: disable=wrong-import-position
+from support import program, tap
+from support.postgres import query
+from support.postgres_store import SERVER, Database, PostgresStore
+from support.stores import CORRELATION, Store, order, parsed
 
 EVENTS = 300
 SEED = int(os.environ.get("TRILHA_FAULT_SEED", time.time_ns() % 1000000))

@@ -7,7 +7,6 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -35,11 +34,11 @@ class PrivateServer:
 
 
 PRIVATE = PrivateServer() if KIND == "postgresql" else None
-sys.path.insert(0, str(ROOT / "tests/program/serve"))
-from outboxes import CALLBACK, Outbox, callback_of, signed  # pylint: disable=wrong-import-position
-from server import Server, program, tap  # pylint: disable=wrong-import-position
-from stores import Producer, order  # pylint: disable=wrong-import-position
-from test_unaudited import Patient, Scene, full_disk  # pylint: disable=wrong-import-position
+from support import program, tap  # pylint: disable=wrong-import-position
+from support.outboxes import CALLBACK, Outbox, callback_of, signed  # pylint: disable=wrong-import-position
+from support.server import Server  # pylint: disable=wrong-import-position
+from support.stores import Producer, order  # pylint: disable=wrong-import-position
+from support.unaudited import Patient, Scene, full_disk  # pylint: disable=wrong-import-position
 
 
 def take_away(server):

@@ -10,10 +10,10 @@ import signal
 import time
 
 from soak_history import LANES
-from soak_stores import Postgresql, Sqlite, program, replica
+from soak_stores import Postgresql, Sqlite, replica
 from soak_system import ATTEMPTS, BILLING, System
+from support import tap
 
-tap = program.tap
 IS_SQLITE = os.environ["TRILHA_TEST_STORE"] == "sqlite"
 TIMES = int(os.environ.get("TRILHA_FAULT_TIMES", "1"))
 IS_LONG = TIMES > 1

@@ -9,14 +9,13 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.parse
 
+from support import postgres, tap
+from support.program import TIMEOUT_S, Folder
+from support.stores import ORDER_TYPE
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tests/program/cli")]
-import postgres  # noqa: E402
-from program import TIMEOUT_S, Folder, tap  # noqa: E402
-from stores import ORDER_TYPE  # noqa: E402
 
 VERSION = sys.argv[2]
 SHOP = ("--schema", "shop")
@@ -143,10 +142,3 @@ class Cluster(Folder):
 
 def default_privileges(role):
     return "".join(f"ALTER DEFAULT PRIVILEGES GRANT ALL ON {kind} TO {role};" for kind in ("TABLES", "SEQUENCES", "FUNCTIONS", "SCHEMAS"))
-
-
-def until(condition, what):
-    end = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting until {what()}"
-        time.sleep(0.05)

@@ -3,7 +3,8 @@ import contextlib
 import functools
 import json
 
-from cluster import APPEND, ENQUEUE, SHOP, Cluster, postgres, server, tap, until
+from cluster import APPEND, ENQUEUE, SHOP, Cluster, server
+from support import postgres, tap, wait_until
 
 ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
 
@@ -38,7 +39,7 @@ def subscription(c):
         return tables or contents(c, "app") ^ contents(c, "copy")
 
     def catch_up():
-        until(lambda: not difference(), difference)
+        wait_until(lambda: not difference(), difference)
 
     try:
         catch_up()

@@ -1,5 +1,6 @@
 # hosting: rights are per database, need no CREATEROLE, and are repaired without touching the application's objects.
-from cluster import APPEND, ENQUEUE, READ, ROOT, SHOP, VERSION, Cluster, default_privileges, tap
+from cluster import APPEND, ENQUEUE, READ, ROOT, SHOP, VERSION, Cluster, default_privileges
+from support import tap
 
 ADVANCE = "core.cursors_advance(text,text,bigint,text[],bigint[],uuid[])"
 

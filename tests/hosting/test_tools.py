@@ -6,7 +6,9 @@ import shutil
 import sqlite3
 import subprocess
 
-from cluster import APPEND, ENQUEUE, ROOT, SHOP, TIMEOUT_S, Cluster, Folder, default_privileges, tap
+from cluster import APPEND, ENQUEUE, ROOT, SHOP, Cluster, default_privileges
+from support import tap
+from support.program import TIMEOUT_S, Folder
 
 TOOL = ROOT / "tools/node/node_modules/node-pg-migrate/bin/node-pg-migrate.js"
 INSTALLS = (("init",), ("outbox", "install", *SHOP))

@@ -17,17 +17,14 @@ import struct
 import subprocess
 import sys
 import tempfile
-import time
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
-from program import ROOT, TIMEOUT_S, Folder, environment, tap
-
-# isort: split
-import mock_broker
-from postgres import query
-from stores import parsed
-from test_postgres import Database
+from kafka import mock_broker
+from support import tap, wait_until
+from support.postgres import query
+from support.postgres_store import Database
+from support.program import ROOT, TIMEOUT_S, Folder, environment
+from support.stores import parsed
 
 TOOL = str(ROOT / "tools/private-kafka")
 TYPE = "pedido.criado"
@@ -88,12 +85,7 @@ def unreachable():
     return f"127.0.0.1:{held.getsockname()[1]}"
 
 
-def until(condition, what="", seconds=TIMEOUT_S):
-    end = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < end, f"never happened: {what() if callable(what) else what}"
-        time.sleep(0.1)
-    return result
+until = functools.partial(wait_until, pause_s=0.1)  # most conditions here start a program
 
 
 def text(value):

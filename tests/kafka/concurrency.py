@@ -6,12 +6,10 @@ import contextlib
 import json
 import sys
 
-from cluster import ROOT, SCHEMA, TYPE, Service, Topic, consume, tap, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, until
 from feeds import effects, open_letters
 from pending import register, send
-
-sys.path.insert(0, str(ROOT / "tests/failover"))
-import pair
+from support import pair, tap
 
 # As cluster.HANDLER, but it records only successes. SLOW waits for the file `go`, and MEET until four copies of the program have such an event.
 HANDLER = """

@@ -8,7 +8,9 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import ROOT, TIMEOUT_S, cluster, tap
+from cluster import cluster
+from support import tap
+from support.program import ROOT, TIMEOUT_S
 
 EXAMPLE = ROOT / "examples/nestjs"
 

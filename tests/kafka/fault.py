@@ -10,7 +10,8 @@ import subprocess
 import sys
 import time
 
-from cluster import SCHEMA, TOOL, TYPE, Service, Topic, cluster, in_order, start_cluster, tap, until
+from cluster import SCHEMA, TOOL, TYPE, Service, Topic, cluster, in_order, start_cluster, until
+from support import tap
 
 MESSAGES = int(os.environ.get("TRILHA_KAFKA_MESSAGES", "100000"))
 AGGREGATES, EVENTS_A_ROUND, LEASE_S, PATIENCE_S = 500, 500, 9, 900

@@ -6,7 +6,8 @@ import itertools
 import json
 import sys
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, tap, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, until
+from support import tap
 
 PAID = "pedido.pago"
 OUTCOMES = "SELECT CAST(e.payload AS text), d.status, d.mensagem_erro FROM core.dead_letter_queue d JOIN core.event_log e USING (event_id)"

@@ -12,10 +12,10 @@ import struct
 import tempfile
 import threading
 
-import wire
-from mock_groups import Coordinator
-from mock_topics import Ask, Topics
-from wire import HOST, Reader, address, array, blob, receive, string
+from kafka import wire
+from kafka.mock_groups import Coordinator
+from kafka.mock_topics import Ask, Topics
+from kafka.wire import HOST, Reader, address, array, blob, receive, string
 
 NODE, CLUSTER_ID = struct.pack(">i", 1), b"TrilhaMockCluster00000"
 # The highest version that clients are offered, which is the one that the proxy reads and writes.

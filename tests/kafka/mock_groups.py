@@ -6,8 +6,8 @@ import struct
 import threading
 import time
 
-import wire
-from wire import NO_ERROR, Reader, array, blob, string
+from kafka import wire
+from kafka.wire import NO_ERROR, Reader, array, blob, string
 
 EMPTY, JOINING, SYNCING, STABLE = b"Empty", b"PreparingRebalance", b"CompletingRebalance", b"Stable"
 

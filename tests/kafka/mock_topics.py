@@ -4,8 +4,8 @@ import secrets
 import struct
 from collections.abc import Callable
 
-import wire
-from wire import NO_ERROR, NOT_THROTTLED, Reader, array, string
+from kafka import wire
+from kafka.wire import NOT_THROTTLED, NO_ERROR, Reader, array, string
 
 DEFAULTS = {b"max.message.bytes": b"1048588", b"cleanup.policy": b"delete", b"retention.ms": b"604800000", b"retention.bytes": b"-1"}
 SPARE_PARTITIONS = 4  # librdkafka's topics cannot grow

@@ -1,19 +1,14 @@
 """Kafka in `trilha serve`, `status`, `doctor` and the console."""
 import json
 import shutil
-import socket
 import subprocess
 import sys
 import urllib.request
 
-from cluster import ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, parsed, tap, unreachable, until
-from program import read_lines
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+from cluster import SCHEMA, TYPE, Service, Topic, consume, unreachable, until
+from support import free_port, tap
+from support.program import ROOT, TIMEOUT_S, read_lines
+from support.stores import parsed
 
 
 def get(url):

@@ -4,9 +4,9 @@ import socket
 import struct
 import threading
 
-import wire
 from cluster import cluster
-from wire import HOST, Reader, address, array, blob, receive, string
+from kafka import wire
+from kafka.wire import HOST, Reader, address, array, blob, receive, string
 
 NOBODY, FIRST, SECOND = -1, 1, 2
 

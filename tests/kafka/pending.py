@@ -2,8 +2,9 @@
 import json
 import sys
 
-from cluster import SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, until
 from positions import recreate
+from support.program import TIMEOUT_S
 from watching import findings, follow, problems_in_status
 
 ONCE = consume("--from", "start", "--once")

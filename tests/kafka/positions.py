@@ -6,7 +6,8 @@ import struct
 import sys
 import uuid
 
-from cluster import TIMEOUT_S, TYPE, Service, Topic, consume, request, text, until
+from cluster import TYPE, Service, Topic, consume, request, text, until
+from support.program import TIMEOUT_S
 
 ONCE = consume("--from", "start", "--once")
 SHORT_SESSION = ["session.timeout.ms=3000", "heartbeat.interval.ms=200"]

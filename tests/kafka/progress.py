@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, together, unreachable, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, together, unreachable, until
+from support.stores import parsed
 
 PATIENCE_S = 180
 STALLED_S = 25

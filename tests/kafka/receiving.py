@@ -6,7 +6,9 @@ import subprocess
 import sys
 import uuid
 
-from cluster import KEEP, ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, in_order, tap, until
+from cluster import KEEP, SCHEMA, TYPE, Service, Topic, consume, in_order, until
+from support import tap
+from support.program import ROOT, TIMEOUT_S
 
 FORWARD = {"forward": {"types": [TYPE]}}
 ONCE = consume("--from", "start", "--once")

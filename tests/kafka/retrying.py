@@ -7,8 +7,9 @@ import json
 import re
 import sys
 
-from cluster import SCHEMA, TYPE, Service, Topic, tap, until
+from cluster import SCHEMA, TYPE, Service, Topic, until
 from feeds import effects, open_letters
+from support import tap
 
 FOREVER, AN_HOUR = 0xffffffff, 3600000
 

@@ -3,7 +3,8 @@ import base64
 import json
 import re
 
-from cluster import KEEP, TYPE, Folder, Service, Topic, consume
+from cluster import KEEP, TYPE, Service, Topic, consume
+from support.program import Folder
 
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/cliente"}}}
 SCHEMA = {"type": "object", "properties": {"pedido": KEEP, "cliente": SEALED, "endereco": SEALED}}

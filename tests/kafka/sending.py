@@ -4,8 +4,8 @@ import subprocess
 import sys
 import uuid
 
-from cluster import SCHEMA, TIMEOUT_S, TOOL, TYPE, Service, Topic, cluster, consume, in_order, proxy_port, unreachable, until
-from program import environment
+from cluster import SCHEMA, TOOL, TYPE, Service, Topic, cluster, consume, in_order, proxy_port, unreachable, until
+from support.program import TIMEOUT_S, environment
 
 WORKER = ("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka")
 FORWARD = {"forward": {"types": [TYPE]}}

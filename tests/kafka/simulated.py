@@ -3,7 +3,8 @@ import os
 import subprocess
 import sys
 
-from cluster import ROOT, cluster
+from cluster import cluster
+from support.program import ROOT
 
 
 def test_the_kept_histories_with_a_topic_pass():

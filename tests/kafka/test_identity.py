@@ -3,11 +3,12 @@ import json
 import time
 import uuid
 
-from cluster import SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, on_both_stores, run, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, on_both_stores, run, until
 from deploys import Shop
+from kafka.wire import OFFSET_FETCH
 from positions import ONCE, SHORT_SESSION, forget_group, move, names, recreate, stored, suspended, write
 from produce_proxy import ProduceProxy
-from wire import OFFSET_FETCH
+from support.program import TIMEOUT_S
 
 UNVERIFIED = "kafka.position_unverified"
 

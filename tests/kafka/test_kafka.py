@@ -13,7 +13,8 @@ import sys
 import concurrency
 import feeds
 import retrying
-from cluster import cluster, tap
+from cluster import cluster
+from support import tap
 
 # A case that listens on the broker's proxy port takes it with cluster.proxy_port().
 ON_EVERY_FEED = {"concurrency": concurrency, "feeds": feeds, "retrying": retrying}

@@ -4,12 +4,12 @@ import functools
 import sys
 import time
 
-import wire
 from cluster import SCHEMA, TYPE, Service, Topic, consume, in_order, on_both_stores, run, together, until
+from kafka import wire
 from outage_proxy import FIRST, NOBODY, SECOND, OutageProxy
 from positions import forget_group, move, write
 from produce_proxy import SILENCE, ProduceProxy
-from refusals import NOT_ENOUGH_REPLICAS, NOTE, cursors, register, two_topics
+from refusals import NOTE, NOT_ENOUGH_REPLICAS, cursors, register, two_topics
 from watching import problems_in_status
 
 STOP_S = 30  # what supervisors usually allow

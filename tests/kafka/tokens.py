@@ -6,7 +6,9 @@ import subprocess
 import sys
 import time
 
-from cluster import ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, cluster, consume, tap, until
+from cluster import SCHEMA, TYPE, Service, Topic, cluster, consume, until
+from support import tap
+from support.program import ROOT, TIMEOUT_S
 
 WORKER = ("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka")
 # Prints a token endpoint's response, and notes each token's expiry in the file `issued`. It leaks the token when it fails.

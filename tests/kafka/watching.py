@@ -3,9 +3,11 @@ import shlex
 import subprocess
 import urllib.parse
 
-from cluster import SCHEMA, TYPE, Service, Topic, consume, parsed, unreachable, until
-from operating import free_port, get
+from cluster import SCHEMA, TYPE, Service, Topic, consume, unreachable, until
+from operating import get
 from positions import delete_topic, recreate, write
+from support import free_port
+from support.stores import parsed
 
 ONCE = consume("--from", "start", "--once")
 

@@ -1,14 +1,11 @@
-#!/usr/bin/env python3
 """Walks every interleaving of outbox.pml with spin, within bounds; then each mutant, which must fail: README.md."""
 import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-import tap  # noqa: E402
+from support import tap
 
 MODEL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "outbox.pml")
 

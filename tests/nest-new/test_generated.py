@@ -15,9 +15,10 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
+from release.deployment import ROOT, TIMEOUT_S, Deployment
+from support import tap, wait_until
+
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "release"))
-from deployment import ROOT, TIMEOUT_S, Deployment, tap, until
 
 MODULES, NODE = HERE / "node_modules", ROOT / "build-tools/node-24/bin"
 SCRATCH = tempfile.TemporaryDirectory()
@@ -92,7 +93,7 @@ def after_an_order(app: Path, **variables: str) -> Iterator[str]:
     with log.open("w") as out, subprocess.Popen(["env", *printed("NODE_ENV=").split()], cwd=app, env=ENV | variables, stdin=subprocess.DEVNULL,
                                                 stdout=out, stderr=out, start_new_session=True) as npm:
         def wait_for(pattern: str) -> re.Match[str]:
-            found = until(lambda: re.search(pattern + "\n", log.read_text()) or npm.poll() is not None, f"the application prints {pattern}")
+            found = wait_until(lambda: re.search(pattern + "\n", log.read_text()) or npm.poll() is not None, f"the application prints {pattern}")
             assert isinstance(found, re.Match), log.read_text()
             return found
 

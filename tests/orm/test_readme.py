@@ -15,10 +15,9 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
+from support import postgres, tap
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/support"))
-import postgres
-import tap
 
 MODULES = ROOT / "tests/orm/node_modules"
 PACKAGE = ROOT / "bindings/node"

@@ -13,10 +13,10 @@ import tempfile
 import threading
 from pathlib import Path
 
+from programs import Program, running, shell
+from support import free_port, tap
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/support"))
-import tap
-from programs import Program, free_port, running, shell
 
 DIST = Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)

@@ -3,7 +3,6 @@ import contextlib
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
@@ -15,11 +14,6 @@ BASH = shutil.which("bash")  # Windows itself would find WSL's first
 QUIET = {"DOTNET_CLI_TELEMETRY_OPTOUT": "1", "DOTNET_NOLOGO": "1", "DOTNET_GENERATE_ASPNET_CERTIFICATE": "false", "MSBUILDDISABLENODEREUSE": "1",
          "UseSharedCompilation": "false", "npm_config_audit": "false", "npm_config_fund": "false", "npm_config_update_notifier": "false",
          "NO_COLOR": "1", "no_proxy": "localhost,127.0.0.1," + os.environ.get("no_proxy", "")}
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
 
 
 class Program:

@@ -8,18 +8,19 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
-import tap
 from release_steps.version import PREFIXES
+from support import tap
+
+ROOT = Path(__file__).resolve().parents[2]
 
 COPIED = (*PREFIXES, ".ignore", ".gitattributes", "tools/release", "tools/*_steps/*.*", "tests/release/releases.txt", "tests/simulate/pairs.py",
           "bindings/dotnet/src/*/PublicAPI.*", "sql/sqlite/outbox/20261130*")
 API = "bindings/dotnet/src/Trilha/PublicAPI"
 # The real recording needs a build of the scratch repository.
-FREEZE = f"""PYTHONPATH=tools {sys.executable} -B -c 'from release_steps import freeze
+FREEZE = f"""PYTHONPATH=tools {sys.executable} -B -c 'import sys
+from release_steps import freeze
 freeze.record = lambda v: freeze.run("sh", "-c", f"mkdir tests/release/{{v}} && sha256sum sql/*/*/2* >tests/release/{{v}}/migrations.sha256")
-freeze.freeze(None, *freeze.sys.argv[1:])'"""
+freeze.freeze(None, *sys.argv[1:])'"""
 
 
 def shell(command: str, status: int = 0) -> str:

@@ -13,13 +13,13 @@ import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from dist_steps.toolchain import TARGETS
+from programs import running, shell
+from release_steps import files, settings, version
+from support import free_port, tap
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
-import tap
-from dist_steps.toolchain import TARGETS
-from programs import free_port, running, shell
-from release_steps import files, settings, version
 
 SCRATCH = tempfile.TemporaryDirectory()
 VERSION = version.current()

@@ -8,7 +8,8 @@ import sys
 import tempfile
 import urllib.parse
 
-from deployment import HERE, RELEASES, ROOT, TIMEOUT_S, Deployment, tap
+from release.deployment import HERE, RELEASES, ROOT, TIMEOUT_S, Deployment
+from support import tap
 
 CONTEXTS = {"sqlite": "SqliteDb", "postgresql": "PostgresDb"}
 RECORDED = list(RELEASES)[4:]  # since 0.5.0

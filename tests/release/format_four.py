@@ -4,8 +4,8 @@ import http.server
 import socket
 import threading
 
-from format_three import SHIPPING, consumer, deliver, enqueue, kill_when
-from format_two import SOURCE, WHY
+from release.format_three import SHIPPING, consumer, deliver, enqueue, kill_when
+from release.format_two import SOURCE, WHY
 
 DISTANCE = 1_000_000
 FAILURES = 5  # in a row open a breaker

@@ -5,10 +5,11 @@ import pathlib
 import shutil
 import socket
 
-import kafka_data
-from deployment import ROOT, until
-from format_three import SHIPPING, deliver, enqueue, kill_when, register
-from scenario import identifier
+from release import kafka_data
+from release.deployment import ROOT
+from release.format_three import SHIPPING, deliver, enqueue, kill_when, register
+from release.scenario import identifier
+from support import wait_until
 
 SUSPECTS = ("crashes first", "crashes second")
 # Only a relay inside an application counts crashes by its lock file, and reports hung calls.
@@ -28,7 +29,7 @@ def restart_until(site, destination, query):
     """Restarts the application after each crash, and kills it once the query has a row."""
     for _ in range(CRASHES_MAX):
         process = site.start("crashing", "-e", APPLICATION, str(ROOT / "bindings/node"), destination, program=shutil.which("node"))
-        until(lambda process=process: site.query(query) or process.poll() is not None, query)
+        wait_until(lambda process=process: site.query(query) or process.poll() is not None, query)
         process.kill()
         assert process.wait() < 0, site.read("crashing.err")
         if site.query(query):
@@ -37,7 +38,8 @@ def restart_until(site, destination, query):
 
 
 def populate_crashes(site):
-    site.variables |= {"TRILHA_NODE_ADDON": str(pathlib.Path(site.program).with_name("bindings") / "node/trilha.node"), "TRILHA_RUN_DIR": str(site.path / "run")}
+    site.variables |= {"TRILHA_NODE_ADDON": str(pathlib.Path(site.program).with_name("bindings") / "node/trilha.node"),
+                       "TRILHA_RUN_DIR": str(site.path / "run")}
     for kind, destination in (("sorted", "sorter"), ("measured", "scale")):
         site.run("outbox", "route", f"parcel.{kind}", destination, *SHIPPING)
     for name in SUSPECTS:

@@ -4,10 +4,11 @@
 Its messages are in a second outbox, because a purge of aggregates changes the number with which every new aggregate starts."""
 import json
 
-import scenario
-from deployment import OUTBOX, records, until
-from format_two import SOURCE, WHY
-from scenario import CORRELATION, identifier
+from release import scenario
+from release.deployment import OUTBOX, records
+from release.format_two import SOURCE, WHY
+from release.scenario import CORRELATION, identifier
+from support import wait_until
 
 SHIPPING = ("--schema", "shipping")
 FAR_FUTURE = "2120-01-01T00:00:00Z"
@@ -47,7 +48,7 @@ def consumer(colony, tipo):
 def kill_when(site, query, *words):
     """Kills the command once the query has a row, and ends its lease."""
     process = site.start("killed", *words)
-    until(lambda: site.query(query) or process.poll() is not None, query)
+    wait_until(lambda: site.query(query) or process.poll() is not None, query)
     assert process.poll() is None, site.read("killed.err")
     process.kill()
     process.wait()
@@ -185,6 +186,6 @@ def start_second_instance(site, server):
     """Starts a service that has a part. Returns the values for the paths of requests()."""
     settings = {"serve": {"status": {"port": 0}}, "consumers": [{"colony": "served", "types": ["parcel.scanned"], "each": True, "command": ["cat"]}]}
     site.start("second", "serve", "--config", site.write("second.yaml", json.dumps(settings)))
-    instance, = until(lambda: [each for each in json.loads(server.call("GET", "/api/v1/overview")[1])["instances"]
+    instance, = wait_until(lambda: [each for each in json.loads(server.call("GET", "/api/v1/overview")[1])["instances"]
                                if PART in {part["name"] for part in each["parts"]}], "the second instance is listed")
     return {"instance": instance["instance"], "colonia": "triage", "id": site.json("dlq", "list", "--colony", "triage")[0]["id"]}

@@ -2,9 +2,9 @@
 """populate() follows scenario.populate(). It made the fixtures with 0.2.0, and also runs on the current program."""
 import json
 
-import scenario
-from deployment import OUTBOX, records
-from scenario import identifier
+from release import scenario
+from release.deployment import OUTBOX, records
+from release.scenario import identifier
 
 WHY = ("--reason", "test")
 COMPLAINTS = (("ana", "archived"), ("bia", "archived and erased"), ("ana", "in the log"), ("bia", "erased in the log"))

@@ -6,11 +6,9 @@ import os
 import sys
 from typing import Any
 
-import format_two
-import scenario
-import surface
-from deployment import Deployment, records
-from scenario import CORRELATION, identifier
+from release import format_two, scenario, surface
+from release.deployment import HERE, Deployment, records
+from release.scenario import CORRELATION, identifier
 
 Call = tuple[str, dict[str, Any]]  # the job's name, with a label after a space if it is called again; its arguments
 DAY_MS = 86_400_000
@@ -125,6 +123,7 @@ def facts(site: Deployment, library: str) -> set[str]:
     format_two.use_ledger(site)
     site.run("restore", "acknowledge", "--reason", "loaded from a dump")
     site.upgrade()
+    site.variables["PYTHONPATH"] = str(HERE.parent)
     wanted, found = calls(site), set()
     results = records(site.run("-B", os.path.abspath(__file__), os.path.abspath(library), program=sys.executable, stdin=json.dumps(wanted)).stdout)
     for (name, _), result in zip(wanted, results, strict=True):

@@ -2,8 +2,9 @@
 import os
 import signal
 
-import scenario
-from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, until
+from release import scenario
+from release.deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records
+from support import wait_until
 
 READS = ("/api/events", "/api/events?tipo=order.placed", "/api/events?origem=nobody", "/api/v1/dead-letters")
 ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
@@ -19,7 +20,7 @@ def upgrade_beside(site, released):
     site.load_fixture()
     server = Server(site, released)
     consumer = site.start("consumer", *CONSUME, "cat >>handled", role="writer", program=released)
-    until(lambda: "unread" in orders(site.read("handled")), "the consumer has caught up")
+    wait_until(lambda: "unread" in orders(site.read("handled")), "the consumer has caught up")
     site.run("init")
     return server, consumer
 
@@ -62,7 +63,7 @@ def on_postgresql(program, released):
             consumer.send_signal(signal.SIGCONT)
             return False
 
-        until(stop_between_transactions, "the consumer is stopped")
+        wait_until(stop_between_transactions, "the consumer is stopped")
         scenario.publish(site, scenario.order("archived unseen"), scenario.order("newest"))
         for change in (ARCHIVE, ("log", "partition", "--yes")):
             site.run(*change)

@@ -1,6 +1,6 @@
 # release: the tables and views that cannot gain a column, because something uses their columns by position.
 """Keep a new fact about one of them in a new table."""
-from deployment import Deployment
+from release.deployment import Deployment
 
 # Programs of 0.4.0 and earlier insert into these without a column list, or read them with SELECT * where the width matters. PostgreSQL accepts such an INSERT.
 USED_BY_PROGRAMS = {"postgresql": ["core.kafka_unread"], "sqlite": """

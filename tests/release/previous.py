@@ -8,7 +8,8 @@ import shutil
 import subprocess
 import sys
 
-from deployment import HERE, RELEASES, ROOT, tap
+from release.deployment import HERE, RELEASES, ROOT
+from support import tap
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "trilha/releases").absolute()
 BUILD_VARIABLES = ("CC", "CXX", "CC_LD", "CXX_LD", "CFLAGS", "CXXFLAGS", "CPPFLAGS", "LDFLAGS", "NINJA")

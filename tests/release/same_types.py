@@ -3,7 +3,8 @@ import json
 import os
 import random
 
-from deployment import Deployment, records, until
+from release.deployment import Deployment, records
+from support import wait_until
 
 RANDOM_TYPES = int(os.environ.get("TRILHA_RELEASE_TYPES", "150"))  # one registration takes 1,000
 KEEP = {"x-redacao": "manter"}
@@ -129,12 +130,12 @@ def refuse_sealing(old_program, new_program):
         def answer(name, payload):
             count = len(site.read("publisher.out").splitlines())
             publisher.stdin.write(json.dumps({"tipo": name, "origem": "old", "payload": payload}).encode() + b"\n")
-            return json.loads(until(lambda: site.read("publisher.out").splitlines()[count:], "the publisher answers")[0])
+            return json.loads(wait_until(lambda: site.read("publisher.out").splitlines()[count:], "the publisher answers")[0])
 
         unknown = answer(*events[0])["code"]
         site.run("init", program=new_program)
         assert not register(site, new_program, schemas)
-        until(lambda: answer(*events[0])["code"] != unknown, "the publisher sees the new types")
+        wait_until(lambda: answer(*events[0])["code"] != unknown, "the publisher sees the new types")
         assert [answer(*event).get("code") for event in events] == 5 * ["REDACTION_RULE_UNKNOWN"] + [None]
         # The release does not check rules under `components`, and removes a value whose rule it does not know.
         assert [event["payload"] for event in records(site.run("events", "replay", program=new_program).stdout)] == [{"id": "ana"}]

@@ -4,7 +4,8 @@ import json
 import signal
 import uuid
 
-from deployment import OUTBOX, until
+from release.deployment import OUTBOX
+from support import wait_until
 
 CORRELATION = "a8767a61-82e6-4978-b826-563ee88b6727"
 CUSTOMER = "Maria da Conceição"
@@ -132,7 +133,7 @@ def populate_outbox(site):
     enqueue(site, ("leased", "leased"))
     worker = site.start("worker", *worker_for(site, "erp"), "--timeout", "600", "--lease", "900", "--exec", "sh", "-c",
                         "echo sending >sending; while kill -0 $PPID 2>/dev/null; do sleep 0.05; done", role="relay")
-    until(lambda: site.read("sending") and site.json("worker", "list", *OUTBOX), "the worker sends")
+    wait_until(lambda: site.read("sending") and site.json("worker", "list", *OUTBOX), "the worker sends")
     worker.send_signal(signal.SIGKILL)
     worker.wait()
     enqueue(site, ("pending", "pending"))

@@ -2,7 +2,8 @@
 import json
 import uuid
 
-from deployment import TIMEOUT_S, Deployment, records, until
+from release.deployment import TIMEOUT_S, Deployment, records
+from support import wait_until
 
 SEALED = {"x-redacao": {"selar": {"titular": "/who"}}}
 TYPE = {"tipo": "demand", "versao": "1.0.0", "descricao": "A demand.",
@@ -29,7 +30,7 @@ def roll(store, program, old, release):
 
         def handled(count):
             refused = "SELECT id FROM {core}dead_letter_queue WHERE colonia = 'open'"
-            until(lambda: len(site.read("handled").splitlines()) == count or site.query(refused), "it is handled")
+            wait_until(lambda: len(site.read("handled").splitlines()) == count or site.query(refused), "it is handled")
             assert [event["payload"] for event in records(site.read("handled"))] == payloads[:count]
 
         publisher.stdin.write((line(payloads[0], **first) + line(payloads[1])).encode())

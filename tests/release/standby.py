@@ -2,8 +2,9 @@
 import json
 import signal
 
-import scenario
-from deployment import TIMEOUT_S, Deployment, records, until
+from release import scenario
+from release.deployment import TIMEOUT_S, Deployment, records
+from support import wait_until
 
 # The lease must outlast a stall on a busy machine: if it expires, the successor rightly repeats an event.
 HANDLER = ("--lease", "20", "--each", "--shell", "cat >>handled")
@@ -25,15 +26,15 @@ def roll(store, program, previous):
 
         def await_events(*types):
             try:
-                until(lambda: handled() == list(types), f"{types} are handled")
+                wait_until(lambda: handled() == list(types), f"{types} are handled")
             except AssertionError as error:
                 raise AssertionError(f"old: {site.read('old.err')}\nnew: {site.read('new.err')}\n{error}; {store} handled {handled()}") from None
 
         old = site.start("old", *scenario.CONSUME, *HANDLER, role="writer", program=previous)
-        until(lambda: '"live"' in site.run("consumers", "list", "--json", program=previous).stdout, "the release holds the lease")
+        wait_until(lambda: '"live"' in site.run("consumers", "list", "--json", program=previous).stdout, "the release holds the lease")
         site.run("init")
         site.start("new", *scenario.CONSUME, "--type", "order.billed", *HANDLER, role="writer")
-        until(lambda: "consumer.standing_by" in site.read("new.err"), "the successor stands by")
+        wait_until(lambda: "consumer.standing_by" in site.read("new.err"), "the successor stands by")
         publish("order.billed")
         publish("order.placed")
         await_events("order.placed")

@@ -6,9 +6,9 @@ import shutil
 import sys
 import tempfile
 
-import headers
-import surface
-from deployment import HERE, RELEASES, ROOT, Deployment, tap
+from release import headers, surface
+from release.deployment import HERE, RELEASES, ROOT, Deployment
+from support import tap
 
 PROGRAM, LIBRARY, CC = sys.argv[1:4]
 SCRATCH = tempfile.TemporaryDirectory()

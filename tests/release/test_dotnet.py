@@ -6,8 +6,9 @@ import pathlib
 import sys
 import tempfile
 
-from deployment import Deployment, tap
-from dotnet_application import CONTEXTS, RECORDED, Application, pack, use_sdk
+from release.deployment import Deployment
+from release.dotnet_application import CONTEXTS, RECORDED, Application, pack, use_sdk
+from support import tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ITEMS = 16

@@ -14,12 +14,10 @@ import sys
 import threading
 import urllib.parse
 
-import previous
-import scenario
-from deployment import OUTBOX, SERVER, TIMEOUT_S, Deployment, psql, tap, until
-from traffic import Session, Traffic, enqueue
-
-import postgres
+from release import previous, scenario
+from release.deployment import OUTBOX, SERVER, TIMEOUT_S, Deployment, psql
+from release.traffic import Session, Traffic, enqueue
+from support import postgres, tap, wait_until
 
 PROGRAM, RELEASE = sys.argv[1:3]
 INIT, INSTALL = COMMANDS = ("init",), ("outbox", "install", *OUTBOX)
@@ -107,7 +105,7 @@ def start_pooler(site):
     site.write("pooler.ini", f"[databases]\n{site.name} = host={server.hostname} port={server.port} user={site.role('owner')} password={site.password}\n"
                f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n")
     site.start("pooler", *(["--user=nobody"] if os.geteuid() == 0 else []), "pooler.ini", program=program)
-    until(lambda: "process up" in site.read("pooler.err"), "the pooler listens")
+    wait_until(lambda: "process up" in site.read("pooler.err"), "the pooler listens")
     return f"postgresql://{site.role('owner')}@127.0.0.1:{port}/{site.name}"
 
 
@@ -129,7 +127,7 @@ def test_it_waits_for_pg_dump_and_a_long_transaction_alone_and_names_them():
             may_wait = conflict in site.run(*command, "--dry-run").stderr
             with obstacle(site) as pid:
                 upgrade = site.start("upgrade", *command)
-                until(lambda p=upgrade, pid=pid: p.poll() is not None or f"session {pid} (" in site.read("upgrade.err"), "it ends or names the session")
+                wait_until(lambda p=upgrade, pid=pid: p.poll() is not None or f"session {pid} (" in site.read("upgrade.err"), "it ends or names the session")
                 assert may_wait or upgrade.poll() == 0, site.read("upgrade.err")
                 traffic.goes_on()
             succeeds(site, "upgrade", upgrade)
@@ -158,7 +156,7 @@ def slow_requests(site, sessions_at_once):
     with concurrent.futures.ThreadPoolExecutor(sessions_at_once) as pool:
         results = pool.map(request, range(sessions_at_once))
         try:
-            until(lambda: site.read("worker.out"), "messages flow")
+            wait_until(lambda: site.read("worker.out"), "messages flow")
             yield
         finally:
             stopping.set()
@@ -252,7 +250,7 @@ def test_the_ids_of_many_aggregates_are_indexed_beside_the_writers_unless_two_sh
             report.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
             upgrade = site.start("upgrade", *INSTALL)
             if not shared:
-                until(lambda: upgrades(site, "query ~ 'CREATE UNIQUE INDEX CONC' AND wait_event = 'virtualxid'"), "the build waits")
+                wait_until(lambda: upgrades(site, "query ~ 'CREATE UNIQUE INDEX CONC' AND wait_event = 'virtualxid'"), "the build waits")
                 site.execute(enqueue("during the build"), role="producer")
             report.run("COMMIT")
             succeeds(site, "upgrade", upgrade)
@@ -286,10 +284,10 @@ def test_a_killed_upgrade_leaves_no_backend():
         command, script = lambda: site.start("upgrade", *INSTALL), lambda: start_psql(site, "upgrade", "--file=upgrade.sql")
         for start, number in ((command, signal.SIGTERM), (command, signal.SIGKILL), (script, signal.SIGKILL)):
             upgrade = start()
-            until(lambda: f"session {pid} (" in site.read("upgrade.err") and upgrades(site, "state = 'active'"), "it names the session")
+            wait_until(lambda: f"session {pid} (" in site.read("upgrade.err") and upgrades(site, "state = 'active'"), "it names the session")
             site.execute("SET lock_timeout = '1ms';" + enqueue("another"), role="producer")
             upgrade.send_signal(number)
-            until(lambda: not upgrades(site), "its backend has ended")
+            wait_until(lambda: not upgrades(site), "its backend has ended")
 
 
 @once
@@ -312,7 +310,7 @@ def test_a_tool_that_holds_other_locks_fails_instead_of_keeping_them():
     with installed() as site, open_batch(site):
         site.execute("CREATE TABLE customer ()")
         tool = start_psql(site, "tool", "--single-transaction", "--command=ALTER TABLE customer ADD name text", f"--file={export(site, INSTALL)[0]}")
-        until(lambda: upgrades(site, "wait_event = 'PgSleep'"), "the tool waits")
+        wait_until(lambda: upgrades(site, "wait_event = 'PgSleep'"), "the tool waits")
         site.query("SELECT * FROM customer")
         assert tool.wait(TIMEOUT_S) and "commit before this migration" in site.read("tool.err"), site.read("tool.err")
 
@@ -324,7 +322,7 @@ def test_an_autovacuum_in_the_way_is_cancelled():
                      "ALTER TABLE billing.outbox_purged SET (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)")
         psql(SERVER, "ALTER SYSTEM SET autovacuum_naptime = 1; SELECT pg_reload_conf()")
         try:
-            until(lambda: sessions(site, "query LIKE 'autovacuum:%outbox_purged'"), "autovacuum crawls through the table")
+            wait_until(lambda: sessions(site, "query LIKE 'autovacuum:%outbox_purged'"), "autovacuum crawls through the table")
         finally:
             psql(SERVER, "ALTER SYSTEM RESET autovacuum_naptime; SELECT pg_reload_conf()")
         site.run(*INSTALL, "--wait", "20")
@@ -340,12 +338,12 @@ def test_a_large_index_is_built_beside_writers_and_purges_and_repaired_after_a_k
         assert re.search(r"outbox_purged_due will be built beside the writers, from about \d{6} rows", plan), plan
         report.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")  # a concurrent build waits for older snapshots
         upgrade = site.start("upgrade", *INSTALL)
-        until(lambda: f"session {report.pid} (" in site.read("upgrade.err"), "the build names the session")
+        wait_until(lambda: f"session {report.pid} (" in site.read("upgrade.err"), "the build names the session")
         site.execute(enqueue("during the build"), role="producer")
         site.execute("LOCK TABLE billing.outbox_purged IN SHARE ROW EXCLUSIVE MODE")  # as a purge begins
-        until(lambda: upgrades(site, "query ~ 'CREATE INDEX' AND wait_event = 'virtualxid'"), "the build has started again")
+        wait_until(lambda: upgrades(site, "query ~ 'CREATE INDEX' AND wait_event = 'virtualxid'"), "the build has started again")
         upgrade.kill()
-        until(lambda: not upgrades(site), "its backends have ended")
+        wait_until(lambda: not upgrades(site), "its backends have ended")
         findings = site.run("doctor", "--json", status=1).stdout
         assert re.search("migrations.*outbox_purged_due is missing or invalid", findings), findings
         assert "The migrations are committed" in site.run(*INSTALL, "--wait", "1", status=None).stderr

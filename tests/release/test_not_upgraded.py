@@ -2,9 +2,10 @@
 """test_not_upgraded.py STORE PROGRAM OWN_CONNECTION"""
 import sys
 
-import scenario
-from deployment import OUTBOX, RELEASES, Deployment, tap
-from scenario import CONSUME, worker_for
+from release import scenario
+from release.deployment import OUTBOX, RELEASES, Deployment
+from release.scenario import CONSUME, worker_for
+from support import tap
 
 STORE, PROGRAM, OWN_CONNECTION = sys.argv[1:4]
 REASON = ("--reason", "test")

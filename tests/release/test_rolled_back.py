@@ -3,8 +3,9 @@
 import re
 import sys
 
-import scenario
-from deployment import OUTBOX, ROOT, Deployment, tap
+from release import scenario
+from release.deployment import OUTBOX, ROOT, Deployment
+from support import tap
 
 STORE, PROGRAM = sys.argv[1:3]
 BOOKS = ("{core}trilha_migration", "{p}outbox_migration")

@@ -2,10 +2,9 @@
 """test_surface.py STORE PROGRAM SHARED_LIBRARY"""
 import sys
 
-import jobs
-import positional
-import surface
-from deployment import Deployment, tap
+from release import jobs, positional, surface
+from release.deployment import Deployment
+from support import tap
 
 STORE, PROGRAM, LIBRARY = sys.argv[1:4]
 

@@ -7,10 +7,9 @@ import threading
 import time
 import uuid
 
-import scenario
-from deployment import SERVER, TIMEOUT_S, records, until
-
-import postgres
+from release import scenario
+from release.deployment import SERVER, TIMEOUT_S, records
+from support import postgres, wait_until
 
 SAMPLE_S = 0.02
 # The application's lock waits, and whether an upgrade is waiting too. Upgrades connect as the owner.
@@ -75,7 +74,7 @@ class Traffic:
         self.threads = [threading.Thread(target=self.guard, args=job, daemon=True) for job in jobs]
         for thread in self.threads:
             thread.start()
-        until(lambda: self.failures or (site.read("handled") and all(site.read(f"worker{n}.out") for n in range(2))), "all processes work")
+        wait_until(lambda: self.failures or (site.read("handled") and all(site.read(f"worker{n}.out") for n in range(2))), "all processes work")
         return self
 
     def guard(self, job, *arguments):
@@ -98,7 +97,7 @@ class Traffic:
     def publish(self):
         while not self.stopping.is_set():
             self.processes["publisher"].stdin.write(json.dumps(scenario.order(str(uuid.uuid4()))).encode() + b"\n")
-            until(lambda: len(self.site.read("publisher.out").splitlines()) > self.done["publish", 0], "the publisher answers")
+            wait_until(lambda: len(self.site.read("publisher.out").splitlines()) > self.done["publish", 0], "the publisher answers")
             self.done["publish", 0] += 1
 
     def sample(self):
@@ -110,7 +109,7 @@ class Traffic:
 
     def goes_on(self):
         before = dict(self.done)
-        until(lambda: self.failures or all(self.done[key] > count + 2 for key, count in before.items()), "every client has made progress")
+        wait_until(lambda: self.failures or all(self.done[key] > count + 2 for key, count in before.items()), "every client has made progress")
         assert not self.failures, self.failures
 
     def sent(self):
@@ -127,8 +126,8 @@ class Traffic:
             thread.join(TIMEOUT_S)
         site, enqueued = self.site, sum(count * (2 if "twice" in kind else 1) for (kind, _), count in self.done.items() if kind.startswith("enqueue"))
         assert not self.failures and {answer["status"] for answer in records(site.read("publisher.out"))} == {"ok"}, self.failures
-        until(lambda: len(self.sent()) >= enqueued, "every message is sent")
-        until(lambda: len(records(site.read("handled"))) >= self.done["publish", 0], "every event is handled")
+        wait_until(lambda: len(self.sent()) >= enqueued, "every message is sent")
+        wait_until(lambda: len(records(site.read("handled"))) >= self.done["publish", 0], "every event is handled")
         for name, process in self.processes.items():
             errors = [line for line in site.read(f"{name}.err").splitlines() if "STORE_" in line]
             late_heartbeats = [line for line in errors if "relay.unregistered code=STORE_BUSY" in line]  # on a loaded machine; they are repeated

@@ -1,13 +1,9 @@
 """Lets time pass by moving stored times. No other file of the simulator knows Trilha's tables; no check reads them."""
-import pathlib
-import sys
 import time
 
 from model import OUTBOXES, require
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-import failure_times
-from failure_times import NOW_US
+from support import failure_times
+from support.failure_times import NOW_US
 
 
 def change(world, sqlite, postgresql, outboxes=("",)):

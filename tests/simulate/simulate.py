@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs seeded histories, or scripts, against a program. Prints each failure as a shrunk script, and exits with 1 if there was one."""
 import argparse
 import functools

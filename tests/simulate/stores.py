@@ -4,16 +4,13 @@ import contextlib
 import hashlib
 import hmac
 import os
-import pathlib
 import re
 import secrets
 import shutil
 import sqlite3
-import sys
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-import postgres
+from support import postgres
 
 ERRORS = (sqlite3.Error, postgres.Error)
 

@@ -14,10 +14,8 @@ from installation import Installation
 from pairs import Pairs
 from program import Program
 from shrink import shrink
+from support import tap
 from world import Setup
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-import tap
 
 STORE = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 SEEDS = {"sqlite": (11, 12, 13), "postgresql": (15, 16)}[STORE]

@@ -3,8 +3,8 @@ import base64
 import contextlib
 import sqlite3
 
-from rig import program
-from stores import CORRELATION, parsed
+from support import program
+from support.stores import CORRELATION, parsed
 
 STORE = ("--store", "sqlite:app.db", "--schema", "billing")
 SECRET = "whsec_" + base64.b64encode(b"n" * 24).decode()

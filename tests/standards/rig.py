@@ -1,21 +1,16 @@
 # standards: what these tests share: the pinned reference libraries, certificates, an HTTP(S) receiver, namespaces.
-"""Import it first: it puts the other test folders and build-tools/test on the module path."""
+"""Importing it makes the packages of build-tools/test importable, which may restart the test."""
 import datetime
 import http.server
 import importlib
 import ipaddress
-import pathlib
 import ssl
 import subprocess
-import sys
 import threading
-import time
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(TESTS / "program/cli"), str(TESTS / "program/serve")]
-program = importlib.import_module("program")
-tap = program.tap
-importlib.import_module("pinned_python").activate()
+from support import pinned_python, tap
+
+pinned_python.activate()
 
 
 def library(name):
@@ -23,14 +18,6 @@ def library(name):
         return importlib.import_module(name)
     except ImportError as error:
         return tap.skip(f"{name} is not installed (tools/install-tools test): {error}")
-
-
-def until(ask):
-    end = time.monotonic() + program.TIMEOUT_S
-    while not (answer := ask()):
-        assert time.monotonic() < end, "never came true"
-        time.sleep(0.02)
-    return answer
 
 
 def in_namespaces(*flags):

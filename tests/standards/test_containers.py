@@ -9,9 +9,10 @@ import signal
 import subprocess
 import urllib.request
 
-from rig import in_namespaces, program, tap, until
 from outbox import STORE, Outbox
-from stores import ORDER_TYPE
+from rig import in_namespaces
+from support import program, tap, wait_until
+from support.stores import ORDER_TYPE
 
 WORKER = ("worker", "run", *STORE, "--destination", "shop", "--timeout", "600", "--lease", "700")
 WAITS = ("--exec", "sh", "-c", "touch started; until test -e go; do sleep 0.05; done")
@@ -32,7 +33,7 @@ def container(folder, *words, before=(), stdin=subprocess.PIPE, pid_one=("--pid"
     with subprocess.Popen([*in_namespaces(*pid_one), *before, program.PROGRAM, *words], cwd=folder.path, env=program.environment(), stdin=stdin,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         try:
-            yield process, until(lambda: children(process.pid))[0]
+            yield process, wait_until(lambda: children(process.pid))[0]
         finally:
             process.kill()
 
@@ -43,9 +44,9 @@ def test_orphans_of_a_command_are_reaped():
             outbox.enqueue(str(number))
         orphan = "(until test -e go; do sleep 0.05; done) >/dev/null 2>&1 &"
         with container(outbox, *WORKER, "--exec", "sh", "-c", orphan) as (process, one):
-            until(lambda: not outbox.lanes() and len(children(one)) >= 3)
+            wait_until(lambda: not outbox.lanes() and len(children(one)) >= 3)
             (outbox.path / "go").touch()
-            until(lambda: len(children(one)) <= 1)
+            wait_until(lambda: len(children(one)) <= 1)
             os.kill(one, signal.SIGTERM)
             assert process.wait(program.TIMEOUT_S) == 0
 
@@ -55,9 +56,9 @@ def test_the_first_sigterm_lets_a_send_finish_and_the_second_does_not():
         with Outbox() as outbox:
             outbox.enqueue()
             with container(outbox, *WORKER, *WAITS) as (process, one):
-                until((outbox.path / "started").exists)
+                wait_until((outbox.path / "started").exists)
                 os.kill(one, signal.SIGTERM)
-                until(lambda one=one: not any(map(is_pending, (one, *children(one)))))
+                wait_until(lambda one=one: not any(map(is_pending, (one, *children(one)))))
                 if signals == 1:
                     (outbox.path / "go").touch()
                 while signals == 2 and process.poll() is None:  # two that are close together count as one
@@ -72,7 +73,7 @@ def test_one_ctrl_c_on_a_terminal_counts_once():
     with Outbox() as outbox, open(keyboard, "wb", buffering=0) as keys, open(terminal, "rb") as stdin:
         outbox.enqueue()
         with container(outbox, *WORKER, *WAITS, before=("setsid", "--ctty"), stdin=stdin) as (process, _):
-            until((outbox.path / "started").exists)
+            wait_until((outbox.path / "started").exists)
             keys.write(b"\x03")
             os.read(keyboard, 16)  # the echo: the signal has been sent
             (outbox.path / "go").touch()

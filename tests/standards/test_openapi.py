@@ -1,8 +1,9 @@
 # standards: docs/openapi.yaml is valid OpenAPI 3.1, and a client that sends every default is not refused.
 import urllib.parse
 
-from rig import library, program, tap
-from server import Server
+from rig import library
+from support import program, tap
+from support.server import Server
 
 
 def document():

@@ -1,8 +1,9 @@
 # standards: OpenTelemetry's variables, and the Protocol Buffers encoding as the official definitions read it.
 import json
 
-from rig import Receiver, certificate, library, tap, tls
-from stores import Store, order
+from rig import Receiver, certificate, library, tls
+from support import tap
+from support.stores import Store, order
 
 SAMPLED, UNSAMPLED = ("00-" + "ab" * 16 + "-" + "cd" * 8 + flags for flags in ("-01", "-00"))
 CONSUME = ("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--once", "--each", "--shell")

@@ -3,9 +3,10 @@ import json
 import pathlib
 
 from outbox import Outbox
-from rig import Receiver, certificate, tap, tls
-from stores import Store
-from test_tokens import Api, jwk, token
+from rig import Receiver, certificate, tls
+from support import tap
+from support.stores import Store
+from tokens import Api, jwk, token
 
 UNREADABLE = ((lambda text: text.encode("utf-16"), "UTF-16"), (lambda text: text.replace("\n", "\r").encode(), "CR alone"))
 

@@ -9,9 +9,10 @@ import socket
 import subprocess
 import threading
 
-from rig import Receiver, certificate, program, tap, tls, until
 from outbox import Outbox, failure
-from stores import ORDER_TYPE, order
+from rig import Receiver, certificate, tls
+from support import program, tap, wait_until
+from support.stores import ORDER_TYPE, order
 
 
 @contextlib.contextmanager
@@ -38,7 +39,7 @@ class Proxy(program.Folder):
         with reserved_port() as self.port, open(self.path / "log", "wb") as log:
             self.write("conf", "\n".join((f"Port {self.port}", "Listen 127.0.0.1", "LogLevel Connect", "Timeout 600", *self.settings, "")))
             self.process = subprocess.Popen([tool, "-d", "-c", "conf"], cwd=self.path, stdout=log, stderr=log)
-            until(self.listens)
+            wait_until(self.listens)
         self.url = f"http://127.0.0.1:{self.port}"
         return self
 
@@ -116,7 +117,7 @@ def test_the_configured_proxy_serves_telemetry_a_bucket_keys_and_the_login():
                 with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=program.TIMEOUT_S)) as connection:
                     connection.request("GET", "/console/login", headers={"Host": "console.localhost"})
                     connection.getresponse()
-                until(lambda: {f"CONNECT 127.0.0.1:{keys_port}", f"GET {target}/.well-known/openid-configuration"} <= set(proxy.asked()))
+                wait_until(lambda: {f"CONNECT 127.0.0.1:{keys_port}", f"GET {target}/.well-known/openid-configuration"} <= set(proxy.asked()))
             finally:
                 service.terminate()
 

@@ -5,9 +5,10 @@ import pathlib
 import subprocess
 import urllib.parse
 
-from rig import Receiver, certificate, in_namespaces, program, tap, tls
 from outbox import SECRET, Outbox, failure
-from server import Server
+from rig import Receiver, certificate, in_namespaces, tls
+from support import program, tap
+from support.server import Server
 
 
 def read_with(package: str, headers: dict[str, str], body: bytes, secret: str = "") -> dict | None:

@@ -4,18 +4,18 @@ import ctypes
 import ctypes.util
 import dataclasses
 import re
-import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/program/cli"), str(ROOT / "tools")]
-from program import Folder, tap
 from sql_statements import declarations
 from sql_statements.declarations import Field, Shape, Statement
-from test_postgres import Database
+from support import tap
+from support.postgres_store import Database
+from support.program import Folder
+
+ROOT = Path(__file__).resolve().parents[2]
 
 STATEMENTS = {each.name: each for each in declarations.read(sorted((ROOT / "sql/postgres/queries").glob("*.sql")))}
 NAME, INT8, INT4, TEXT, VARCHAR, TIMESTAMPTZ, VOID, UUID = 19, 20, 23, 25, 1043, 1184, 2278, 2950

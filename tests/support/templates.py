@@ -11,7 +11,7 @@ import sqlite3
 import tempfile
 import urllib.parse
 
-import postgres
+from support import postgres
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
 SQLITE_OUTBOX_ID = "(random() & 0x0fffffffffffffff) + 1"

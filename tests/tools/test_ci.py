@@ -8,12 +8,12 @@ import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
-import tap
 from ci_steps import catalogue, changes, durations, full, gate, linters, needs, runner, unavailable
 from ci_steps.catalogue import Variant
 from ci_steps.changes import Program
+from support import tap
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 
 TESTS = {"relay": "tests/relay/one.sh", "relay slow": "tests/relay/two.sh", "log": "tests/log/one.sh"}
 PLAIN = Variant("plain", f"{sys.executable} {ROOT}/tools/run-tests build $RUN_FLAGS")

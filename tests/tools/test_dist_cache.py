@@ -7,8 +7,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "support"))
-import tap  # pylint: disable=wrong-import-position
+from support import tap
 
 STEPS = pathlib.Path(__file__).parent.parent.parent / "tools/dist_steps"
 # The real driver with one recipe that needs no compiler and no download.

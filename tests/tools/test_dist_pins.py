@@ -12,10 +12,10 @@ import tempfile
 from collections.abc import Callable, Iterator
 from unittest import mock
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
-import tap
 from dist_steps import debian, sources, user_cache
+from support import tap
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 newest = runpy.run_path(ROOT / "tools/dist-pins")["newest"]
 

@@ -2,11 +2,9 @@
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "support"))
-import tap
+from support import tap
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = ("cc", "c++", "dirname", "dpkg", "head", "ls", "meson", "ninja", "pkg-config", "python3", "readelf", "sed", "xargs", "echo")

@@ -3,13 +3,12 @@ import json
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
+
+from support import tap
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path.insert(0, str(HERE.parent / "support"))
-import tap
 
 RELEASE = "2fdecc117a65f22949c54cf49b391cfa621299ce"
 FAULTY = {

@@ -7,11 +7,9 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "support"))
-import tap  # pylint: disable=wrong-import-position
+from support import tap
 
 TOOL = pathlib.Path(__file__).parent.parent.parent / "tools" / "private-postgres"
 SUBREAPER = 36  # PR_SET_CHILD_SUBREAPER, <sys/prctl.h>

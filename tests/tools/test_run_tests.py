@@ -6,10 +6,10 @@ import subprocess
 import sys
 import tempfile
 
+from support import tap
+
 HERE = pathlib.Path(__file__).parent
 ROOT = HERE.parent.parent
-sys.path.insert(0, str(HERE.parent / "support"))
-import tap  # pylint: disable=wrong-import-position
 
 
 def run(programs, *arguments, root=ROOT, env=None):

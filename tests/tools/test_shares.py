@@ -4,10 +4,10 @@ import subprocess
 import sys
 import tempfile
 
+from support import tap
+
 HERE = pathlib.Path(__file__).resolve().parent
 TOOLS = HERE.parent.parent / "tools"
-sys.path.insert(0, str(HERE.parent / "support"))
-import tap
 
 PROJECT = """project('x')
 sh = find_program('sh')

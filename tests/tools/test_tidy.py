@@ -6,15 +6,13 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "support"))
-import tap  # pylint: disable=wrong-import-position
+from support import tap
+from tidy_rules import checkout, code, documents, modules, systems
+from tidy_rules.source import Tree
 
 TOOLS = pathlib.Path(__file__).parent.parent.parent / "tools"
 TIDY = TOOLS / "tidy"
-sys.path.insert(0, str(TOOLS))
 sys.dont_write_bytecode = True
-from tidy_rules import checkout, code, documents, modules, systems  # pylint: disable=wrong-import-position
-from tidy_rules.source import Tree  # pylint: disable=wrong-import-position
 
 RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + systems.RULES + checkout.RULES + documents.RULES}
 

@@ -8,14 +8,11 @@ import secrets
 import shutil
 import ssl
 import struct
-import sys
 import threading
 import urllib.parse
 
-from machine import ROOT, new_folder, on_linux, run
-
-sys.path.insert(0, str(ROOT / "tests/support"))
-import postgres
+from machine import new_folder, on_linux, run
+from support import postgres
 
 SERVER = urllib.parse.urlsplit(os.environ["TRILHA_TEST_POSTGRES_URL"])
 

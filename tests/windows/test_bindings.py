@@ -7,10 +7,9 @@ import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import servers
-import tap
 from machine import DRIVE, ROOT, link_tree, new_folder, on_linux, run, windows_path
+from support import tap
 
 DIST, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 LEFT_OUT = re.findall(r"(?m)^(\w+): (.+)", pathlib.Path(__file__).with_name("not-on-windows.txt").read_text())

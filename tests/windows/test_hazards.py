@@ -1,5 +1,5 @@
 # windows: the program and the module os under Wine, below a home folder with a space and an accent.
-"""tools/private-postgres run DIR -- tools/private-wine python3 test_hazards.py BUILD_FOLDER"""
+"""tools/private-postgres run DIR -- tools/private-wine tools/test-python tests/windows/test_hazards.py BUILD_FOLDER"""
 import contextlib
 import functools
 import http.server
@@ -19,10 +19,9 @@ import threading
 import tty
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "support"))
 import servers
-import tap
 from machine import DRIVE, VARIABLES, new_folder, windows_path
+from support import tap
 
 BUILD, PROGRAMS = pathlib.Path(sys.argv[1]).resolve(), new_folder("programas 日本")
 TYPE = """tipo: order.placed

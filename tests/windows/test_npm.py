@@ -8,10 +8,9 @@ import shutil
 import sys
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import servers
-import tap
 from machine import DRIVE, HOME, NPM, NPX, ROOT, Program, check_out_with_crlf, edit, link_tree, new_folder, on_linux, run, windows_path
+from support import tap
 
 TARBALL = pathlib.Path(shutil.copy(pathlib.Path(sys.argv[1], "trilha-node.tgz"), HOME))
 STEPS = (ROOT / "README.md").read_text().split("## From NestJS")[1].split("\n## ")[0]

@@ -7,10 +7,9 @@ import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import servers
-import tap
 from machine import HOME, ROOT, Program, Word, check_out_with_crlf, edit, link_tree, new_folder, on_linux, run, windows_path
+from support import tap
 
 DIST = pathlib.Path(sys.argv[1]).resolve()
 README = (ROOT / "bindings/dotnet/README.md").read_text()

@@ -22,7 +22,7 @@ ALL_TOOLS = "tools/install-deps test check valgrind && tools/install-tools types
 # The full run. The first variant runs every program that is in no other's share.
 SHARES = (GCC, Variant(ADDRESS.name, f"TRILHA_POSTGRES_BIN=$(tools/install-postgres 18) {ADDRESS.command}"), THREAD)
 FULL_STEPS = {
-    "dotnet-deployment": f"TRILHA_TEST_MESSAGES=0 TRILHA_TEST_EXITS=3 python3 tests/dotnet/test_deployment.py {BUILD}",
+    "dotnet-deployment": f"TRILHA_TEST_MESSAGES=0 TRILHA_TEST_EXITS=3 tools/test-python tests/dotnet/test_deployment.py {BUILD}",
     "partitioned": "make test-partitioned",
     "records-a-year-ahead": f"tools/test-ahead {BUILD} release-{{upgrade,surface}}-{{sqlite,postgresql}}",
     "fresh-histories": "make simulate",

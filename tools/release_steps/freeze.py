@@ -1,6 +1,5 @@
 """Records what a release promises, in the commit that its tag names."""
 import hashlib
-import sys
 import tempfile
 from pathlib import Path
 
@@ -38,7 +37,7 @@ def record(release: str) -> None:
     say(f"recording the data and the interfaces of {release}")
     with tempfile.TemporaryDirectory() as scratch:
         Path(scratch).chmod(0o755)  # the server may run as another user
-        run("tools/private-postgres", "run", f"{scratch}/server", "--no-fsync", "--", sys.executable, "-B", RECORDS / "record.py", release, ROOT, BUILD)
+        run("tools/private-postgres", "run", f"{scratch}/server", "--no-fsync", "--", "tools/test-python", "-B", RECORDS / "record.py", release, ROOT, BUILD)
     run(DOTNET / "scripts/export-schema", ROOT / BUILD / "trilha", FROZEN_SQL)
     write_lines(RECORDS / "dotnet-sql.sha256", [checksum_line(path) for path in sorted(FROZEN_SQL.glob(f"{release}-*"))], "a")
 

@@ -2,17 +2,13 @@
 import contextlib
 import json
 import os
-import pathlib
 import sqlite3
 import subprocess
-import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program" / "cli"))
-from program import PROGRAM, TIMEOUT_S, Folder, environment, tap
-from stores import CORRELATION, ORDER_TYPE, TYPES, parsed
-
-import postgres
+from support import postgres, tap
+from support.program import PROGRAM, TIMEOUT_S, Folder, environment
+from support.stores import CORRELATION, ORDER_TYPE, TYPES, parsed
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL")
 AWKWARD = "it's $(touch pwned).yaml"

@@ -5,8 +5,7 @@ import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "support"))
-import tap  # pylint: disable=wrong-import-position
+from support import tap
 
 ROOT, SHARED, STATIC = (pathlib.Path(path) for path in sys.argv[1:4])
 CC, CXX = sys.argv[4:6]

@@ -14,7 +14,9 @@ import sys
 import tempfile
 import time
 
-from scene import Database, Receiver, parsed, postgres, program, wait_until
+from support import postgres, program, wait_until
+from support.lifecycle import Database, Receiver
+from support.stores import parsed
 
 AGGREGATES = 4  # with five, the control's refusals would open the circuit breaker, and its lanes would wait for ever
 

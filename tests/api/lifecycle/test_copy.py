@@ -1,6 +1,7 @@
 # lifecycle: a copy of a database, before and after `trilha restore detach`.
-from scene import parsed, wait_until
-from test_restore import BILLING, Scene, deliver, lanes, tap
+from support import tap, wait_until
+from support.restores import BILLING, Scene, address, deliver, detach, lanes
+from support.stores import parsed
 
 ERP = (*BILLING, "--destination", "erp")
 
@@ -8,14 +9,6 @@ ERP = (*BILLING, "--destination", "erp")
 def consume(database, colony, handler="cat >>seen"):
     return database.folder.run("consume", "--colony", colony, "--type", "pedido.criado", "--from", "start", "--once", "--each", "--shell", handler,
                                TRILHA_STORE=database.url)
-
-
-def address(database):
-    return parsed(database.run("restore", "detach", "--json").out)[0]["database"]
-
-
-def detach(database, *words, name=None, status=0):
-    return database.run("restore", "detach", "--confirm", name or address(database), "--reason", "staging", *words, status=status)
 
 
 def test_a_detached_copy_sends_nothing_that_it_inherited_and_everything_new():

@@ -1,18 +1,15 @@
 # lifecycle: delayed messages from SQL and the command line, and where they meet restores, copies, erasures, routes and duties.
 import json
-import pathlib
 import re
 import secrets
 import sqlite3
-import sys
 import urllib.parse
 
-from scene import CORRELATION, Database, parsed, postgres
-from test_copy import detach
-from test_restore import BILLING, PURGE, Scene, deliver, lanes, on_postgresql, tap
-
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "log/seal"))
-from test_sealed import ANA, BIA, BOTH, Log  # noqa: E402
+from support import postgres, tap
+from support.lifecycle import Database
+from support.restores import BILLING, PURGE, Scene, deliver, detach, lanes, on_postgresql
+from support.sealed_log import ANA, BIA, BOTH, Log
+from support.stores import CORRELATION, parsed
 
 PAST, FUTURE = "2020-01-01T00:00:00Z", "2100-01-01T00:00:00Z"
 STDOUT = ("worker", "run", *BILLING, "--destination", "erp", "--stdout")

@@ -2,8 +2,9 @@
 import datetime
 import json
 
-from scene import parsed, wait_until
-from test_restore import BILLING, Scene, deliver, lanes, tap
+from support import tap, wait_until
+from support.restores import BILLING, Scene, deliver, lanes
+from support.stores import parsed
 
 CLOCK = 10**15  # a jump goes beyond it
 

@@ -6,8 +6,9 @@ import itertools
 import subprocess
 from collections.abc import Iterator
 
-from scene import Database, postgres, program
-from test_unattended import CLOCK, Server, cleanup, enqueued
+from support import postgres, tap
+from support.lifecycle import Database
+from support.lossy_server import CLOCK, Server, cleanup, enqueued
 
 server = functools.cache(Server)
 names = (f"app{number}" for number in itertools.count())
@@ -150,4 +151,4 @@ def test_a_session_that_tried_to_enqueue_on_the_standby_jumps_after_the_promotio
 
 if __name__ == "__main__":
     with cleanup:
-        program.tap.run(globals())
+        tap.run(globals())

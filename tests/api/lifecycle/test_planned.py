@@ -1,8 +1,10 @@
 # lifecycle: planned maintenance. Announced moves, limited jumps, figures across a jump, and checking a backup.
 import re
 
-from scene import Database, wait_until
-from test_restore import BILLING, KIND, Scene, Server, new_id, on_postgresql, tap
+from support import tap, wait_until
+from support.lifecycle import Database
+from support.restores import BILLING, Scene, new_id, on_postgresql
+from support.server import KIND, Server
 
 CLOCK = 10**15  # a jump to the clock goes beyond it
 on_sqlite = tap.only_if(KIND == "sqlite")

@@ -12,8 +12,10 @@ import subprocess
 import tempfile
 import threading
 
-from scene import Database, parsed, postgres, program, wait_until
-from test_restore import BILLING, PURGE, Scene, deliver, lanes, on_postgresql, tap
+from support import postgres, program, tap, wait_until
+from support.lifecycle import Database
+from support.restores import BILLING, PURGE, Scene, deliver, lanes, on_postgresql
+from support.stores import parsed
 
 ERP = (*BILLING, "--destination", "erp")
 

@@ -4,8 +4,9 @@ import hashlib
 import json
 import sqlite3
 
-from scene import parsed, postgres, program, wait_until
-from test_restore import BILLING, PURGE, Scene, deliver, install_release, lanes, new_id, on_postgresql, tap
+from support import postgres, program, tap, wait_until
+from support.restores import BILLING, PURGE, Scene, deliver, install_release, lanes, new_id, on_postgresql
+from support.stores import parsed
 
 AGGREGATES = ("--messages", "0s", "--aggregates", "0s")
 MARKS = ("--inbox", "0s", "--inbox-marks", "0s")

@@ -4,9 +4,12 @@ import json
 import socket
 from collections.abc import Iterator
 
-from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, holding, logins, tap, wait_until
-
-import test_unattended  # isort: skip
+from subject_data import ACME, BILLING, SECRET, STRICT, WORKER, enqueue, holding
+from support import lossy_server, tap, wait_until
+from support.lifecycle import Database
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, Log, logins
+from support.server import KIND
 
 SEND = (*WORKER, "erp", "--exec", "sh", "-c", "cat >> erp")
 
@@ -166,9 +169,9 @@ def test_a_login_that_may_not_erase_reports_that_and_delivers() -> None:
 
 @tap.only_if(KIND == "postgresql")
 def test_a_running_service_notices_a_failover_behind_a_pooler() -> None:
-    with Scene() as scene, test_unattended.cleanup:
-        server = test_unattended.Server()
-        scene.app = test_unattended.Database(scene.folder, server.direct)
+    with Scene() as scene, lossy_server.cleanup:
+        server = lossy_server.Server()
+        scene.app = Database(scene.folder, server.direct)
         log = with_messages(scene)
         log.db.sql("UPDATE {p}outbox_lane SET due_at = now() + interval '1 day'")
         server.copy()

@@ -2,7 +2,12 @@
 import json
 import urllib.parse
 
-from test_subject_data import ACME, ANA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, logins, parsed, send, tap
+from subject_data import ACME, BILLING, SECRET, STRICT, WORKER, enqueue, send
+from support import tap
+from support.restores import Scene
+from support.sealed_log import ANA, Log, logins
+from support.server import KIND
+from support.stores import parsed
 
 WHY = ("--reason", "test")
 

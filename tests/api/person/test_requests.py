@@ -4,7 +4,11 @@ import json
 import sqlite3
 import subprocess
 
-from test_subject_data import ACME, ANA, BIA, BILLING, KIND, SECRET, STRICT, WORKER, Log, Scene, enqueue, holding, send, tap
+from subject_data import ACME, BILLING, SECRET, STRICT, WORKER, enqueue, holding, send
+from support import tap
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, Log
+from support.server import KIND
 
 DIGITS = {"type": "object", "properties": {"who": {"x-redacao": {"selar": {"titular": "/who", "forma": "digitos"}}}}}
 

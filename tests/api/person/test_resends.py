@@ -2,9 +2,12 @@
 import json
 import uuid
 
-from test_subject_data import ACME, ANA, BIA, BILLING, KEEP, Log, Scene, enqueue, parsed, schema, send, tap, wait_until
-
-from scene import Receiver  # isort: skip
+from subject_data import ACME, BILLING, enqueue, send
+from support import tap, wait_until
+from support.lifecycle import Receiver
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, KEEP, Log, schema
+from support.stores import parsed
 
 ERP, WHY = (*BILLING, "--destination", "erp"), ("--reason", "test")
 RESEND = ("outbox", "resend", *ERP, "--since", "1h", *WHY, "--json")

@@ -1,10 +1,8 @@
 # person: POST /api/v1/subjects/*: roles, tenants, the audit trail, and that the subject stays out of the server's log.
 import json
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "log/browse"))
-from scene import Checked, tap  # noqa: E402
+from support import tap
+from support.browse import Checked
 
 ROUTE, WHO = "/api/v1/subjects/", "52998224725"
 SEALED = {"x-redacao": {"selar": {"titular": "/who"}}}

@@ -1,35 +1,17 @@
 # person: report, export and erase reach dead letters, outboxes and inboxes, and name what they do not reach.
 import hashlib
 import json
-import pathlib
 import re
 import subprocess
-import sys
 import urllib.parse
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "log/seal"))
-from test_places import KIND, logins  # noqa: E402
-from test_sealed import ANA, BIA, BOTH, KEEP, Log, Scene, parsed, schema, tap, wait_until  # noqa: E402
-
-BILLING, ACME = ("--schema", "billing"), ("--tenant", "acme")
-WORKER = ("worker", "run", *BILLING, "--once", "--destination")
-SECRET = "Azaleia"
-STRICT = {**schema(cpf={"x-redacao": "hash"}, kind={"type": "string", **KEEP}), "anyOf": [{"required": ["who", "text"]}, {"required": ["people"]}]}
-TABLES = ("outbox_message", "outbox_revision", "outbox_attempt", "outbox_answer", "outbox_lane", "outbox_breaker", "outbox_receipt",
-          "outbox_operation", "inbox_message")
-
-
-def enqueue(db, payload, key="42", tenant="acme", tipo="demand"):
-    text = json.dumps(payload).replace("'", "''")
-    values = f"'{tenant}', 'order', '{key}', '{tipo}', '1.0.0', '{text}', 'billing', '{uuid.uuid4()}'"
-    columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id"
-    db.sql(f"INSERT INTO {{p}}outbox_enqueue ({columns}) VALUES ({values})" if db.is_sqlite else f"SELECT {{p}}outbox_enqueue({values})")
-    return db.sql(f"SELECT message_id FROM {{p}}outbox_message WHERE aggregate_key = '{key}' AND tenant_id = '{tenant}' ORDER BY aggregate_sequence")[-1][0]
-
-
-def holding(db, text=SECRET):
-    return [table for table in TABLES if text in str(db.sql(f"SELECT * FROM {{p}}{table}"))]
+from subject_data import ACME, BILLING, SECRET, STRICT, TABLES, WORKER, enqueue, holding, send
+from support import tap, wait_until
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, BOTH, Log, logins
+from support.server import KIND
+from support.stores import parsed
 
 
 def report(log, *words, verb="report", subject="ana", **more):
@@ -43,10 +25,6 @@ def states(records):
 
 def counts(outcome):
     return {(r["kind"], r["state"]): r.get("count") for r in parsed(outcome.out)[0]["records"]}
-
-
-def send(log, shell):
-    log.run(*WORKER, "erp", "--exec", "sh", "-c", shell)
 
 
 def doctor(log):

@@ -1,6 +1,6 @@
 # view: the CLI and the HTTP API show the same records, and neither loses what release 0.1.0 showed.
 """released.json holds the output of 0.1.0 for the scenario below. To cover one more released record, add it to the scenario and run
-this file on a 0.1.0 program: TRILHA_RECORD_RELEASE=1 PYTHONPATH=tests/program/serve python3 tests/api/view/test_records.py PROGRAM"""
+this file on a 0.1.0 program: TRILHA_RECORD_RELEASE=1 tools/test-python tests/api/view/test_records.py PROGRAM"""
 import functools
 import json
 import os
@@ -8,9 +8,10 @@ import pathlib
 import pwd
 import re
 
-from outboxes import Outbox
-from server import Server, tap
-from stores import CORRELATION, order, parsed
+from support import tap
+from support.outboxes import Outbox
+from support.server import Server
+from support.stores import CORRELATION, order, parsed
 
 RELEASED = pathlib.Path(__file__).with_name("released.json")
 BASE = "/api/v1/outbox/billing"

@@ -1,14 +1,5 @@
 # input: what the black-box tests of files, times and configuration start from.
 """Samples, and the command line tests' helpers."""
-import pathlib
-import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program/cli"))
-from program import PROGRAM, TIMEOUT_S, Folder, environment, tap
-from stores import FOREIGN_MAPPING, Store, parsed
-
-__all__ = ["FOREIGN_MAPPING", "PROGRAM", "PUBLISH", "TIMEOUT_S", "Folder", "Store", "environment", "ok", "parsed", "request",
-           "tap", "type_yaml", "windows"]
 
 PUBLISH = ("publish", "--type", "pedido.criado", "--origin", "loja")
 

@@ -1,5 +1,8 @@
 # input: one configuration for all commands.
-from samples import Folder, ok, parsed, tap, type_yaml, windows
+from samples import ok, type_yaml, windows
+from support import tap
+from support.program import Folder
+from support.stores import parsed
 
 
 def databases(folder):

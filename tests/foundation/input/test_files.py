@@ -6,11 +6,11 @@ import shutil
 import sqlite3
 import subprocess
 
-from samples import FOREIGN_MAPPING, PROGRAM, PUBLISH, TIMEOUT_S, Folder, Store, environment, ok, parsed, request, tap, type_yaml, windows
-
-import postgres
-from stores import Producer
-from test_postgres import Database
+from samples import PUBLISH, ok, request, type_yaml, windows
+from support import postgres, tap
+from support.postgres_store import Database
+from support.program import PROGRAM, TIMEOUT_S, Folder, environment
+from support.stores import FOREIGN_MAPPING, Producer, Store, parsed
 
 ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be")
 TWO = [request("Maceió 😀"), request("}]")]

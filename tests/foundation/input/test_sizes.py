@@ -4,7 +4,8 @@ import resource
 import shutil
 import subprocess
 
-from samples import PROGRAM, TIMEOUT_S, Folder, environment, tap
+from support import tap
+from support.program import PROGRAM, TIMEOUT_S, Folder, environment
 
 MIB = 1 << 20
 VALIDATE = ("schema", "validate", "--schema", "any.json")

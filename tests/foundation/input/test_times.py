@@ -2,7 +2,9 @@
 import datetime
 import json
 
-from samples import PUBLISH, Store, ok, parsed, request, tap
+from samples import PUBLISH, ok, request
+from support import tap
+from support.stores import Store, parsed
 
 PAYLOAD = '{"pedido": "1"}'
 

@@ -6,9 +6,9 @@ import subprocess
 import sys
 import tempfile
 
+from support import tap
+
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/support"))
-import tap
 
 
 def test_a_moved_folder_uses_its_own_libraries_also_for_those_loaded_on_first_use():

@@ -3,13 +3,10 @@
 import json
 import pathlib
 import signal
-import sys
-import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program/cli"))
-import program  # pylint: disable=wrong-import-position
-from program import Folder, tap  # pylint: disable=wrong-import-position
-from stores import Store, order  # pylint: disable=wrong-import-position
+from support import program, tap, wait_until
+from support.program import Folder
+from support.stores import Store, order
 
 LATE = ("libcurl", "libmicrohttpd", "libgnutls", "libpq", "libfyaml", "libpcre2-8")
 # What only those need in turn.
@@ -25,13 +22,6 @@ def mapped(pid):
 def keeps_for_checkers():
     """A leak is told by the library it comes from, so the one that may go stays where leaks are looked for."""
     return b"__asan_init" in pathlib.Path(program.PROGRAM).read_bytes()
-
-
-def wait_until(holds):
-    end = time.monotonic() + program.TIMEOUT_S
-    while not holds():
-        assert time.monotonic() < end, "it did not come to that"
-        time.sleep(0.01)
 
 
 def server(store):
@@ -75,8 +65,8 @@ def test_server_has_given_the_reader_of_yaml_back_and_reads_its_configuration_ag
         assert keeps_for_checkers() or "libfyaml" not in mapped(process.pid), mapped(process.pid)
         store.write("trilha.yaml", "serve: {api: {prot: 0}}\n")
         process.send_signal(signal.SIGHUP)
-        wait_until(lambda: "prot" in (store.path / "log").read_text(encoding="utf-8"))  # it was read, and refused
-        wait_until(lambda: keeps_for_checkers() or "libfyaml" not in mapped(process.pid))
+        wait_until(lambda: "prot" in (store.path / "log").read_text(encoding="utf-8"), "it did not come to that")  # it was read, and refused
+        wait_until(lambda: keeps_for_checkers() or "libfyaml" not in mapped(process.pid), "it did not come to that")
         process.send_signal(signal.SIGTERM)
         process.communicate(timeout=program.TIMEOUT_S)
         assert process.returncode == 0

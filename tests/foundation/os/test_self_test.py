@@ -2,13 +2,11 @@
 """test_self_test.py PROGRAM FAULTS"""
 import json
 import os
-import pathlib
 import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "support"))
-import tap
+from support import tap
 
 PROGRAM, FAULTS = map(os.path.abspath, sys.argv[1:3])
 

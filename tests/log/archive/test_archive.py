@@ -8,8 +8,9 @@ import subprocess
 import sys
 import uuid
 
-from rig import TYPES, Scene, on_postgresql, parsed, program, tap
-from stores import order
+from support import program, tap
+from support.archive import TYPES, Scene, on_postgresql
+from support.stores import order, parsed
 
 ALL_TYPES = [word for name in TYPES for word in ("--type", name)]
 ROUNDS = os.environ.get("TRILHA_ARCHIVE_ROUNDS", "60")

@@ -4,7 +4,9 @@ import secrets
 import sqlite3
 import uuid
 
-from rig import KIND, Log, Scene, on_postgresql, parsed, paused, postgres, resumed, tap
+from support import postgres, tap
+from support.archive import KIND, Log, Scene, on_postgresql, paused, resumed
+from support.stores import parsed
 
 SQLITE = KIND == "sqlite"
 ALL = ("--before", "2100-01-01")

@@ -6,8 +6,9 @@ import subprocess
 import sys
 import uuid
 
-from rig import KIND, TYPES, Scene, on_postgresql, parsed, paused, program, tap, wait_until
-from stores import order
+from support import program, tap, wait_until
+from support.archive import KIND, TYPES, Scene, on_postgresql, paused
+from support.stores import order, parsed
 
 ALL_TYPES = [word for name in TYPES for word in ("--type", name)]
 EXPIRE = ("--ids", "30d")

@@ -5,7 +5,8 @@ import signal
 import subprocess
 import uuid
 
-from rig import Scene, armed, paused, program, resumed, tap
+from support import program, tap
+from support.archive import Scene, armed, paused, resumed
 
 STEPS = ("archive.move.planned", "archive.claim.written", "archive.folder.half_written", "archive.move.written", "archive.folder.half_written:2",
          "archive.move.compared", "archive.move.confirmed", "archive.move.removed_some")

@@ -4,8 +4,10 @@ import os
 import subprocess
 import sys
 
-from rig import Scene, parsed, program, tap
-from test_bucket import KEY, SECRET, configure, minio, servers
+from minio_server import KEY, SECRET, configure, minio, servers
+from support import program, tap
+from support.archive import Scene
+from support.stores import parsed
 
 PACKAGE = program.ROOT / "bindings" / "node"
 READER = """

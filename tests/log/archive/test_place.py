@@ -9,7 +9,9 @@ import tempfile
 import uuid
 
 from mock_bucket import KEY, SECRET, Bucket
-from rig import KIND, MARKER, TYPES, Log, Scene, on_postgresql, parsed, postgres, program, tap
+from support import postgres, program, tap
+from support.archive import KIND, MARKER, TYPES, Log, Scene, on_postgresql
+from support.stores import parsed
 
 ALL = ("--before", "2999-01-01")
 ALL_TYPES = [word for name in TYPES for word in ("--type", name)]

@@ -4,15 +4,12 @@ import datetime
 import functools
 import json
 import random
-import sys
 import uuid
 
 from mock_bucket import Bucket
-from rig import Log, program, tap
-
-sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
-import pinned_python
-from server import Server
+from support import pinned_python, tap
+from support.archive import Log
+from support.server import Server
 
 pinned_python.activate()
 resources = contextlib.ExitStack()

@@ -6,15 +6,14 @@ import itertools
 import json
 import pathlib
 import re
-import sys
 import threading
 import time
 
 from mock_bucket import KEY, SECRET, Bucket
-from rig import TYPES, Log, Scene, parsed, program, tap, wait_until
-
-sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
-from server import Server  # noqa: E402
+from support import program, tap, wait_until
+from support.archive import TYPES, Log, Scene
+from support.server import Server
+from support.stores import parsed
 
 CONSUME = ("consume", "--colony", "new", "--from", "start", *(f"--type={name}" for name in TYPES), "--each", "--shell", "cat >>out")
 

@@ -1,12 +1,11 @@
 # archive: `trilha serve` archives by itself; the API, the metrics and `trilha doctor` cover the archive.
 import shutil
-import sys
 import uuid
 
-from rig import Log, Scene, parsed, program, tap, wait_until
-
-sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
-from server import Server  # noqa: E402
+from support import tap, wait_until
+from support.archive import Log, Scene
+from support.server import Server
+from support.stores import parsed
 
 
 def findings(log, status):

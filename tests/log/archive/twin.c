@@ -1,5 +1,5 @@
 /* archive: every read of a log equals that of its untouched twin: while the log is archived, afterwards, and while it
- * is restored. tests/log/archive/rig.py makes the two. Usage: twin LOG TWIN FOLDER ROUNDS [expire] */
+ * is restored. tests/support/archive.py makes the two. Usage: twin LOG TWIN FOLDER ROUNDS [expire] */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

@@ -2,19 +2,15 @@
 """Argument: the program."""
 import contextlib
 import json
-import pathlib
 import re
 import secrets
 import sqlite3
-import sys
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "program/cli"))
-from program import ROOT, Folder, tap
-from stores import Store
-from test_postgres import Database, PostgresStore
-
-import postgres  # isort: skip
+from support import postgres, tap
+from support.postgres_store import Database, PostgresStore
+from support.program import ROOT, Folder
+from support.stores import Store
 
 Run = Callable[[str], object]
 RULES = json.loads((ROOT / "sql/errors.json").read_text(encoding="utf-8"))["rules"]

@@ -1,8 +1,9 @@
 # browse: searching the log, retrying chosen dead letters, pausing consumers and moving cursors, over HTTP and by the program.
 import json
 
-from scene import Checked, program, sql, tap
-from stores import CORRELATION, order
+from support import program, tap
+from support.browse import Checked, sql
+from support.stores import CORRELATION, order
 
 CONSUME = ("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--each", "--shell")
 COLONY = "/api/v1/consumers/D-4"

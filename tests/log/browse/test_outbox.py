@@ -1,8 +1,10 @@
 # browse: failed attempts, paused destinations, and finding lanes and messages, over HTTP and by the program.
 import json
 
-from scene import KIND, Checked, sql, tap
-from outboxes import CORRELATION, Outbox
+from support import tap
+from support.browse import Checked, sql
+from support.outboxes import CORRELATION, Outbox
+from support.server import KIND
 
 BASE = "/api/v1/outbox/billing"
 BILLING = ("--schema", "billing")

@@ -1,10 +1,7 @@
 # partition: what the tests of partitions share. The program is the first argument.
-import pathlib
-import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "archive"))
-from rig import Log, Scene, parsed, postgres, program, tap, wait_until  # noqa: E402,F401
+from support.stores import parsed
 
 SPAN = 10**9
 

@@ -5,8 +5,10 @@ import subprocess
 import threading
 import time
 
-from months import SPAN, Scene, assert_every_id_has_its_key, convert, insert, next_month, tap, wait_until
-from stores import order
+from months import SPAN, assert_every_id_has_its_key, convert, insert, next_month
+from support import tap, wait_until
+from support.archive import Scene
+from support.stores import order
 
 PAUSE_MAX_S = 10  # the promise is one second; a loaded machine gets tenfold
 

@@ -3,14 +3,13 @@ import itertools
 import re
 import secrets
 import subprocess
-import sys
 import uuid
 
-from months import (SPAN, Log, Scene, assert_every_id_has_its_key, convert, findings, insert, let_a_month_pass, next_month, parsed, partitions, postgres,
-                    program, status, tap)
-
-sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
-from server import Server  # noqa: E402
+from months import SPAN, assert_every_id_has_its_key, convert, findings, insert, let_a_month_pass, next_month, partitions, status
+from support import postgres, tap
+from support.archive import Log, Scene
+from support.server import Server
+from support.stores import parsed
 
 FIRST_ID = uuid.UUID(int=1)
 

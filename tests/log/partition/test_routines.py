@@ -6,7 +6,9 @@ import shutil
 import subprocess
 import sys
 
-from months import Scene, convert, next_month, postgres, program, tap
+from months import convert, next_month
+from support import postgres, program, tap
+from support.archive import Scene
 
 TOOL = runpy.run_path(str(program.ROOT / "tools/routines"))
 ELSEWHERE = r"^((trilha|outbox)_(grant|revoke|rights_differences|rights_repair)|partition_variants)$"

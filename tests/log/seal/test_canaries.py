@@ -10,13 +10,11 @@ import sys
 import urllib.request
 import uuid
 
-from test_sealed import Log, Scene, schema, sealed, tap, wait_until
-
-from scene import program  # isort: skip
-from test_restore import KIND  # isort: skip
-
-sys.path.insert(0, str(program.ROOT / "tests/net/otlp"))
-from test_cli import Collector  # noqa: E402
+from support import program, tap, wait_until
+from support.collector import Collector
+from support.restores import Scene
+from support.sealed_log import Log, schema, sealed
+from support.server import KIND
 
 CANARIES = int(os.environ.get("TRILHA_CANARIES", "300"))
 CHUNK = 20000  # events of one publisher

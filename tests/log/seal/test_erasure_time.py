@@ -2,10 +2,11 @@
 import json
 import uuid
 
-from test_sealed import TOMBSTONE, Log, Scene, parsed, tap
-
-from scene import CORRELATION  # isort: skip
-from test_restore import BILLING, KIND  # isort: skip
+from support import tap
+from support.restores import BILLING, Scene
+from support.sealed_log import TOMBSTONE, Log
+from support.server import KIND
+from support.stores import CORRELATION, parsed
 
 ERASED = ("apagado", {})
 WHY = ("--reason", "test")

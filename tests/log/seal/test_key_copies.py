@@ -2,9 +2,10 @@
 import os
 import pathlib
 
-from test_sealed import Log, Scene, tap
-
-from test_restore import KIND  # isort: skip
+from support import tap
+from support.restores import Scene
+from support.sealed_log import Log
+from support.server import KIND
 
 
 def wrapped_keys(log):

@@ -1,14 +1,13 @@
 # seal: the configured key database and ledger, archived events, and restricted PostgreSQL roles.
-import contextlib
 import json
-import secrets
 import signal
 import urllib.parse
 
-from test_sealed import ANA, BIA, BOTH, Log, Scene, parsed, tap, wait_until
-
-from scene import Database, postgres, program  # isort: skip
-from test_restore import KIND  # isort: skip
+from support import postgres, program, tap, wait_until
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, BOTH, Log, logins
+from support.server import KIND
+from support.stores import parsed
 
 ERASED = [("apagado", {"kind": "road"}), ("completo", BIA)]
 CONSUMER = """serve: {status: {port: 0}}
@@ -113,27 +112,6 @@ def test_events_that_a_restored_backup_takes_back_stay_erased():
         assert log.opened() == ERASED * 2
         log.run("restore", "finish", "--reason", "test")
         assert log.opened() == ERASED * 2 and len(log.tombstones()) == 1 and "subject reapply" not in log.run("doctor").out
-
-
-@contextlib.contextmanager
-def logins(database, *others):
-    """The database as a login for each set of duties. The logins have the same duties in the other databases."""
-    prefix, found = f"seal_{secrets.token_hex(4)}", {}
-    url = urllib.parse.urlsplit(database.url)
-    try:
-        for name, duties in {"reader": ["reader"], "writer": ["writer"], "operator": ["operator"], "both": ["writer", "operator"]}.items():
-            database.sql(f"CREATE ROLE {prefix}_{name} LOGIN PASSWORD '{prefix}'")
-            found[name] = Database(database.folder, url._replace(netloc=f"{prefix}_{name}:{prefix}@{url.netloc.rpartition('@')[2]}").geturl())
-            for each in (database, *others):
-                for duty in duties:
-                    each.run("grant", f"{prefix}_{name}", "--duty", duty)
-        yield found
-    finally:
-        for name, login in found.items():
-            postgres.disconnect(login.url)
-            for each in others:
-                each.sql(f"DROP OWNED BY {prefix}_{name}")
-            database.sql(f"DROP OWNED BY {prefix}_{name}", f"DROP ROLE {prefix}_{name}")
 
 
 def denied(database, statement):

@@ -3,7 +3,10 @@ import base64
 import json
 import uuid
 
-from test_sealed import ANA, BIA, KEEP, Log, Scene, parsed, schema, sealed, tap
+from support import tap
+from support.restores import Scene
+from support.sealed_log import ANA, BIA, KEEP, Log, schema, sealed
+from support.stores import parsed
 
 INDEX = "0" * 32
 

@@ -1,11 +1,8 @@
 # search: what its tests share. The program is the first argument.
 import json
-import pathlib
-import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "archive"))
-from rig import KIND, Log, Scene, literal, on_postgresql, parsed, postgres, program, tap, wait_until  # noqa: E402,F401
+from support.archive import literal
 
 CPF = "52998224725"
 HASH, KEEP = {"x-redacao": "hash"}, {"x-redacao": "manter"}

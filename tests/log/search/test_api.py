@@ -1,11 +1,10 @@
 # search: POST /api/v1/events/search: who may search what, the audit trail, the rate limit and the time limit.
 import concurrent.futures
 import json
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "browse"))
-from scene import KIND, Checked, sql, tap  # noqa: E402
+from support import tap
+from support.browse import Checked, sql
+from support.server import KIND
 
 ROUTE, CPF, PER_MINUTE = "/api/v1/events/search", "52998224725", 30
 CORE = "core_" if KIND == "sqlite" else "core."

@@ -3,7 +3,10 @@ import contextlib
 import json
 import subprocess
 
-from payloads import FILLER, Scene, find, insert, page, parsed, program, tap, wait_until
+from payloads import FILLER, find, insert, page
+from support import program, tap, wait_until
+from support.archive import Scene
+from support.stores import parsed
 
 
 def steps(log, *words, **more):

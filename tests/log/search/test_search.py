@@ -3,7 +3,10 @@ import json
 import pathlib
 import secrets
 
-from payloads import CPF, FILLER, HASH, KEEP, KIND, Log, Scene, find, insert, numbers, on_postgresql, page, parsed, program, tap, type_of, wait_until
+from payloads import CPF, FILLER, HASH, KEEP, find, insert, numbers, page, type_of
+from support import program, tap, wait_until
+from support.archive import KIND, Log, Scene, on_postgresql
+from support.stores import parsed
 
 PAYLOADS = {
     "int": '{"v": 42}', "float": '{"v": 42.0}', "exponent": '{"v": 4.2e1}', "digits": '{"v": "42"}', "negative": '{"v": -0.50}',

@@ -1,11 +1,9 @@
 # outbox: sql/STORE/outbox_schema.sql shows what the migrations make. TRILHA_UPDATE_SCHEMA=1 rewrites it.
 import os
-import pathlib
 import subprocess
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "api/lifecycle"))
-from test_restore import Scene, program
+from support import program, tap
+from support.restores import Scene
 
 HEADING = "-- What the migrations make of an outbox `billing`, for review; a test compares it with a fresh one.\n"
 
@@ -16,7 +14,7 @@ def dump(database):
                             "ORDER BY tbl_name, type = 'trigger', type = 'index', name")
         return "".join(f"\n{sql};\n" for sql, in rows)
     if database.number("SELECT current_setting('server_version_num')::int / 10000") != 15:
-        program.tap.skip("the snapshot is that of PostgreSQL 15")
+        tap.skip("the snapshot is that of PostgreSQL 15")
     return "-- The omitted bodies of routines are in routines/outbox.\n" + subprocess.check_output(
         [program.ROOT / "tools/dump-schema", "outbox", "--no-privileges", "--schema=billing", database.url], encoding="utf-8")
 
@@ -29,7 +27,7 @@ def runs_on_another_version_on_purpose():
     return "(PostgreSQL) 15." not in subprocess.check_output([f"{folder}/postgres", "--version"], text=True)
 
 
-@program.tap.only_if(not runs_on_another_version_on_purpose())
+@tap.only_if(not runs_on_another_version_on_purpose())
 def test_the_snapshot_is_what_the_migrations_make():
     with Scene() as scene:
         database = scene.app
@@ -55,4 +53,4 @@ if os.environ.get("TRILHA_TEST_STORE") == "sqlite":
     del test_a_function_that_disables_a_plan_method_also_disables_jit
 
 if __name__ == "__main__":
-    program.tap.run(globals())
+    tap.run(globals())

@@ -1,14 +1,13 @@
 # outbox: routes and the reset through plain SQL, on a connection that has nothing of Trilha's.
 """test_sql.py STORE PROGRAM"""
 import contextlib
-import pathlib
 import shutil
 import sqlite3
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "release"))
-from deployment import OUTBOX, ROLES, Deployment, tap, until
+from release.deployment import OUTBOX, ROLES, Deployment
+from support import tap, wait_until
 
 STORE, PROGRAM = sys.argv[1:3]
 POSTGRES = STORE == "postgresql"
@@ -139,10 +138,10 @@ def test_a_reset_waits_for_an_open_enqueue_until_its_lock_timeout() -> None:
         site.execute(route("add", "*", "erp"))
         producer = site.start("producer", "-XqAt", site.url(), program=shutil.which("psql"))
         producer.stdin.write(site.expand(f"BEGIN; {ENQUEUE};\n").encode())
-        until(lambda: site.read("producer.out"), "the message is enqueued")
+        wait_until(lambda: site.read("producer.out"), "the message is enqueued")
         assert "another transaction is using the outbox" in refusal(site, f"SET lock_timeout = '300ms'; {RESET}")
         reset = site.start("reset", "-XqAtc", site.expand(f"SET lock_timeout = '2min'; {RESET}; SHOW lock_timeout"), site.url(), program=shutil.which("psql"))
-        until(lambda: site.query("SELECT 1 FROM pg_locks WHERE NOT granted AND relation = '{p}outbox_routing'::regclass"), "the reset waits")
+        wait_until(lambda: site.query("SELECT 1 FROM pg_locks WHERE NOT granted AND relation = '{p}outbox_routing'::regclass"), "the reset waits")
         producer.stdin.write(site.expand(f"{ENQUEUE}; COMMIT;\n").encode())
         assert reset.wait() == 0 and site.read("reset.out").strip() == "2min", site.read("reset.err")
         assert site.query("SELECT max(row_count) AS deleted FROM {p}outbox_upkeep") == [{"deleted": 2}]

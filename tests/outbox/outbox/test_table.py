@@ -1,11 +1,10 @@
 # outbox: every test that tests/outbox/outbox/README.md names exists, and every clause names one.
 import pathlib
 import re
-import sys
+
+from support import tap
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/support"))
-import tap  # pylint: disable=wrong-import-position
 
 ROWS = re.findall(r"^\| (?!clause|report|---)(.+?) \| (.+?) \|$", (ROOT / "tests/outbox/outbox/README.md").read_text(encoding="utf-8"), re.M)
 

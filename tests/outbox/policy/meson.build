@@ -2,5 +2,5 @@ test('policy', executable('test_policy', 'test_policy.c', 'world.c', dependencie
   protocol : 'tap', suite : ['policy', 'plain'], timeout : 300, env : ['CMOCKA_MESSAGE_OUTPUT=TAP'])
 foreach store : stores_of_tests
   test('policy-workers-' + store, python, args : [files('test_workers.py'), store, exe_trilha], protocol : 'tap', suite : ['policy'], timeout : 900,
-    priority : 1, env : {'PYTHONPATH' : meson.project_source_root() / 'tests/release'})
+    priority : 1)
 endforeach

@@ -9,9 +9,10 @@ import sys
 import threading
 import time
 
-import previous
-from deployment import OUTBOX, Deployment, tap, until
-from scenario import CORRELATION
+from release import previous
+from release.deployment import OUTBOX, Deployment
+from release.scenario import CORRELATION
+from support import tap, wait_until
 
 STORE, PROGRAM = sys.argv[1:3]
 HANG = "hang"
@@ -106,7 +107,7 @@ class Site(Deployment):
     def deliver_good(self, count, tenants=("acme",)):
         wanted = self.receiver.accepted["good"] + count * len(tenants)
         self.enqueue("good", count, tenants)
-        until(lambda: self.receiver.accepted["good"] >= wanted, "the good messages arrive")
+        wait_until(lambda: self.receiver.accepted["good"] >= wanted, "the good messages arrive")
 
     def age_failures(self, days):
         """As if the failing heads had been retried for so long, and were due."""
@@ -117,7 +118,7 @@ class Site(Deployment):
     def recover(self):
         self.receiver.answer = lambda tenant, kind: 204
         self.receiver.released.set()
-        until(lambda: self.count("outbox_lane WHERE state <> 'X'") == 0, "the backlog is delivered")
+        wait_until(lambda: self.count("outbox_lane WHERE state <> 'X'") == 0, "the backlog is delivered")
         assert self.count("outbox_lane") == 0, "a message died"
 
 
@@ -132,10 +133,10 @@ def test_nine_failing_tenants_do_not_stop_the_tenth():
             site.enqueue("bad", 20, TENANTS[:9])
             site.start_worker(transport=transport)
             site.deliver_good(5, TENANTS[9:])
-            until(lambda: site.count("outbox_tenant_breaker WHERE state IN ('open', 'held')") == 9, "each outage is recognised")
+            wait_until(lambda: site.count("outbox_tenant_breaker WHERE state IN ('open', 'held')") == 9, "each outage is recognised")
             site.deliver_good(50, TENANTS[9:])
             assert site.count("outbox_breaker_hold") == 0
-            until(lambda: 0 < site.count("outbox_lane WHERE state = 'L' AND tenant_id IN ('t0', 't8')") <= 8, "those that hang share half of the lanes")
+            wait_until(lambda: 0 < site.count("outbox_lane WHERE state = 'L' AND tenant_id IN ('t0', 't8')") <= 8, "those that hang share half of the lanes")
             site.receiver.answer = bad_gets(204)
             site.run("outbox", "probe", "--destination", "erp", *OUTBOX)  # ends the hour that one asked for
             site.recover()
@@ -145,11 +146,11 @@ def test_a_wait_that_one_tenant_asked_of_an_older_worker_binds_no_other_tenant()
     with Site(bad_gets(429)) as site:
         site.enqueue("bad", 20)
         site.start_worker(program=previous.build("0.3.0") / "trilha")
-        until(lambda: site.json("outbox", "breakers", *OUTBOX)[0]["retry_at"], "the older worker holds the destination")
+        wait_until(lambda: site.json("outbox", "breakers", *OUTBOX)[0]["retry_at"], "the older worker holds the destination")
         site.start_worker()
         site.deliver_good(5, TENANTS)
         assert site.receiver.requests["bad"] <= 16
-        until(lambda: site.count("outbox_tenant_breaker WHERE state = 'held'") and not site.count("outbox_lane WHERE state = 'L'"), "the tenant is held")
+        wait_until(lambda: site.count("outbox_tenant_breaker WHERE state = 'held'") and not site.count("outbox_lane WHERE state = 'L'"), "the tenant is held")
         site.receiver.answer = bad_gets(204)
         site.run("outbox", "probe", "--destination", "erp", *OUTBOX)
         site.recover()
@@ -188,7 +189,7 @@ def test_long_slow_lanes_give_their_slots_to_another_tenant():
             site.enqueue("slow", 8, TENANTS[:2])
         site.enqueue("good", 1, TENANTS[2:3])
         site.start_worker()
-        until(lambda: slow_before, "the third tenant is served")
+        wait_until(lambda: slow_before, "the third tenant is served")
         assert slow_before[0] <= 2 * 16, slow_before
 
 
@@ -198,7 +199,7 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
             site.enqueue("bad", each, tenants)
             began = time.monotonic()
             site.start_worker()
-            until(lambda tenants=tenants: site.receiver.requests["bad"] > 1000 + len(tenants) + 150, "the burst is spent")
+            wait_until(lambda tenants=tenants: site.receiver.requests["bad"] > 1000 + len(tenants) + 150, "the burst is spent")
             assert site.receiver.requests["bad"] <= 1000 + len(tenants) + 32 + 20 * (time.monotonic() - began)
             site.deliver_good(3)
             assert site.count("outbox_lane WHERE error_code IS NULL") > 1000
@@ -224,7 +225,7 @@ def test_new_messages_pass_five_hundred_that_hang():
         site.enqueue("bad", 500)
         site.enqueue("good", 20)
         site.start_worker()
-        until(lambda: site.receiver.accepted["good"] == 20, "the good messages arrive")
+        wait_until(lambda: site.receiver.accepted["good"] == 20, "the good messages arrive")
         assert site.receiver.requests["bad"] < 50
 
 
@@ -238,7 +239,7 @@ def test_an_outage_of_three_days_kills_nothing_and_its_end_cuts_every_backoff_sh
         assert site.receiver.requests == {"bad": 20, "good": 1}
         site.execute("UPDATE {p}outbox_lane SET " + ("due_at = '3000-01-01'" if site.postgres else "due_us = 32503680000000000"))
         site.start_worker()
-        until(lambda: site.receiver.requests["bad"] >= 22, "the worker has probed twice")
+        wait_until(lambda: site.receiver.requests["bad"] >= 22, "the worker has probed twice")
         site.recover()
 
 
@@ -247,10 +248,10 @@ def test_neither_an_unsteady_receiver_nor_a_wrong_secret_kills_a_message():
     with Site(lambda tenant, kind: 400) as site:
         site.enqueue("good", 2, TENANTS)
         site.start_worker("--weight", "2")
-        until(lambda: site.count("outbox_lane WHERE state = 'R' AND error_code IS NOT NULL") == 20, "all are refused and held")
+        wait_until(lambda: site.count("outbox_lane WHERE state = 'R' AND error_code IS NOT NULL") == 20, "all are refused and held")
         site.receiver.answer = lambda tenant, kind: draw.choice((204, 503))
         site.enqueue("good", 30, TENANTS)
-        until(lambda: site.receiver.accepted["good"] > 200, "most have arrived")
+        wait_until(lambda: site.receiver.accepted["good"] > 200, "most have arrived")
         site.recover()
 
 
@@ -284,7 +285,7 @@ def test_more_workers_or_lanes_send_more_of_one_tenant():
             site.enqueue("bad", 100)
             for options in workers:
                 site.start_worker("--timeout", "600", "--lease", "700", *options)
-            until(lambda: site.receiver.in_flight >= 32, "32 requests are in flight")
+            wait_until(lambda: site.receiver.in_flight >= 32, "32 requests are in flight")
             site.deliver_good(1, ["other"])
             assert site.receiver.requests["bad"] == 32
 
@@ -304,7 +305,7 @@ def test_a_failing_tenant_does_not_keep_the_only_lane():
             site.enqueue("bad", 500)
             site.enqueue("good", 30, ["other"])
             site.start_worker(option, "1")
-            until(lambda: site.receiver.accepted["good"] == 30, "the good messages arrive")
+            wait_until(lambda: site.receiver.accepted["good"] == 30, "the good messages arrive")
             assert order[:70].count("good") == 30, order
 
 
@@ -328,7 +329,7 @@ def test_a_rate_limit_gets_no_growing_bursts():
         site.receiver.retry_after = 1
         site.enqueue("good", 500)
         site.start_worker()
-        until(lambda: len(used) > 10, "ten bursts were sent")
+        wait_until(lambda: len(used) > 10, "ten bursts were sent")
         assert max(used.values()) <= 40, used
 
 

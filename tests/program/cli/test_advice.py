@@ -8,9 +8,10 @@ import shlex
 import subprocess
 import sys
 
-from program import PROGRAM, ROOT, TIMEOUT_S, environment, run, tap
-from stores import parsed
-from test_shortcuts import IDS, KIND, enqueue, ok, scene
+from known_ids import IDS, KIND, enqueue, ok, scene
+from support import tap
+from support.program import PROGRAM, ROOT, TIMEOUT_S, environment, run
+from support.stores import parsed
 
 ERROR = "SMTP_HOST is not set"
 LAUNCHER = "./launch trilha"

@@ -3,8 +3,9 @@ import json
 import re
 import sqlite3
 
-from program import ROOT, run, tap
-from stores import Store, order, parsed
+from support import tap
+from support.program import ROOT, run
+from support.stores import Store, order, parsed
 
 
 def test_list_shows_who_did_what():

@@ -8,7 +8,8 @@ import signal
 import sqlite3
 import threading
 
-from program import TIMEOUT_S, Folder, run, tap
+from support import tap
+from support.program import TIMEOUT_S, Folder, run
 
 
 def connect(folder, name):

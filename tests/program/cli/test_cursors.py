@@ -1,27 +1,12 @@
 # cli: cursors that were lost or do not fit the log, `consumers repair`, and `events tail` on a log that goes back.
-import contextlib
 import signal
-import sqlite3
 
-from program import tap
-from stores import parsed
-from test_consume import CONSUME, PYTHON, TYPE, consume, fill, finish, letters, sequences, stores, wait_until
-from test_postgres import psql
+from consumers import CONSUME, PYTHON, TYPE, consume, fill, finish, letters, sequences, stores
+from support import tap, wait_until
+from support.postgres_store import change
+from support.stores import parsed
 
 REPAIR = ("consumers", "repair", "--colony", "D-4")
-
-
-def change(store, sql):
-    """Runs SQL in one transaction, past the log's guards. {.} joins a schema and a table."""
-    url = getattr(store, "url", None)
-    if url:
-        guard = "ALTER TABLE core.event_log {} TRIGGER event_log_append_only;" if "event_log" in sql else ""
-        psql(url, "-c", guard.format("DISABLE") + sql.replace("{.}", ".") + ";" + guard.format("ENABLE ALWAYS"))
-        return
-    with contextlib.closing(sqlite3.connect(store.path / "trilha.db", isolation_level=None, timeout=30)) as db:
-        guards = db.execute("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = 'core_event_log'").fetchall()
-        db.executescript("BEGIN IMMEDIATE;" + "".join(f"DROP TRIGGER {name};" for name, _ in guards) + sql.replace("{.}", "_") + ";"
-                         + "".join(text + ";" for _, text in guards) + "COMMIT")
 
 
 def rewind(store, last, more=""):

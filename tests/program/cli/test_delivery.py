@@ -4,8 +4,9 @@ import re
 import sqlite3
 import sys
 
-from program import PROGRAM, ROOT, tap
-from stores import Store, parsed
+from support import tap
+from support.program import PROGRAM, ROOT
+from support.stores import Store, parsed
 
 TEXT = (ROOT / "docs/guide/consumers.md").read_text(encoding="utf-8")
 

@@ -4,9 +4,9 @@ import os
 import re
 import subprocess
 
-import program
-from program import PROGRAM, Folder, tap
-from stores import parsed
+from support import program, tap
+from support.program import PROGRAM, Folder
+from support.stores import parsed
 
 
 def run_demo(folder, *words, **env):

@@ -2,9 +2,9 @@
 import json
 import signal
 
-from program import tap
-from stores import ORDER_TYPE, Store, order, parsed
-from test_consume import CONSUME, PYTHON, fill, letters, sequences, stores, wait_until
+from consumers import CONSUME, PYTHON, fill, letters, sequences, stores
+from support import tap, wait_until
+from support.stores import ORDER_TYPE, Store, order, parsed
 
 BILLED = "pedido.faturado"
 

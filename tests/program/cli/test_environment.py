@@ -6,7 +6,8 @@ import resource
 import stat
 import subprocess
 
-from program import PROGRAM, ROOT, TIMEOUT_S, Folder, Outcome, environment, tap
+from support import tap
+from support.program import PROGRAM, ROOT, TIMEOUT_S, Folder, Outcome, environment
 
 SCHEMA = {"tipo": "ambiente.medido", "versao": "1.0.0", "schema": {
     "$schema": "https://json-schema.org/draft/2020-12/schema", "type": "object", "required": ["peso"],

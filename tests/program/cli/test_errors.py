@@ -2,8 +2,9 @@
 import os
 import re
 
-from program import ROOT, run, tap
-from stores import parsed
+from support import tap
+from support.program import ROOT, run
+from support.stores import parsed
 
 DOCUMENT = ROOT / "docs/operating/api.md"
 

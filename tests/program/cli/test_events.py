@@ -2,9 +2,9 @@
 import json
 import signal
 
-import program
-from program import run, tap
-from stores import CORRELATION, Store, order, parsed
+from support import program, tap
+from support.program import run
+from support.stores import CORRELATION, Store, order, parsed
 
 ID = "0d5e8f0a-1c2b-4d3e-8f4a-5b6c7d8e9f01"
 

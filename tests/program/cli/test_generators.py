@@ -2,7 +2,8 @@
 import json
 import subprocess
 
-from program import ROOT, Folder, tap
+from support import tap
+from support.program import ROOT, Folder
 
 HERE = ROOT / "tests/program/cli/generators"
 ORDER = {"id": "7f1c1d0e-8a55-4c59-9d56-3a1f6f0b9e21", "phone": None, "total": "10.56", "count": 1, "tags": [],

@@ -5,7 +5,8 @@ import shlex
 import shutil
 import subprocess
 
-from program import ROOT, Folder, run, tap
+from support import tap
+from support.program import ROOT, Folder, run
 
 
 @functools.lru_cache(maxsize=None)

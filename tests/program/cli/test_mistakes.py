@@ -3,9 +3,9 @@ import os
 import sqlite3
 import subprocess
 
-import test_postgres
-from program import PROGRAM, TIMEOUT_S, environment, tap
-from stores import Store
+from support import postgres_store, tap
+from support.program import PROGRAM, TIMEOUT_S, environment
+from support.stores import Store
 
 TYPE = """tipo: a.b
 versao: "1.0.0"
@@ -243,7 +243,7 @@ def test_a_database_that_another_program_holds_is_named_as_the_reason():
 
 
 def test_mistakes_on_postgresql_are_answered_too():
-    with test_postgres.Database() as database, Store() as store:
+    with postgres_store.Database() as database, Store() as store:
         server, _, name = database.url.partition("?")[0].rpartition("/")
         absent = database.url.replace("/" + name, "/" + name + "_absent")
         stranger = database.url.replace(server.split("//")[1].split("@")[0] + "@", "nobody_" + name + ":x@")

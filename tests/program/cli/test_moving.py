@@ -4,8 +4,8 @@ import sqlite3
 import sys
 import time
 
-from program import tap
-from stores import FOREIGN_MAPPING, Producer, parsed
+from support import tap
+from support.stores import FOREIGN_MAPPING, Producer, parsed
 
 
 class Moving(Producer):

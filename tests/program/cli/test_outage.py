@@ -6,10 +6,10 @@ import sqlite3
 import threading
 import time
 
-from program import tap
-from stores import CORRELATION, parsed
-from test_postgres import Database, PostgresStore, query_patiently
-from test_webhook import STORE, Producer, Receiver, reply
+from support import tap, wait_until
+from support.postgres_store import Database, PostgresStore, query_patiently
+from support.stores import CORRELATION, parsed
+from support.webhooks import STORE, Producer, Receiver, reply
 
 
 def outbox(producer, *words):
@@ -150,13 +150,6 @@ def test_retry_after_binds_a_second_worker():
         assert len(receiver.requests) == 1 and breaker(producer)["retry_at"] is not None
 
 
-def until(condition):
-    end = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.05)
-
-
 def test_a_probe_reaches_a_running_worker_that_was_told_to_wait():
     back = threading.Event()
     with Producer() as producer, Receiver(lambda peer, n: (reply(204) if back.is_set() else reply(503, "Retry-After: 3000"))(peer, n)) as receiver:
@@ -168,10 +161,10 @@ def test_a_probe_reaches_a_running_worker_that_was_told_to_wait():
                                     stderr="worker.log")
             stack.callback(worker.communicate, timeout=60)
             stack.callback(worker.terminate)
-            until(lambda: lanes(producer)[0]["status"] == "Failed")
+            wait_until(lambda: lanes(producer)[0]["status"] == "Failed", seconds=120)
             back.set()
             assert "probe it now" in outbox(producer, "probe", "--destination", "shop").out
-            until(lambda: lanes(producer) == [])
+            wait_until(lambda: lanes(producer) == [], seconds=120)
         assert len(receiver.requests) == 3
 
 
@@ -182,14 +175,14 @@ def test_messages_for_the_log_are_held_while_its_database_is_down_and_then_drain
                        "correlation_id) VALUES ('acme', 'pedido', '1', 'pedido.criado', '1.0.0', ?, 'loja', ?)", (json.dumps({"pedido": name}), CORRELATION))
 
     def probe_until(condition):
-        until(lambda: outbox(producer, "probe", "--destination", "shop").status == 0 and condition())
+        wait_until(lambda: outbox(producer, "probe", "--destination", "shop").status == 0 and condition(), seconds=120)
 
     with Database(migrated=True) as database, PostgresStore(database.url) as log, Producer() as producer, contextlib.ExitStack() as stack:
         worker = producer.start("worker", "run", *STORE, "--destination", "shop", "--bus", "--log", database.url, "--attempts", "6", stderr="worker.log")
         stack.callback(worker.communicate, timeout=60)
         stack.callback(worker.terminate)
         say("before")
-        until(lambda: lanes(producer) == [])
+        wait_until(lambda: lanes(producer) == [], seconds=120)
         query_patiently(f"ALTER DATABASE {database.name} ALLOW_CONNECTIONS false")
         query_patiently(f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '{database.name}'")
         say("first")
@@ -200,7 +193,7 @@ def test_messages_for_the_log_are_held_while_its_database_is_down_and_then_drain
         query_patiently(f"ALTER DATABASE {database.name} ALLOW_CONNECTIONS true")
         probe_until(lambda: lanes(producer) == [])
         assert [event["payload"]["pedido"] for event in parsed(log.run("events", "replay").out)] == ["before", "first", "second"]
-        until(lambda: breaker(producer)["state"] == "closed")
+        wait_until(lambda: breaker(producer)["state"] == "closed", seconds=120)
 
 
 def test_removing_a_route_warns_and_its_messages_can_be_discarded():

@@ -5,9 +5,9 @@ import re
 import signal
 import sqlite3
 
-import program
-from program import ROOT, Folder, tap
-from stores import Store, parsed
+from support import program, tap
+from support.program import ROOT, Folder
+from support.stores import Store, parsed
 
 STORE = ("--store", "sqlite:app.db", "--schema", "billing")
 CORRELATION = "a8767a61-82e6-4978-b826-563ee88b6727"

@@ -1,63 +1,10 @@
 # cli: the same commands on a PostgreSQL database.
 import json
-import os
 import secrets
-import shutil
-import subprocess
 
-import program
-from program import tap, templates
-import postgres
-from postgres import disconnect, query  # program puts tests/support on the path
-from stores import Store, order, parsed
-
-SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
-
-
-def psql(url, *words, **more):
-    return subprocess.run(["psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", url, *words], check=True, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, text=True, timeout=program.TIMEOUT_S, **more).stdout
-
-
-def query_patiently(sql):
-    return postgres.query_patiently(SERVER, sql)
-
-
-class Database:
-    """A database of the test server, empty or a migrated copy of the template; gone afterwards."""
-
-    def __init__(self, migrated=False):
-        self.migrated = migrated
-
-    def __enter__(self):
-        if not SERVER or shutil.which("psql") is None:
-            tap.skip("no test server (TRILHA_TEST_POSTGRES_URL) or no psql")
-        self.name = "cli_" + secrets.token_hex(6)
-        if self.migrated:
-            templates.create_database(program.run, SERVER, self.name, None)
-        else:
-            query_patiently(f"CREATE DATABASE {self.name}")
-        base, _, options = SERVER.partition("?")
-        self.url = base.rsplit("/", 1)[0] + "/" + self.name + ("?" + options if options else "")
-        return self
-
-    def __exit__(self, *_):
-        disconnect(self.url)
-        query_patiently(f"DROP DATABASE {self.name} WITH (FORCE)")
-
-
-class PostgresStore(Store):
-    """The scene of the other test files, with every command sent to the database."""
-
-    def __init__(self, url):
-        super().__init__()
-        self.url = url
-
-    def run(self, *words, **more):
-        return super().run(*words, TRILHA_STORE=self.url, **more)
-
-    def start(self, *words, **more):
-        return super().start(*words, TRILHA_STORE=self.url, **more)
+from support import program, tap
+from support.postgres_store import Database, PostgresStore, psql
+from support.stores import order, parsed
 
 
 def test_main_job_works_on_postgresql():

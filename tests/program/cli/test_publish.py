@@ -7,9 +7,9 @@ import signal
 import subprocess
 import time
 
-import program
-from program import Folder, run, tap
-from stores import TYPES, Store, order, parsed
+from support import program, tap
+from support.program import Folder, run
+from support.stores import TYPES, Store, order, parsed
 
 ID = "0d5e8f0a-1c2b-4d3e-8f4a-5b6c7d8e9f01"
 

@@ -5,8 +5,9 @@ import os
 import re
 import stat
 
-from program import Folder, run, tap
-from stores import ORDER_TYPE, TYPES, Store, parsed
+from support import tap
+from support.program import Folder, run
+from support.stores import ORDER_TYPE, TYPES, Store, parsed
 
 
 def changed(**more):

@@ -5,9 +5,9 @@ import os
 import sqlite3
 import time
 
-import test_postgres
-from program import TIMEOUT_S, tap
-from stores import Store
+from support import postgres, postgres_store, tap
+from support.program import TIMEOUT_S
+from support.stores import Store
 
 KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 TABLE = "core.event_type_version" if KIND == "postgresql" else "core_event_type_version"
@@ -16,13 +16,13 @@ TABLE = "core.event_type_version" if KIND == "postgresql" else "core_event_type_
 @contextlib.contextmanager
 def scene():
     with contextlib.ExitStack() as stack:
-        yield stack.enter_context(test_postgres.PostgresStore(stack.enter_context(test_postgres.Database(migrated=True)).url)
+        yield stack.enter_context(postgres_store.PostgresStore(stack.enter_context(postgres_store.Database(migrated=True)).url)
                                   if KIND == "postgresql" else Store())
 
 
 def execute(store, sql):
     if KIND == "postgresql":
-        test_postgres.query(store.url, sql)
+        postgres.query(store.url, sql)
         return
     with contextlib.closing(sqlite3.connect(store.path / "trilha.db", isolation_level=None)) as db:
         db.execute(sql)
@@ -121,7 +121,7 @@ def at_once(store, *commands):
     try:
         for words in commands:
             processes.append(store.start("registry", *words))
-            while int(test_postgres.query(store.url, waiting)[0][0]) < len(processes):
+            while int(postgres.query(store.url, waiting)[0][0]) < len(processes):
                 assert time.monotonic() < end
                 time.sleep(0.02)
     finally:
@@ -144,9 +144,9 @@ def test_changes_at_the_same_time_are_checked_against_each_other():
         apply(store, version(0))
         assert at_once(store, command(version(1, n={"type": "string"})), command(version(2, n={"type": "integer"}))) == [0, 3]
         assert at_once(store, ("deprecate", "t", "1.0.0"), command(version(0, "b"))) == [0, 0]
-        assert test_postgres.query(store.url, f"SELECT status, descricao FROM {TABLE} WHERE tipo = 't' AND versao = '1.0.0'") == [("deprecated", "b")]
+        assert postgres.query(store.url, f"SELECT status, descricao FROM {TABLE} WHERE tipo = 't' AND versao = '1.0.0'") == [("deprecated", "b")]
         assert at_once(store, command(version(3, n={"type": "string"})), ("deprecate", "t")) == [0, 0]
-        assert test_postgres.query(store.url, f"SELECT DISTINCT status FROM {TABLE} WHERE tipo = 't'") == [("deprecated",)]
+        assert postgres.query(store.url, f"SELECT DISTINCT status FROM {TABLE} WHERE tipo = 't'") == [("deprecated",)]
 
 
 if __name__ == "__main__":

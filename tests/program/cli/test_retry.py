@@ -2,9 +2,9 @@
 import contextlib
 import json
 
-from program import tap
-from stores import order, parsed
-from test_shortcuts import enqueue, ok, scene
+from known_ids import enqueue, ok, scene
+from support import tap
+from support.stores import order, parsed
 
 IDS = ("0199aaaa-0000-7000-8000-0000000000a1", "0199bbbb-0000-7000-8000-0000000000b1", "0199bbbb-0000-7000-8000-0000000000b2")
 SHORT = [f"{one[:8]}-{one[-8:]}" for one in IDS]

@@ -2,7 +2,8 @@
 import concurrent.futures
 import json
 
-from program import Folder, tap
+from support import tap
+from support.program import Folder
 
 KEEP, HASH = {"type": "string", "x-redacao": "manter"}, {"type": "string", "x-redacao": "hash"}
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}

@@ -4,7 +4,8 @@ import json
 import os
 import random
 
-from program import Folder, tap
+from support import tap
+from support.program import Folder
 
 COUNT = int(os.environ.get("TRILHA_RANDOM_SCHEMAS", "150"))
 NAMES = ["a", "b", "c", "lat", "lng"]

@@ -4,8 +4,8 @@ import os
 import pathlib
 import sys
 
-import program
-from program import Folder, run, tap
+from support import program, tap
+from support.program import Folder
 
 SHARED = pathlib.Path(os.environ.get("TRILHA_SHARED", program.ROOT.parent / "shared"))
 SUITE = SHARED / "conformance/json-schema-test-suite"

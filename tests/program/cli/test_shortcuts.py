@@ -1,42 +1,9 @@
 # cli: what saves an operator's typing: sources from the file, prefixes of ids, narrow lanes, and the newest rows first.
-import contextlib
 import json
-import os
-import sqlite3
 
-import test_postgres
-from program import tap
-from stores import CORRELATION, Store, order, parsed
-
-KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
-IDS = ("abcd1111-0000-7000-8000-000000000001", "abcd1111-0000-7000-8000-000000000002", "abcd2222-0000-7000-8000-000000000001")
-
-
-@contextlib.contextmanager
-def scene():
-    """A log, and a file whose only source is the outbox billing."""
-    with contextlib.ExitStack() as stack:
-        url = stack.enter_context(test_postgres.Database(migrated=True)).url if KIND == "postgresql" else "sqlite:app.db"
-        store = stack.enter_context(test_postgres.PostgresStore(url) if KIND == "postgresql" else Store())
-        store.source = url
-        store.write("trilha.yaml", f"sources: [{{name: billing, store: '{url}', schema: billing, destinations: [erp]}}]\n")
-        yield store
-
-
-def ok(store, *words):
-    outcome = store.run(*words)
-    assert outcome.status == 0, outcome
-    return outcome.out
-
-
-def enqueue(store, message_id, key, tenant="acme"):
-    values = {"tenant_id": tenant, "aggregate_type": "invoice", "aggregate_key": key, "message_type": "invoice.issued", "version": "1.0.0",
-              "payload": "{}", "origin": "billing", "correlation_id": CORRELATION, "message_id": message_id}
-    if KIND == "postgresql":
-        test_postgres.query(store.source, "SELECT billing.outbox_enqueue(" + ", ".join(f"{name} => '{value}'" for name, value in values.items()) + ")")
-        return
-    with contextlib.closing(sqlite3.connect(store.path / "app.db", isolation_level=None)) as db:
-        db.execute(f"INSERT INTO billing_outbox_enqueue ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", list(values.values()))
+from known_ids import IDS, KIND, enqueue, ok, scene
+from support import postgres, tap
+from support.stores import CORRELATION, Store, order, parsed
 
 
 def test_a_missing_schema_means_the_only_outbox_and_a_wrong_one_is_answered_with_the_choices():
@@ -104,14 +71,14 @@ def test_the_relay_duty_passes_source_check():
         role = "relay_" + store.source.rsplit("/", 1)[1].partition("?")[0]
         ok(store, "outbox", "install")
         ok(store, "outbox", "route", "*", "erp")
-        test_postgres.query(store.source, f"CREATE ROLE {role} LOGIN PASSWORD 'relay'")
+        postgres.query(store.source, f"CREATE ROLE {role} LOGIN PASSWORD 'relay'")
         try:
             ok(store, "outbox", "grant", role, "--duty", "relay")
             url = store.source + ("&" if "?" in store.source else "?") + f"user={role}&password=relay"
             store.write("relay.yaml", f"sources: [{{name: billing, store: '{url}', schema: billing, destinations: [erp]}}]\n")
             ok(store, "source", "check", "--config", "relay.yaml")
         finally:
-            test_postgres.query(store.source, f"DROP OWNED BY {role}; DROP ROLE {role}")
+            postgres.query(store.source, f"DROP OWNED BY {role}; DROP ROLE {role}")
 
 
 def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():

@@ -3,7 +3,8 @@ import json
 import re
 import subprocess
 
-from program import ROOT, Folder, tap
+from support import tap
+from support.program import ROOT, Folder
 
 HERE = ROOT / "tests/program/cli/generators"
 PACKAGE = ROOT / "bindings" / "node"

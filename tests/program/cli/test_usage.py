@@ -7,8 +7,8 @@ import socket
 import subprocess
 import sys
 
-import program
-from program import Folder, run, tap
+from support import program, tap
+from support.program import Folder, run
 
 
 def test_help_names_every_command_and_ends_with_0():

@@ -11,14 +11,13 @@ import signal
 import sqlite3
 import ssl
 import subprocess
-import sys
 import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
-from server import Answer, Server, program, tap, test_postgres
-from stores import Store
-from test_proxy import NGINX, Nginx
+from support import postgres, program, tap
+from support.nginx import NGINX, Nginx
+from support.server import Answer, Server
+from support.stores import Store
 
 REPROCESS = "/api/events/dlq/reprocessar"
 
@@ -116,7 +115,7 @@ def locked_logins(server):
         session.stdin.write(b"BEGIN; LOCK core.console_login; SELECT 1;\n")
         session.stdin.flush()
         program.read_lines(session, 1)
-        yield lambda: ("t",) in test_postgres.query(url, "SELECT bool_or(NOT granted) FROM pg_locks WHERE relation = 'core.console_login'::regclass "
+        yield lambda: ("t",) in postgres.query(url, "SELECT bool_or(NOT granted) FROM pg_locks WHERE relation = 'core.console_login'::regclass "
                                                       "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())")
 
 

@@ -4,8 +4,7 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
-from server import program
+from support import program
 
 if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/playwright-core").exists():
     print("1..0 # SKIP needs node and playwright-core (tools/install-tools test)")

@@ -4,11 +4,10 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
-from server import program, test_postgres
+from support import postgres_store, program
 
 if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/playwright-core").exists():
     print("1..0 # SKIP needs node and playwright-core (tools/install-tools test)")
     sys.exit()
-with test_postgres.Database() as database:
+with postgres_store.Database() as database:
     sys.exit(subprocess.run(["node", pathlib.Path(__file__).with_name("storage.mjs"), program.PROGRAM, database.url], check=False).returncode)

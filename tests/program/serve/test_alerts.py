@@ -1,10 +1,10 @@
 # serve: the program that is told when an alert begins and ends.
-from outboxes import Outbox, at_its_quota
-from server import KIND, Server, tap
-from stores import order
-from test_cursors import change
-
-SAY = """{command: [/bin/sh, -c, 'echo "$TRILHA_ALERT $TRILHA_ALERT_STATE $TRILHA_ALERT_VALUE $TRILHA_ALERT_AT" >> told']}"""
+from clinic import SAY
+from support import tap
+from support.outboxes import Outbox, at_its_quota
+from support.postgres_store import change
+from support.server import KIND, Server
+from support.stores import order
 
 
 def told(server):

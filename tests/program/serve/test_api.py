@@ -5,8 +5,9 @@ import shutil
 import signal
 import subprocess
 
-from server import KIND, Server, program, tap, test_postgres
-from stores import CORRELATION, order
+from support import postgres_store, program, tap
+from support.server import KIND, Server
+from support.stores import CORRELATION, order
 
 NIL = "00000000-0000-0000-0000-000000000000"
 PROBLEM = "application/problem+json"
@@ -408,7 +409,7 @@ def the_role_for_operators_is_enough_for_the_service():
         failed(server)
         server.stop()
         role, owner = "ops_" + server.database.name, server.store.url
-        test_postgres.psql(owner, "-c", f"CREATE ROLE {role} LOGIN PASSWORD 'pw' IN ROLE trilha_operator")
+        postgres_store.psql(owner, "-c", f"CREATE ROLE {role} LOGIN PASSWORD 'pw' IN ROLE trilha_operator")
         try:
             server.store.url = re.sub("//[^@/]*@", f"//{role}:pw@", owner)
             assert role in server.store.url
@@ -427,7 +428,7 @@ def the_role_for_operators_is_enough_for_the_service():
             assert server.stop() == 0
         finally:
             server.store.url = owner
-            test_postgres.psql(owner, "-c", f"DROP OWNED BY {role}", "-c", f"DROP ROLE {role}")
+            postgres_store.psql(owner, "-c", f"DROP OWNED BY {role}", "-c", f"DROP ROLE {role}")
 
 
 if KIND == "postgresql":  # a database that refuses connections; a file has no such state

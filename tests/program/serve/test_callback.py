@@ -3,8 +3,9 @@ import json
 import time
 import uuid
 
-from outboxes import CALLBACK, SECRET, Outbox, callback_of, signed
-from server import Server, tap
+from support import tap
+from support.outboxes import CALLBACK, SECRET, Outbox, callback_of, signed
+from support.server import Server
 
 NEWER = "whsec_" + "QUJDREVGR0hJSktMTU5PUFFSU1RVVldYWVo0NTY3ODk="
 REFUSAL = {"type", "title", "status"}

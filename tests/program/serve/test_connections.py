@@ -4,8 +4,8 @@ import json
 import shlex
 import urllib.parse
 
-from server import tap, test_postgres
-from service import Site
+from support import postgres, tap
+from support.service import Site
 
 
 def consumers(count):
@@ -21,14 +21,14 @@ def owner(site, limit):
     role = f"app_{database}"
 
     def ask(sql):
-        return test_postgres.query(admin, sql)
+        return postgres.query(admin, sql)
 
     ask(f"CREATE ROLE {role} LOGIN CREATEROLE PASSWORD 'pw' CONNECTION LIMIT {limit}; ALTER DATABASE {database} OWNER TO {role}")
     site.url = f"postgresql://{role}:pw@{parts.hostname}:{parts.port}/{database}"
     try:
         yield role, ask
     finally:
-        test_postgres.disconnect(site.url)
+        postgres.disconnect(site.url)
         ask(f"REASSIGN OWNED BY {role} TO CURRENT_USER; DROP OWNED BY {role}; DROP ROLE {role}")
 
 
@@ -53,7 +53,7 @@ def test_a_hundred_parts_work_on_twelve_connections_and_leave_the_rest_to_the_ap
         publish(site)
         site.send(1, 1)
         instance.until(lambda: len(site.lines("handled")) >= 40 and len(site.receiver.got) >= 60)
-        test_postgres.disconnect(site.url)
+        postgres.disconnect(site.url)
         instance.until(lambda: int(ask(f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{role}'")[0][0]) <= 12)
         assert "too many connections" not in (site.folder.path / "serve1.log").read_text()
         site.configure(site.erp(), consumers(41))

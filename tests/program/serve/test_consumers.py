@@ -1,8 +1,8 @@
 # serve: the service's consumers in a rolling deploy, many at once, and while they retry.
 import json
 
-from server import tap
-from service import Site
+from support import tap
+from support.service import Site
 
 
 def consumer(colony, *types, more=""):

@@ -7,7 +7,8 @@ import select
 import signal
 import socket
 
-from server import Server, tap
+from support import tap
+from support.server import Server
 
 CROWD = int(os.environ.get("TRILHA_CROWD", "10000"))
 INSIDE = 256  # serve.limits.connections

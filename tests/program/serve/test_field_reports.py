@@ -8,8 +8,9 @@ import pathlib
 import subprocess
 import time
 
-from server import KIND, Answer, Server, program, tap
-from stores import order
+from support import program, tap
+from support.server import KIND, Answer, Server
+from support.stores import order
 
 IMAGE = "<img src=x onerror=alert(1)>"
 MARK = "S3CR3T-M4RK"

@@ -1,94 +1,14 @@
 # serve: `doctor`, `status`, the overview, /statusz, the metrics and the alerts show the same findings, and each remedy works.
 import concurrent.futures
-import contextlib
 import json
-import os
 import shutil
 import signal
 import socket
-import subprocess
-import uuid
 
-from server import KIND, Server, program, tap, test_postgres
-from service import Handler, Site
-from test_alerts import SAY
-
-API = ", api: {port: 0, allow: [127.0.0.0/8], requests_per_minute: 100000, burst: 10000}, access: {keys: [dev.pem.pub]%s}"
-ON_POSTGRES = tap.only_if(KIND == "postgresql")
-ON_SQLITE = tap.only_if(KIND == "sqlite")
-
-
-class Clinic(Site):
-    """A site whose service has an API."""
-
-    def __enter__(self):
-        super().__enter__()
-        self.run("init", "--store", "sqlite:tokens.db", template=True)
-        self.token = self.issue()
-        return self
-
-    def issue(self, *words):
-        return self.run("token", "issue", "dev.pem", "--store", "sqlite:tokens.db", *words).out.strip()
-
-    def configure(self, *given, access="", serve="", **more):
-        super().configure(*given, serve=API % access + serve, **more)
-
-    def start(self, *words, **more):
-        instance = super().start(*words, **more)
-        instance.token = self.token
-        return instance
-
-    def doctor(self, *words):
-        return relevant(json.loads(line) for line in self.folder.run("doctor", "--json", *words).out.splitlines())
-
-    def status(self, *words):
-        return json.loads(self.run("status", "--json", *words).out)
-
-    def follow(self, finding):
-        variables = program.environment()
-        variables["PATH"] = os.path.dirname(program.PROGRAM) + os.pathsep + variables["PATH"]
-        return subprocess.run(["sh", "-c", finding["fix"]], cwd=self.folder.path, env=variables, capture_output=True, text=True,
-                              timeout=program.TIMEOUT_S, check=False)
-
-    def publish(self, name):
-        self.run("publish", "--type", name, "--origin", "shop", stdin='{"lane": 1, "n": 1}')
-
-
-def relevant(findings):
-    """Without what the test server causes: it has no fsync, and other tests use it too."""
-    return [f for f in findings if f["level"] != "ok" and (f["kind"] or f["check"] not in ("server", "role", "rights", "transactions", "disk"))]
-
-
-def kinds(findings):
-    return sorted(str(f["kind"]) for f in relevant(findings))
-
-
-def overview(instance, **more):
-    answer = instance.get("/api/v1/overview", **more)
-    assert answer.status == 200, answer
-    return answer.json()
-
-
-def everywhere(site, instance, *expected):
-    """Waits until every reader shows these kinds; returns the overview's findings by kind."""
-    readers = {"overview": lambda: overview(instance)["findings"], "statusz": lambda: instance.status("/statusz").json()["health"]["findings"],
-               "status": lambda: site.status()["findings"], "doctor": site.doctor}
-    for name, read in readers.items():
-        try:
-            instance.until(lambda read=read: kinds(read()) == sorted(expected))
-        except AssertionError as error:
-            raise AssertionError((name, relevant(read()))) from error
-    return {f["kind"]: f for f in relevant(overview(instance)["findings"])}
-
-
-def press(instance, finding, name, **body):
-    action, = (action for action in finding["actions"] if action["name"] == name)
-    answer = instance.call(action["method"], action["path"], body=body)
-    assert answer.status == 200, answer
-
-
-def consumer(colony, types="order.paid", command="cat", more=""):
-    return f"{{colony: {colony}, types: [{types}], each: {'false' if command.startswith('./') else 'true'}, command: [{command}]{more}}}"
+from clinic import ON_POSTGRES, ON_SQLITE, SAY, Clinic, Refusing, consumer, everywhere, kinds, login, overview, press, relevant
+from support import postgres, tap
+from support.server import KIND, Server
+from support.service import Site
 
 
 def test_a_failing_part_and_a_refused_reload_reach_every_reader_of_every_instance():
@@ -158,14 +78,6 @@ def test_a_drained_worker_is_started_again_through_the_api():
         press(instance, stuck, "start_part", part=stuck["part"], reason="drained by mistake")
         instance.until(lambda: site.receiver.got)
         everywhere(site, instance)
-
-
-class Refusing(Handler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(401)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
 
 
 def test_held_lanes_show_the_receivers_status_and_a_tenant_sees_only_its_own():
@@ -314,16 +226,6 @@ def test_fifty_healthy_sources_raise_no_alarm():
         assert views[0]["sources"][7]["destinations"][0]["destination"] == "erp"
 
 
-@contextlib.contextmanager
-def login(site, options=""):
-    name = "health_" + uuid.uuid4().hex
-    test_postgres.query(site.url, f"CREATE ROLE {name} LOGIN PASSWORD 'secret' {options}")
-    try:
-        yield name, site.url + ("&" if "?" in site.url else "?") + f"user={name}&password=secret"
-    finally:
-        test_postgres.query(site.url, f"DROP OWNED BY {name}; DROP ROLE {name}")
-
-
 @ON_POSTGRES
 def test_a_reader_sees_what_the_owner_sees_and_a_check_that_may_not_run_is_unknown():
     with Clinic() as site, login(site) as (name, url):
@@ -374,11 +276,11 @@ def test_a_read_only_database_and_a_full_server_are_named():
         with login(site, "CONNECTION LIMIT 0") as (_, url):
             refused = site.folder.run("publish", "--store", url, "--type", "a.b", "--origin", "shop", stdin="{}")
             assert "STORE_CONNECTIONS" in refused.err and "max_connections" in refused.err, refused
-        test_postgres.query(site.url, f"ALTER DATABASE {site.database.name} SET default_transaction_read_only = on")
+        postgres.query(site.url, f"ALTER DATABASE {site.database.name} SET default_transaction_read_only = on")
         finding = everywhere(site, instance, "read_only")["read_only"]
-        test_postgres.disconnect(site.url)
+        postgres.disconnect(site.url)
         for statement in finding["fix"].split(" -c ")[1:]:
-            test_postgres.query(site.url, statement.strip("'"))
+            postgres.query(site.url, statement.strip("'"))
         assert not site.doctor()
 
 

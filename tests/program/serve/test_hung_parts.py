@@ -4,8 +4,8 @@ import re
 import sys
 import time
 
-from server import tap
-from test_health import Clinic
+from clinic import Clinic
+from support import tap
 
 LIMITS_S = {"purge/slow": 45, "archive/log": 315}
 PATIENCE_S = 120

@@ -9,8 +9,9 @@ import subprocess
 import threading
 import time
 
-from server import Server, tap
-from test_tls import make_certificate
+from support import tap
+from support.server import Server
+from support.tls_server import make_certificate
 
 
 def jwk_of(path, **more):

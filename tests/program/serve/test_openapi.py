@@ -5,34 +5,16 @@ import random
 import re
 import urllib.parse
 
-from outboxes import Outbox, callback_of, signed
-from server import Server, program, tap
-from stores import CORRELATION, order
-
-try:
-    import yaml
-except ImportError:
-    yaml = None
+from support import program, tap
+from support.openapi import check, document, resolved, validated
+from support.outboxes import Outbox, callback_of, signed
+from support.server import Server
+from support.stores import CORRELATION, order
 
 ROUNDS = int(os.environ.get("TRILHA_OPENAPI_ROUNDS", "25"))
 SEED = int(os.environ.get("TRILHA_OPENAPI_SEED", "1"))
 WRONG = ["", "0", "-1", "x", "1e3", "%00", "%", "%ff", "' OR 1=1 --", "../../etc/passwd", "\u202e", "9" * 30, "a" * 3000, "<script>", "null", "é",
          "2026-13-45T99:99:99Z", "0001-01-01T00:00:00Z", "NaN", "${x}", "{{7*7}}"]
-
-
-def document():
-    if yaml is None:
-        tap.skip("PyYAML is not installed")
-    return yaml.safe_load((program.ROOT / "docs/openapi.yaml").read_text(encoding="utf-8"))
-
-
-def resolved(api, node):
-    while "$ref" in node:
-        found = api
-        for part in node["$ref"][2:].split("/"):
-            found = found[part]
-        node = found
-    return node
 
 
 def operations(api):
@@ -97,23 +79,6 @@ def bodies(chance, api, operation, event_id):
     first = schema["required"][0]
     wrong = [None, {}, [], {first: None}, {first: ""}, {**right, "a": 1}, "D-4", 7, {first: {"$gt": ""}}, {**right, first: 7}]
     return json.dumps(right if chance.random() < 0.5 else chance.choice(wrong))
-
-
-def check(api, server, kept, where, operation, answer):
-    assert str(answer.status) in operation["responses"], (where, answer)
-    content = resolved(api, operation["responses"][str(answer.status)])["content"]
-    kind = answer.headers["content-type"]
-    assert kind in content, (where, answer)
-    kept.setdefault(json.dumps(content[kind]["schema"]), []).append((where, answer.json()))
-
-
-def validated(api, server, kept):
-    """Every body against its schema, by our own validator."""
-    for number, (schema, found) in enumerate(kept.items()):
-        server.store.write("answer.schema.json", json.dumps({**json.loads(schema), "components": api["components"]}))
-        server.store.write("answers.jsonl", "".join(json.dumps(body) + "\n" for _, body in found))
-        outcome = server.store.run("schema", "validate", "--schema", "answer.schema.json", "answers.jsonl")
-        assert outcome.status == 0, (number, schema, [where for where, _ in found][:5], outcome)
 
 
 def test_generated_requests_get_documented_answers():

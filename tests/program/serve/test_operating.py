@@ -5,14 +5,15 @@ import sqlite3
 import time
 import uuid
 
-from server import KIND, program, tap, test_postgres
-from service import Site
-from test_declared import CONSUME, SOURCE, WORKER, Shop
+from shop import CONSUME, SOURCE, WORKER, Shop
+from support import postgres, program, tap
+from support.server import KIND
+from support.service import Site
 
 
 def execute(site: Site, on_sqlite: str, on_postgresql: str) -> None:
     if KIND == "postgresql":
-        test_postgres.query(site.url, on_postgresql)
+        postgres.query(site.url, on_postgresql)
         return
     with contextlib.closing(sqlite3.connect(site.folder.path / "app.db")) as database:
         database.executescript(on_sqlite)
@@ -122,9 +123,9 @@ def test_the_service_exits_after_its_grace_period_while_the_database_holds_it() 
         shop.configure("{name: erp, exec: {command: [cat]}}", source=", timeout_ms: 1000", serve=", limits: {stop_ms: 0}")
         service = shop.start()
         service.until(lambda: shop.rows("worker", "list"))
-        test_postgres.query(shop.url, "BEGIN; LOCK billing.outbox_worker, core.service_instance")
+        postgres.query(shop.url, "BEGIN; LOCK billing.outbox_worker, core.service_instance")
         assert service.stop() == 0 and service.log("serve.stop_forced")
-        test_postgres.query(shop.url, "ROLLBACK")
+        postgres.query(shop.url, "ROLLBACK")
 
 
 if __name__ == "__main__":

@@ -3,8 +3,9 @@ import concurrent.futures
 import json
 import time
 
-from outboxes import CALLBACK, Outbox, callback_of, signed
-from server import Server, tap
+from support import tap
+from support.outboxes import CALLBACK, Outbox, callback_of, signed
+from support.server import Server
 
 BASE = "/api/v1/outbox/billing"
 AT_ONCE = 8

@@ -3,8 +3,9 @@ import json
 import re
 import urllib.parse
 
-from outboxes import Outbox
-from server import KIND, Server, tap
+from support import tap
+from support.outboxes import Outbox
+from support.server import KIND, Server
 
 BASE = "/api/v1/outbox/billing"
 SOURCES = "/api/v1/outbox/sources"

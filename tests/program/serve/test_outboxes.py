@@ -4,8 +4,9 @@ import re
 import shutil
 import subprocess
 
-from outboxes import Outbox, at_its_quota
-from server import Server, tap
+from support import tap
+from support.outboxes import Outbox, at_its_quota
+from support.server import Server
 
 
 def test_backlog_age_and_dead_lanes_are_told_by_source_and_destination():

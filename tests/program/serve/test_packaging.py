@@ -5,8 +5,8 @@ import shutil
 import subprocess
 import tempfile
 
-from server import program, tap
-from test_tls import TlsServer
+from support import program, tap
+from support.tls_server import TlsServer
 
 PACKAGING = program.ROOT / "packaging"
 

@@ -8,8 +8,9 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from server import KIND, program, tap, test_postgres
-from test_health import ON_POSTGRES, ON_SQLITE, Clinic, Refusing, consumer, everywhere, kinds, login, overview, relevant
+from clinic import ON_POSTGRES, ON_SQLITE, Clinic, Refusing, consumer, everywhere, kinds, login, overview, relevant
+from support import postgres, program, tap
+from support.server import KIND
 
 SHORT = ", timeout_ms: 5000, lease_ms: 11000"
 PATIENCE_S = 180
@@ -54,7 +55,7 @@ def test_an_open_index_build_is_named_and_its_fix_resumes_delivery() -> None:
         site.send(1, 1)
         found = problem(site, instance, "delivery_stalled", f"process {pid} ")
         assert "billing.outbox_delivery" in found["text"] and "psql" in found["text"] and found["headline"] == "delivery to erp is stalled"
-        test_postgres.query(site.url, found["fix"].split("'")[1])
+        postgres.query(site.url, found["fix"].split("'")[1])
         instance.until(lambda: not site.run("outbox", "lanes", "--json").out, PATIENCE_S)
 
 
@@ -75,12 +76,12 @@ def test_a_locked_lane_is_found_while_others_are_delivered() -> None:
 def test_a_lane_that_another_role_has_locked_is_found_while_others_are_delivered() -> None:
     with running() as (site, instance), login(site, "IN ROLE pg_read_all_data BYPASSRLS") as (name, _):
         instance.stop()
-        test_postgres.query(site.url, f"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO {name}")
+        postgres.query(site.url, f"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO {name}")
         site.send(0, 1)
         with left_open(site, "PERFORM FROM billing.outbox_lane FOR UPDATE") as pid:
             instance = site.start()
             instance.until(lambda: instance.parts()["setup/billing"]["state"] == "ended")
-            test_postgres.query(site.url, f"ALTER FUNCTION billing.outbox_stalls OWNER TO {name}")  # which cannot see the transaction's start
+            postgres.query(site.url, f"ALTER FUNCTION billing.outbox_stalls OWNER TO {name}")  # which cannot see the transaction's start
             for lane in range(1, PATIENCE_S // 2):
                 site.send(lane, 1)
                 if f"process {pid} " in str(overview(instance)["findings"]):
@@ -112,7 +113,7 @@ def test_a_locked_table_is_reported_once() -> None:
 def test_a_locked_delayed_message_names_the_open_transaction() -> None:
     with running() as (site, instance):
         instance.stop()
-        test_postgres.query(site.url, "SELECT billing.outbox_enqueue_delayed('a', 'i', '1', 'invoice.issued', '1.0.0', '{}', 'b', "
+        postgres.query(site.url, "SELECT billing.outbox_enqueue_delayed('a', 'i', '1', 'invoice.issued', '1.0.0', '{}', 'b', "
                                       "gen_random_uuid(), '2100-01-01', 'k');"
                                       "UPDATE billing.outbox_delayed SET due_at = '2020-01-01', written_at = '2020-01-01'")
         with left_open(site, "PERFORM FROM billing.outbox_delayed FOR UPDATE") as pid:
@@ -165,7 +166,7 @@ def test_a_full_disk_is_named_although_nothing_can_be_stored() -> None:
     with running() as (site, instance):
         site.receiver.gate.clear()
         site.send(1, 1)
-        test_postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
+        postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
         for table in ("billing.outbox_lane", "billing.outbox_worker", "core.service_instance"):
             site.ask(f"CREATE TRIGGER no_space BEFORE INSERT OR UPDATE OR DELETE ON {table} FOR EACH ROW EXECUTE FUNCTION public.no_space()")
         site.receiver.gate.set()
@@ -182,7 +183,7 @@ def test_a_full_disk_is_named_for_a_worker_outside_the_service() -> None:
         instance.stop()
         site.send(0, 1)
         assert "no_worker" in kinds(site.doctor())
-        test_postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
+        postgres.query(site.url, "CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$")
         site.ask("CREATE TRIGGER no_space BEFORE INSERT ON core.service_instance FOR EACH ROW EXECUTE FUNCTION public.no_space()")
         found = {finding["kind"]: finding["text"] for finding in site.doctor()}
         assert "no_worker" not in found and "disk is full" in found["delivery_stalled"], found
@@ -243,7 +244,7 @@ def test_a_reload_takes_a_new_password_and_another_store_gets_the_advice_to_rest
         site.start().stop()
         site.configure(site.erp(), store=url)
         instance = site.start()
-        test_postgres.query(site.url, f"ALTER ROLE {name} PASSWORD 'other'")
+        postgres.query(site.url, f"ALTER ROLE {name} PASSWORD 'other'")
         site.configure(site.erp(), store=url.replace("=secret", "=other"))
         assert instance.reload()
         site.configure(site.erp())

@@ -2,11 +2,10 @@
 import base64
 import os
 
-from outboxes import SECRET
-from server import KIND, tap
-from service import Site
-
-import postgres  # isort: skip
+from support import postgres, tap
+from support.outboxes import SECRET
+from support.server import KIND
+from support.service import Site
 
 LANES = range(4)
 

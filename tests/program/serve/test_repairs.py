@@ -3,9 +3,10 @@ import http.server
 import json
 import threading
 
-from outboxes import Outbox
-from server import KIND, Server, tap
-from stores import order, parsed
+from support import tap
+from support.outboxes import Outbox
+from support.server import KIND, Server
+from support.stores import order, parsed
 
 BASE = "/api/v1/outbox/billing"
 SECRET = "529.982.247-25"

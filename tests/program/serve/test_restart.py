@@ -9,9 +9,8 @@ import tempfile
 import threading
 import time
 
-import server as serving
-from server import program, tap
-from stores import order
+from support import postgres_store, program, server as serving, tap
+from support.stores import order
 
 TOOL = program.ROOT / "tools/private-postgres"
 CLIENTS = 4
@@ -71,7 +70,7 @@ class Client:
 def test_a_database_that_is_killed_under_load_is_told_and_found_again():
     with OwnPostgres() as postgres:
         serving.KIND = "postgresql"
-        serving.test_postgres.SERVER = postgres.url
+        postgres_store.SERVER = postgres.url
         with serving.Server() as running:
             assert running.store.ndjson([order(n) for n in range(20)]).status == 0
             clients = [Client(running) for _ in range(CLIENTS)]

@@ -6,9 +6,10 @@ import re
 import shutil
 import subprocess
 
-from outboxes import Outbox, callback_of
-from server import Server, program, tap
-from stores import CORRELATION, order
+from support import program, tap
+from support.outboxes import Outbox, callback_of
+from support.server import Server
+from support.stores import CORRELATION, order
 
 SEED = os.environ.get("TRILHA_OPENAPI_SEED", "1")
 EXAMPLES = os.environ.get("TRILHA_OPENAPI_ROUNDS", "25")

@@ -1,9 +1,10 @@
 # serve: one process runs what trilha.yaml declares, and its parts fail independently.
 import json
 
-from outboxes import SECRET
-from server import KIND, tap, test_postgres
-from service import Site
+from support import postgres, postgres_store, tap
+from support.outboxes import SECRET
+from support.server import KIND
+from support.service import Site
 
 OF_THE_STORE = ["partitions/log"] if KIND == "postgresql" else []
 TO_LOG = "{name: log, types: ['*'], log: {}}"
@@ -102,15 +103,15 @@ def test_parts_are_switched_off_for_one_instance_and_a_mistyped_part_is_refused(
 
 @tap.only_if(KIND == "postgresql")
 def test_messages_are_delivered_while_the_event_log_is_unreachable_at_the_start():
-    with test_postgres.Database() as log, Site() as site:
+    with postgres_store.Database() as log, Site() as site:
         allow = f"ALTER DATABASE {log.name} ALLOW_CONNECTIONS "
-        test_postgres.query(test_postgres.SERVER, allow + "false")
+        postgres.query(postgres_store.SERVER, allow + "false")
         site.configure(site.erp(), store=log.url)
         service = site.start(wait=False)
         service.until(lambda: service.log("serve.log_unreachable") and service.log("serve.route_changed"))
         site.send(1, 1)
         service.until(lambda: site.receiver.got)
-        test_postgres.query(test_postgres.SERVER, allow + "true")
+        postgres.query(postgres_store.SERVER, allow + "true")
         service.await_listeners()
         assert service.states()["worker/billing/erp"] == "running"
 

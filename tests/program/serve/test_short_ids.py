@@ -4,9 +4,10 @@ import json
 import sqlite3
 import urllib.parse
 
-from outboxes import Outbox
-from server import KIND, Server, tap, test_postgres
-from stores import order, parsed
+from support import postgres, tap
+from support.outboxes import Outbox
+from support.server import KIND, Server
+from support.stores import order, parsed
 
 BASE = "/api/v1/outbox/billing"
 # The first two share their start, the last two their short id. The third ends as the fourth begins.
@@ -26,7 +27,7 @@ def enqueue(outbox, message_id, tenant):
     values = {"tenant_id": tenant, "aggregate_type": "invoice", "aggregate_key": message_id, "message_type": "invoice.issued",
               "version": "1.0.0", "payload": '{"refused":1}', "origin": "billing", "correlation_id": CORRELATION, "message_id": message_id}
     if KIND == "postgresql":
-        test_postgres.query(outbox.url, "SELECT billing.outbox_enqueue(" + ", ".join(f"{name} => '{value}'" for name, value in values.items()) + ")")
+        postgres.query(outbox.url, "SELECT billing.outbox_enqueue(" + ", ".join(f"{name} => '{value}'" for name, value in values.items()) + ")")
         return
     with contextlib.closing(sqlite3.connect(outbox.url[len("sqlite:"):], isolation_level=None, timeout=30)) as db:
         db.execute(f"INSERT INTO billing_outbox_enqueue ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", list(values.values()))

@@ -3,10 +3,11 @@ import json
 import time
 from typing import Any
 
-from outboxes import Outbox
-from server import KIND, tap
-from service import Handler
-from test_health import Clinic, everywhere, overview, press
+from clinic import Clinic, everywhere, overview, press
+from support import tap
+from support.outboxes import Outbox
+from support.server import KIND
+from support.service import Handler
 
 BILLING = "/api/v1/outbox/billing"
 LANES = "billing.outbox_lane" if KIND == "postgresql" else "billing_outbox_lane"

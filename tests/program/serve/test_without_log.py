@@ -1,10 +1,9 @@
 # serve: an installation that has outboxes and no event log.
 import signal
 
-from server import KIND, tap
-from service import Instance, Site
-
-import postgres  # isort: skip
+from support import postgres, tap
+from support.server import KIND
+from support.service import Instance, Site
 
 TO_LOG = "{name: log, types: ['*'], log: {}}"
 LEDGER = "{colony: ledger, types: [invoice.issued], command: [cat]}"

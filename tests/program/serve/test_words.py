@@ -3,9 +3,10 @@ import json
 import re
 import urllib.parse
 
-from outboxes import Outbox
-from server import Server, program, tap
-from stores import order, parsed
+from support import program, tap
+from support.outboxes import Outbox
+from support.server import Server
+from support.stores import order, parsed
 
 BASE = "/api/v1/outbox/billing"
 ENGLISH, PORTUGUESE = {"LC_ALL": "en_US.UTF-8"}, {"LC_ALL": "pt_BR.UTF-8"}

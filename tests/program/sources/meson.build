@@ -1,2 +1,2 @@
 test('cli_sources', python, args : [files('test_sources.py'), exe_trilha], protocol : 'tap', suite : 'cli',
-  env : {'PYTHONPATH' : meson.project_source_root() / 'tests/program/cli'}, depends : exe_trilha, timeout : 600)
+  depends : exe_trilha, timeout : 600)

@@ -2,9 +2,8 @@
 import signal
 import time
 
-import program
-from program import tap
-from stores import Producer, parsed
+from support import program, tap
+from support.stores import Producer, parsed
 
 LINE = "  - {{name: {name}, store: 'sqlite:{name}.db', schema: {name}, destinations: [{to}]{more}}}\n"
 

@@ -8,14 +8,10 @@ import pathlib
 import re
 import signal
 import socket
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "cli"))
-import program  # pylint: disable=wrong-import-position,unused-import
-from program import tap  # pylint: disable=wrong-import-position,unused-import
-from stores import Store  # pylint: disable=wrong-import-position
-import test_postgres  # pylint: disable=wrong-import-position
+from support import postgres, postgres_store, program
+from support.stores import Store
 
 KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
 
@@ -44,8 +40,8 @@ class Server:
 
     def __enter__(self):
         if KIND == "postgresql":
-            self.database = test_postgres.Database(migrated=True).__enter__()
-            self.store = test_postgres.PostgresStore(self.database.url)
+            self.database = postgres_store.Database(migrated=True).__enter__()
+            self.store = postgres_store.PostgresStore(self.database.url)
         else:
             self.store = Store()
         self.store.__enter__()
@@ -142,12 +138,12 @@ class Server:
         """The database lets nobody in for a while, and ends who is."""
         name = self.database.name
         allow = f"UPDATE pg_database SET datallowconn = {{}} WHERE datname = '{name}'"
-        test_postgres.query(test_postgres.SERVER, allow.format("false"))
-        test_postgres.query(test_postgres.SERVER, f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}'")
+        postgres.query(postgres_store.SERVER, allow.format("false"))
+        postgres.query(postgres_store.SERVER, f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}'")
         try:
             yield
         finally:
-            test_postgres.query(test_postgres.SERVER, allow.format("true"))
+            postgres.query(postgres_store.SERVER, allow.format("true"))
 
     def until(self, ask, seconds=program.TIMEOUT_S):
         """Asks again until it is true."""

@@ -1,27 +1,22 @@
-# browse: what the tests of the console's routes share.
+# support: what the tests of the console's routes share.
 import contextlib
-import pathlib
 import sqlite3
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program/serve"))
-import test_openapi
-from server import KIND, Server, program, tap, test_postgres
-
-__all__ = ["KIND", "Checked", "program", "sql", "tap"]
+from support import openapi, postgres, program
+from support.server import KIND, Server
 
 
 class Checked(Server):
     """A server whose answers are validated against docs/openapi.yaml when the test ends."""
 
     def __enter__(self):
-        self.api, self.kept = test_openapi.document(), {}
+        self.api, self.kept = openapi.document(), {}
         return super().__enter__()
 
     def __exit__(self, failure, *rest):
         try:
             if failure is None:
-                test_openapi.validated(self.api, self, self.kept)
+                openapi.validated(self.api, self, self.kept)
         finally:
             super().__exit__(failure, *rest)
 
@@ -34,7 +29,7 @@ class Checked(Server):
         fitting = [known for known in self.api["paths"] if len(known.split("/")) == len(parts)
                    and all(ours in (theirs, "") or ours[0] == "{" for ours, theirs in zip(known.split("/"), parts, strict=True))]
         operation = self.api["paths"][min(fitting, key=lambda known: known.count("{"))][method.lower()]
-        test_openapi.check(self.api, self, self.kept, path, operation, answer)
+        openapi.check(self.api, self, self.kept, path, operation, answer)
         return answer.json()
 
     def rows(self, path, **more):
@@ -72,6 +67,6 @@ class Checked(Server):
 def sql(server, text):
     """Runs a statement whose tables are named as on PostgreSQL."""
     if KIND == "postgresql":
-        return test_postgres.query(server.database.url, text)
+        return postgres.query(server.database.url, text)
     with contextlib.closing(sqlite3.connect(server.store.path / "trilha.db", isolation_level=None, timeout=60)) as database:
         return database.execute(text.replace("core.", "core_").replace("billing.", "billing_")).fetchall()

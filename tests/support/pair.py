@@ -1,4 +1,4 @@
-# failover: the servers and the applications that the tests share.
+# support: the servers and the applications that the tests share.
 import contextlib
 import os
 import pathlib
@@ -11,19 +11,10 @@ import tempfile
 import time
 import urllib.parse
 
-import program
-
-import postgres  # isort: skip
+from support import postgres, program, wait_until
 
 CLEANUP = contextlib.ExitStack()
 ENQUEUE = """SELECT billing.outbox_enqueue('acme', 'a', '{key}', '{kind}', '1.0.0', '{{"pedido": "P"}}', 'billing', gen_random_uuid())"""
-
-
-def wait_until(condition, what, end=None):
-    end = end or time.monotonic() + program.TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end, f"not in time: {what}"
-        time.sleep(0.02)
 
 
 class Pair:

@@ -10,12 +10,10 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "support"))
-import tap  # pylint: disable=wrong-import-position,unused-import
-import templates
+from support import templates
 
 PROGRAM = os.path.abspath(sys.argv[1])
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 TIMEOUT_S = 180  # liveness only
 
 

@@ -1,28 +1,16 @@
-# lifecycle: a producer's database on either store, and an ordered receiver that lives outside it.
+# support: a producer's database on either store, and an ordered receiver that lives outside it.
 """Shared by the restore tests and the drill. The program is the first argument of both."""
 import contextlib
 import functools
 import hashlib
 import http.server
 import json
-import pathlib
 import sqlite3
-import sys
 import threading
-import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program/cli"))
-import program  # noqa: E402
-import postgres  # noqa: E402
-from stores import CORRELATION, ORDER_TYPE, order, parsed  # noqa: E402
-
-
-def wait_until(condition, what):
-    end = time.monotonic() + program.TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end, f"never happened: {what}"
-        time.sleep(0.05)
+from support import postgres, program
+from support.stores import CORRELATION, ORDER_TYPE, order, parsed
 
 
 class Database:

@@ -1,21 +1,17 @@
-# archive: a log with four old months on the store under test, and its twin.
+# support: a log with four old months on the store under test, and its twin.
 """The program is the first argument. TRILHA_TEST_STORE is sqlite, postgresql or partitioned."""
 import contextlib
 import json
 import os
-import pathlib
 import random
 import secrets
 import signal
-import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "api/lifecycle"))
-from scene import Database, parsed, postgres, program, wait_until  # noqa: E402,F401
+from support import postgres, postgres_store, program, tap, wait_until
+from support.lifecycle import Database
+from support.stores import parsed
 
-import test_postgres  # noqa: E402
-
-tap = program.tap
 KIND = "partitioned" if os.environ.get("TRILHA_TEST_PARTITIONED") else os.environ.get("TRILHA_TEST_STORE", "sqlite")
 MARKER = "_trilha-archive"
 MONTHS = ("2024-01", "2024-02", "2024-03", "2024-04")
@@ -126,10 +122,10 @@ class Scene(contextlib.ExitStack):
         if KIND == "sqlite":
             return Log(self.folder, f"sqlite:{self.folder.path}/{name}.db")
         name += "_" + secrets.token_hex(6)
-        test_postgres.query_patiently(f"CREATE DATABASE {name} TEMPLATE {template}")
-        base, mark, query = test_postgres.SERVER.partition("?")
+        postgres_store.query_patiently(f"CREATE DATABASE {name} TEMPLATE {template}")
+        base, mark, query = postgres_store.SERVER.partition("?")
         log = Log(self.folder, f"{base.rsplit('/', 1)[0]}/{name}{mark}{query}")
-        self.callback(test_postgres.query_patiently, f"DROP DATABASE {name} WITH (FORCE)")
+        self.callback(postgres_store.query_patiently, f"DROP DATABASE {name} WITH (FORCE)")
         self.callback(postgres.disconnect, log.url)
         return log
 

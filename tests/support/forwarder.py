@@ -1,4 +1,4 @@
-# failover: a loopback TCP forwarder that can stop passing bytes while it keeps its connections open.
+# support: a loopback TCP forwarder that can stop passing bytes while it keeps its connections open.
 """Like a proxy whose backend has vanished: the kernel still acknowledges every packet, so keepalives notice nothing."""
 import contextlib
 import selectors

@@ -3,7 +3,7 @@
 import json
 import sqlite3
 
-from program import ROOT, Folder
+from support.program import ROOT, Folder
 
 TYPES = str(ROOT / "examples/types")
 CORRELATION = "a1b2c3d4-e5f6-7890-abcd-ef1234567890"

@@ -6,7 +6,8 @@ import sqlite3
 import subprocess
 import time
 
-from server import KIND, program, test_postgres
+from support import postgres, program
+from support.server import KIND
 
 CORRELATION = "a8767a61-82e6-4978-b826-563ee88b6727"
 REFUSING = ("--exec", "sh", "-c", 'grep -q "\\"refused\\"" && exit 65; exit 0')
@@ -53,7 +54,7 @@ class Outbox:
         """Enqueues as a producer would; the message's id."""
         values = f"('{tenant}', 'invoice', '{key}', 'invoice.issued', '1.0.0', '{payload}', 'billing', '{CORRELATION}'"
         if KIND == "postgresql":
-            return test_postgres.query(self.url, f"SELECT message_id FROM billing.outbox_enqueue{values}::uuid)")[0][0]
+            return postgres.query(self.url, f"SELECT message_id FROM billing.outbox_enqueue{values}::uuid)")[0][0]
         db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
         db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
                    f"correlation_id) VALUES {values})")
@@ -65,7 +66,7 @@ class Outbox:
         """Enqueues a message that is due in 2100."""
         values = f"('{tenant}', 'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}', '2100-01-01T00:00:00Z', '{key}')"
         if KIND == "postgresql":
-            test_postgres.query(self.url, f"SELECT billing.outbox_enqueue_delayed{values}")
+            postgres.query(self.url, f"SELECT billing.outbox_enqueue_delayed{values}")
             return
         db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
         db.execute("INSERT INTO billing_outbox_enqueue_delayed (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
@@ -76,7 +77,7 @@ class Outbox:
         """One message of each: tenant-1 and so on."""
         values = f"'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}'"
         if KIND == "postgresql":
-            test_postgres.query(self.url, f"SELECT count(*) FROM generate_series(1, {tenants}) i, "
+            postgres.query(self.url, f"SELECT count(*) FROM generate_series(1, {tenants}) i, "
                                 f"LATERAL billing.outbox_enqueue('tenant-' || i, {values}::uuid)")
             return
         db = sqlite3.connect(self.url[len("sqlite:"):], timeout=30)
@@ -89,7 +90,7 @@ class Outbox:
     def ask(self, sql):
         """Rows of a query on the producer's tables, as texts; {p} stands before their names."""
         if KIND == "postgresql":
-            return test_postgres.query(self.url, sql.format(p="billing."))
+            return postgres.query(self.url, sql.format(p="billing."))
         db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
         rows = [tuple("" if value is None else str(value) for value in row) for row in db.execute(sql.format(p="billing_"))]
         db.close()

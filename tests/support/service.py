@@ -1,13 +1,14 @@
-# serve: instances of `trilha serve` that run a whole installation from one file, and a receiver for their webhooks.
+# support: instances of `trilha serve` that run a whole installation from one file, and a receiver for their webhooks.
 import contextlib
 import http.server
 import json
 import re
 import threading
 
-from outboxes import SECRET, Outbox, signed
-from server import KIND, Server, program, test_postgres
-from stores import ORDER_TYPE
+from support import postgres_store, program
+from support.outboxes import SECRET, Outbox, signed
+from support.server import KIND, Server
+from support.stores import ORDER_TYPE
 
 
 class Receiver(http.server.ThreadingHTTPServer):
@@ -79,7 +80,7 @@ class Site(contextlib.ExitStack):
 
     def __enter__(self):
         super().__enter__()
-        self.database = self.enter_context(test_postgres.Database()) if KIND == "postgresql" else None
+        self.database = self.enter_context(postgres_store.Database()) if KIND == "postgresql" else None
         self.folder = self.enter_context(program.Folder())
         self.url = self.database.url if self.database else f"sqlite:{self.folder.path}/app.db"
         self.receiver = self.enter_context(Receiver())
