@@ -9,10 +9,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.parse
 
-from support import postgres, tap
+from support import postgres, tap, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -90,11 +89,7 @@ class Shop:
         log = self.folder.parent / "log"
         with log.open("w") as output, subprocess.Popen(START.split(), cwd=self.folder, stdout=output, stderr=output) as app:
             def until(get):
-                deadline = time.monotonic() + TIMEOUT_S
-                while not (found := get()):
-                    assert app.poll() is None and time.monotonic() < deadline, log.read_text()[-4000:]
-                    time.sleep(0.1)
-                return found
+                return wait_until(get, lambda: log.read_text()[-4000:], TIMEOUT_S, pause_s=0.1, process=app)
 
             try:
                 address = until(lambda: re.search(r"listening on: (\S+)\n", log.read_text()))[1]

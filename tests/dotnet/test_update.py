@@ -8,13 +8,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 
 from release import previous
 from release.deployment import ROOT, Deployment
 from release.dotnet_application import CONTEXTS, Application, connection_string, pack, use_sdk
-from support import tap
+from support import tap, wait_until
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
@@ -53,10 +52,7 @@ class Replica(contextlib.ExitStack):
         return pathlib.Path(self.output.name).read_text()
 
     def until(self, condition: Callable[[], bool]) -> None:
-        deadline = time.monotonic() + TIMEOUT_S
-        while not condition():
-            assert self.process.poll() is None and time.monotonic() < deadline, self.log()[-4000:]
-            time.sleep(0.2)
+        wait_until(condition, lambda: self.log()[-4000:], TIMEOUT_S, pause_s=0.2, process=self.process)
 
     def await_line(self, text: str) -> None:
         self.until(lambda: text in self.log())

@@ -5,13 +5,12 @@ import contextlib
 import json
 import socket
 import threading
-import time
 import urllib.parse
 import uuid
 
 from soak_history import History, lane_of
 from support import program, wait_until
-from support.lifecycle import Receiver
+from support.lifecycle import InboxReceiver
 from support.stores import order
 
 BILLING = ("--schema", "billing")
@@ -20,14 +19,14 @@ PAUSE_S = 0.1  # between two writes of a thread
 HANDLER = r"""while read -r event; do printf '%s\n' "$event" >>consumed; rest=${event#*'"sequence_number":"'}; echo "ok ${rest%%\"*}"; done"""
 
 
-class Destination(Receiver):
+class Destination(InboxReceiver):
     """While `failure` is set, it fails every request in that way."""
 
     def __init__(self, folder, history, with_inbox):
         super().__init__(folder, with_inbox)
         self.history, self.failure, self.counts, self.connections = history, None, collections.Counter(), set()
-        self.server.verify_request = lambda connection, _: self.connections.add(connection) or True
-        self.server.close_request = lambda connection: self.connections.discard(connection) or connection.close()
+        self.verify_request = lambda connection, _: self.connections.add(connection) or True
+        self.close_request = lambda connection: self.connections.discard(connection) or connection.close()
 
     def receive(self, headers, body):
         number, failure, held = int(json.loads(body)["pedido"]), self.failure, not self.answering.is_set()
@@ -47,7 +46,7 @@ class Destination(Receiver):
 
     def wait_until_idle(self):
         """Handles what dead workers have sent. Connections are accepted in order, so a new one shows that none is queued."""
-        with socket.create_connection(self.server.server_address, program.TIMEOUT_S) as last:
+        with socket.create_connection(self.server_address, program.TIMEOUT_S) as last:
             last.shutdown(socket.SHUT_WR)
             last.recv(1)
         wait_until(lambda: not self.connections, "the receiver is idle")
@@ -160,15 +159,14 @@ class System(contextlib.ExitStack):
     def log(self, name):
         return (self.folder.path / f"{name}.log").read_text()[-1500:]
 
+    def require_running(self):
+        for thread in self.application.threads:
+            assert not thread.done(), thread.result()
+        for name, process in self.processes.items():
+            assert process.poll() is None, f"{name} ended: {self.log(name)}"
+
     def wait_until(self, condition, what):
-        end = time.monotonic() + program.TIMEOUT_S
-        while not condition():
-            for thread in self.application.threads:
-                assert not thread.done(), thread.result()
-            for name, process in self.processes.items():
-                assert process.poll() is None, f"{name} ended: {self.log(name)}"
-            assert time.monotonic() < end, "\n".join([f"never happened: {what}", str(self.heads()), *map(self.log, self.processes)])
-            time.sleep(0.05)
+        wait_until(lambda: condition() or self.require_running(), lambda: "\n".join([what, str(self.heads()), *map(self.log, self.processes)]))
 
     def heads(self):
         """(order, message id, whether it is dead) for the first unsettled message of each lane."""

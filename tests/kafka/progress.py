@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from cluster import SCHEMA, TYPE, Service, Topic, consume, together, unreachable, until
+from support import wait_until
 from support.stores import parsed
 
 PATIENCE_S = 180
@@ -45,10 +46,14 @@ def problems(s: Any) -> list[str]:
 
 def wait_for(s: Any, *words: str, meanwhile: Callable[[], object] = lambda: None) -> None:
     began = time.monotonic()
-    while not (found := [text for text in problems(s) if all(word in text for word in words)]):
-        assert time.monotonic() - began < PATIENCE_S, (problems(s), s.rows("kafka", "lag"), s.log())
-        meanwhile()
-        time.sleep(3)
+
+    def matching() -> list[str]:
+        found = [text for text in problems(s) if all(word in text for word in words)]
+        if not found:
+            meanwhile()
+        return found
+
+    found = wait_until(matching, lambda: (problems(s), s.rows("kafka", "lag"), s.log()), PATIENCE_S, pause_s=3)
     print(f"# {time.monotonic() - began:.0f} s: {found[0]}")
 
 

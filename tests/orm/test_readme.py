@@ -9,13 +9,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.parse
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from support import postgres, tap
+from support import postgres, tap, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -82,11 +81,7 @@ def place_an_order(script: str, **variables: str) -> None:
     log = app / "log"
     with log.open("w") as out, subprocess.Popen(["node", script], cwd=app, env=ENV | variables, stdout=out, stderr=out) as node:
         def wait_for(pattern: str) -> str:
-            deadline = time.monotonic() + 180
-            while not (found := re.findall(pattern + "\n", log.read_text())):
-                assert node.poll() is None and time.monotonic() < deadline, log.read_text()
-                time.sleep(0.05)
-            return found[0]
+            return wait_until(lambda: re.findall(pattern + "\n", log.read_text()), log.read_text, process=node)[0]
 
         try:
             request = printed("curl").replace("localhost:3000", wait_for("listening at (.*)"))

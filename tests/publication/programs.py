@@ -5,9 +5,10 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+
+from support import wait_until
 
 TIMEOUT_S = 900
 BASH = shutil.which("bash")  # Windows itself would find WSL's first
@@ -25,10 +26,7 @@ class Program:
         return self.log.read_text(encoding="utf-8", errors="replace")
 
     def until(self, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + TIMEOUT_S
-        while not condition():
-            assert self.process.poll() is None and time.monotonic() < end, self.output
-            time.sleep(0.2)
+        wait_until(condition, lambda: self.output, TIMEOUT_S, pause_s=0.2, process=self.process)
 
     def prints(self, text: str) -> None:
         self.until(lambda: text in self.output)

@@ -1,11 +1,10 @@
 # release: the data and the surface that 0.4.0 added: tenants' breakers and pauses, a held destination, a lease's time limit, and the jump rule.
 """populate() follows format_three.populate(). It made the fixtures with 0.4.0, and also runs on the current program."""
-import http.server
 import socket
-import threading
 
 from release.format_three import SHIPPING, consumer, deliver, enqueue, kill_when
 from release.format_two import SOURCE, WHY
+from support.receiver import Receiver
 
 DISTANCE = 1_000_000
 FAILURES = 5  # in a row open a breaker
@@ -13,20 +12,9 @@ LIMIT_S = 77
 AUDITED = "'parcel', '7', 'Updated', 'depot.parcel.weighed', 'ana', '{\"grams\": 250}'"
 
 
-class Receiver(http.server.BaseHTTPRequestHandler):
-    """Answers according to the first word of the message's name."""
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        status = next((code for word, code in ((b"down", 503), (b"limited", 429), (b"faulty", 500)) if word in body), 204)
-        self.send_response(status)
-        if status == 429:
-            self.send_header("Retry-After", "60")
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
+def status_by_name(request):
+    """The first word of the message's name chooses the answer."""
+    return next((code for word, code in ((b"down", 503), (b"limited", 429), (b"faulty", 500)) if word in request.body), 204)
 
 
 def post(site, destination, port):
@@ -39,15 +27,14 @@ def populate_breakers(site):
         site.run("outbox", "route", f"parcel.{kind}", destination, *SHIPPING)
     enqueue(site, "parcel.booked", "paused 0", tenant_id="paused")
     site.json("outbox", "pause", "--tenant", "paused", "--destination", "carrier", *SHIPPING, "--reason", "contract ended")
-    with http.server.HTTPServer(("127.0.0.1", 0), Receiver) as receiver:
-        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+    with Receiver(keep_alive=False, retry_after=60) as receiver:
+        receiver.respond = status_by_name
         for tenant, count in (("limited", 1), ("down", FAILURES), ("healthy", 1)):
             for number in range(count):
                 enqueue(site, "parcel.booked", f"{tenant} {number}", tenant_id=tenant)
             post(site, "carrier", receiver.server_port)
         enqueue(site, "parcel.insured", "faulty 0", tenant_id="faulty")
         post(site, "insurer", receiver.server_port)
-        receiver.shutdown()
     for number in range(FAILURES):
         enqueue(site, "parcel.declared", f"declared {number}")
     with socket.socket() as closed:

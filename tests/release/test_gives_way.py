@@ -8,7 +8,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -17,7 +16,7 @@ import urllib.parse
 from release import previous, scenario
 from release.deployment import OUTBOX, SERVER, TIMEOUT_S, Deployment, psql
 from release.traffic import Session, Traffic, enqueue
-from support import postgres, tap, wait_until
+from support import free_port, postgres, tap, wait_until
 
 PROGRAM, RELEASE = sys.argv[1:3]
 INIT, INSTALL = COMMANDS = ("init",), ("outbox", "install", *OUTBOX)
@@ -100,8 +99,7 @@ def start_pooler(site):
     program, server = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin"), urllib.parse.urlsplit(SERVER)
     if not program:
         tap.skip("pgbouncer is not installed")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     site.write("pooler.ini", f"[databases]\n{site.name} = host={server.hostname} port={server.port} user={site.role('owner')} password={site.password}\n"
                f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n")
     site.start("pooler", *(["--user=nobody"] if os.geteuid() == 0 else []), "pooler.ini", program=program)

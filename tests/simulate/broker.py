@@ -6,9 +6,9 @@ import secrets
 import socket
 import struct
 import subprocess
-import time
 
 from program import TIMEOUT_S
+from support import wait_until
 
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools/private-kafka"
 PARTITIONS = 2
@@ -31,12 +31,8 @@ def one(name):
     return struct.pack(">ih", 1, len(name)) + name.encode()
 
 
-def wait_until(condition, what):
-    end = time.monotonic() + TIMEOUT_S
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError(f"the broker does not {what}")
-        time.sleep(0.02)
+def wait_for_broker(condition, action):
+    wait_until(condition, f"the broker does not {action}", TIMEOUT_S, pause_s=0.02)
 
 
 class Topic:
@@ -68,7 +64,7 @@ class Topic:
 
     def delete(self):
         self.request(DELETE_TOPICS, 1, one(self.name) + struct.pack(">i", TIMEOUT_S * 1000))
-        wait_until(lambda: self.ends() == [None] * PARTITIONS, "delete the topic")
+        wait_for_broker(lambda: self.ends() == [None] * PARTITIONS, "delete the topic")
 
     def delete_group(self, group):
         self.request(DELETE_GROUPS, 0, one(group))

@@ -1,12 +1,10 @@
-# standards: what these tests share: the pinned reference libraries, certificates, an HTTP(S) receiver, namespaces.
+# standards: what these tests share: the pinned reference libraries, certificates and namespaces.
 """Importing it makes the packages of build-tools/test importable, which may restart the test."""
 import datetime
-import http.server
 import importlib
 import ipaddress
 import ssl
 import subprocess
-import threading
 
 from support import pinned_python, tap
 
@@ -51,60 +49,3 @@ def tls(pair, clients=None):
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(clients)
     return context
-
-
-class Request:
-    def __init__(self, handler):
-        self.path, self.headers = handler.path, {name.lower(): value for name, value in handler.headers.items()}
-        self.body = handler.rfile.read(int(self.headers.get("content-length", 0)))
-        self.peer = handler.connection.getpeercert() if isinstance(handler.connection, ssl.SSLSocket) else None
-
-    def __repr__(self):
-        return f"{self.path} {self.headers} {self.body[:300]}"
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    wbufsize = -1
-
-    def do_POST(self):
-        self.server.requests.append(Request(self))
-        self.send_response(self.server.status)
-        self.send_header("Content-Length", str(len(self.server.body)))
-        self.end_headers()
-        self.wfile.write(self.server.body)
-
-    do_GET = do_POST
-
-    def log_message(self, *_):
-        pass
-
-
-class Receiver(http.server.ThreadingHTTPServer):
-    """Keeps each request, and answers with `status` and `body`."""
-    request_queue_size = 64
-
-    def __init__(self, context=None, status=200, body=b""):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.requests, self.status, self.body, self.context = [], status, body, context
-        self.url = f"http{'s' if context else ''}://127.0.0.1:{self.server_port}"
-        self.thread = threading.Thread(target=self.serve_forever, args=(0.01,))
-
-    def finish_request(self, request, client_address):
-        if not self.context:
-            super().finish_request(request, client_address)
-            return
-        with self.context.wrap_socket(request, server_side=True) as secured:
-            super().finish_request(secured, client_address)
-
-    def handle_error(self, *_):  # refused handshakes
-        pass
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.thread.join()
-        self.server_close()

@@ -1,8 +1,9 @@
 # standards: OpenTelemetry's variables, and the Protocol Buffers encoding as the official definitions read it.
 import json
 
-from rig import Receiver, certificate, library, tls
+from rig import certificate, library, tls
 from support import tap
+from support.receiver import Receiver
 from support.stores import Store, order
 
 SAMPLED, UNSAMPLED = ("00-" + "ab" * 16 + "-" + "cd" * 8 + flags for flags in ("-01", "-00"))

@@ -3,8 +3,9 @@ import json
 import pathlib
 
 from outbox import Outbox
-from rig import Receiver, certificate, tls
+from rig import certificate, tls
 from support import tap
+from support.receiver import Receiver
 from support.stores import Store
 from tokens import Api, jwk, token
 

@@ -10,8 +10,9 @@ import subprocess
 import threading
 
 from outbox import Outbox, failure
-from rig import Receiver, certificate, tls
+from rig import certificate, tls
 from support import program, tap, wait_until
+from support.receiver import Receiver
 from support.stores import ORDER_TYPE, order
 
 

@@ -2,8 +2,9 @@
 import json
 import uuid
 
-from rig import Receiver, certificate, library, tls
+from rig import certificate, library, tls
 from support import tap
+from support.receiver import Receiver
 from tokens import Api, jwk, private_key, token
 
 

@@ -6,8 +6,9 @@ import subprocess
 import urllib.parse
 
 from outbox import SECRET, Outbox, failure
-from rig import Receiver, certificate, in_namespaces, tls
+from rig import certificate, in_namespaces, tls
 from support import program, tap
+from support.receiver import Receiver
 from support.server import Server
 
 

@@ -3,13 +3,13 @@
 import contextlib
 import functools
 import hashlib
-import http.server
 import json
 import sqlite3
 import threading
 import urllib.parse
 
 from support import postgres, program
+from support.receiver import Receiver
 from support.stores import CORRELATION, ORDER_TYPE, order, parsed
 
 
@@ -96,7 +96,7 @@ def empty_inbox():
         return database.path.read_bytes()
 
 
-class Receiver:
+class InboxReceiver(Receiver):
     """A webhook that books each order in the transaction in which its ordered inbox accepts the message."""
 
     def __init__(self, folder, with_inbox=True):
@@ -108,23 +108,14 @@ class Receiver:
         self.with_inbox, self.lock, self.answering = with_inbox, threading.Lock(), threading.Event()
         self.ordered = True
         self.answering.set()
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), self.handler(), bind_and_activate=False)
-        self.server.request_queue_size = 256
-        self.server.handle_error = lambda *_: None  # a killed worker resets its connections
-        self.server.server_bind()
-        self.server.server_activate()
+        super().__init__()
         self.worker = ("worker", "run", "--schema", "billing", "--destination", "erp", "--timeout", "170", "--lease", "600",
-                       "--webhook", f"http://127.0.0.1:{self.server.server_port}/", "--allow-network", "127.0.0.1/32")
+                       "--webhook", self.url + "/", "--allow-network", "127.0.0.1/32")
         self.inbox = ("--schema", "billing", "--destination", "erp", "--inbox", "sqlite:erp.db", "--inbox-schema", "billing")
 
-    def __enter__(self):
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-        return self
-
-    def __exit__(self, *_):
+    def close(self):
         self.answering.set()
-        self.server.shutdown()
-        self.server.server_close()
+        super().close()
         with self.lock:
             self.connection.close()
 
@@ -135,7 +126,7 @@ class Receiver:
                 identity = headers["ce-tenantid"], message, hashlib.sha256(body).hexdigest()
                 if self.ordered:
                     db.execute("INSERT INTO billing_inbox_accept_ordered VALUES (?, 'erp', ?, ?, 'order', ?, ?, ?)",
-                               (*identity, urllib.parse.unquote(headers["ce-subject"]), sequence, int(headers["ce-previoussequence"] or 0)))
+                               (*identity, urllib.parse.unquote(headers["ce-subject"]), sequence, int(headers.get("ce-previoussequence") or 0)))
                 else:
                     db.execute("INSERT INTO billing_inbox_accept VALUES (?, 'erp', ?, ?)", identity)
                 [(outcome,)] = db.execute("DELETE FROM billing_inbox_answer RETURNING outcome")
@@ -143,23 +134,10 @@ class Receiver:
                 db.execute("INSERT INTO booked VALUES (?, ?, ?)", (json.loads(body)["pedido"], message, sequence))
         return {"new": 200, "duplicate": 200, "conflict": 422, "held": 503}[outcome]
 
-    def handler(self):
-        receiver = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self):
-                status = receiver.receive(self.headers, self.rfile.read(int(self.headers["content-length"])))
-                receiver.answering.wait(program.TIMEOUT_S)
-                self.send_response(status)
-                self.send_header("content-length", "0")
-                self.end_headers()
-
-            def log_message(self, *_):
-                pass
-
-        return Handler
+    def respond(self, request):
+        status = self.receive(request.headers, request.body)
+        self.answering.wait(program.TIMEOUT_S)
+        return status
 
     def booked(self):
         """(name, message id, aggregate sequence) in the order of arrival."""

@@ -5,13 +5,12 @@ import pathlib
 import re
 import select
 import shutil
-import socket
 import subprocess
 import tempfile
 import time
 import urllib.parse
 
-from support import postgres, program, wait_until
+from support import free_port, postgres, program, wait_until
 
 CLEANUP = contextlib.ExitStack()
 ENQUEUE = """SELECT billing.outbox_enqueue('acme', 'a', '{key}', '{kind}', '1.0.0', '{{"pedido": "P"}}', 'billing', gen_random_uuid())"""
@@ -60,8 +59,7 @@ class Pair:
     def pooler(self, server_port):
         """Starts PgBouncer in transaction mode, and returns the URL through it."""
         login = urllib.parse.urlparse(self.direct("a"))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
+        port = free_port()
         (self.folder / "users").write_text(f'"{login.username}" "{login.password}"\n')
         (self.folder / "pooler.ini").write_text(
             f"[databases]\n* = host=127.0.0.1 port={server_port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"

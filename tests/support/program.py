@@ -10,7 +10,7 @@ import sys
 import tempfile
 import time
 
-from support import templates
+from support import templates, wait_until
 
 PROGRAM = os.path.abspath(sys.argv[1])
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -107,18 +107,12 @@ def _signals(pid, which):
 
 def wait_until_caught(pid, number):
     """Until the process has a handler for the signal."""
-    end = time.monotonic() + TIMEOUT_S
-    while not _signals(pid, "SigCgt") >> (number - 1) & 1:
-        assert time.monotonic() < end, "no handler came"
-        time.sleep(0.01)
+    wait_until(lambda: _signals(pid, "SigCgt") >> (number - 1) & 1, "no handler came", pause_s=0.01)
 
 
 def wait_until_handled_once(pid, number):
     """After a signal was sent to a handler that is for one time: until it has run."""
-    end = time.monotonic() + TIMEOUT_S
-    while _signals(pid, "SigCgt") >> (number - 1) & 1:
-        assert time.monotonic() < end, "the signal was not handled"
-        time.sleep(0.01)
+    wait_until(lambda: not _signals(pid, "SigCgt") >> (number - 1) & 1, "the signal was not handled", pause_s=0.01)
 
 
 def run(*words, **more):

@@ -7,7 +7,7 @@ import time
 import uuid
 
 from support import postgres, postgres_store, program, tap
-from support.lifecycle import Database, Receiver
+from support.lifecycle import Database, InboxReceiver
 from support.server import KIND
 from support.stores import parsed
 
@@ -56,7 +56,7 @@ class Scene(contextlib.ExitStack):
         return copy
 
     def receiver(self):
-        return self.enter_context(Receiver(self.folder))
+        return self.enter_context(InboxReceiver(self.folder))
 
 
 def deliver(database, *worker):

@@ -8,9 +8,8 @@ import pathlib
 import re
 import signal
 import socket
-import time
 
-from support import postgres, postgres_store, program
+from support import postgres, postgres_store, program, wait_until
 from support.stores import Store
 
 KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
@@ -147,11 +146,7 @@ class Server:
 
     def until(self, ask, seconds=program.TIMEOUT_S):
         """Asks again until it is true."""
-        end = time.monotonic() + seconds
-        while not (answer := ask()):
-            assert time.monotonic() < end, "never came true"
-            time.sleep(0.05)
-        return answer
+        return wait_until(ask, seconds=seconds)
 
     def metric(self, name):
         """Value of a metric with its labels as written, or None."""

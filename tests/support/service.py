@@ -1,48 +1,38 @@
 # support: instances of `trilha serve` that run a whole installation from one file, and a receiver for their webhooks.
 import contextlib
-import http.server
 import json
 import re
 import threading
 
 from support import postgres_store, program
 from support.outboxes import SECRET, Outbox, signed
+from support.receiver import Receiver
 from support.server import KIND, Server
 from support.stores import ORDER_TYPE
 
 
-class Receiver(http.server.ThreadingHTTPServer):
-    """Accepts webhooks on loopback. `got` lists (path, lane, n, secret) in order of arrival; `gate` holds the answers back."""
-    request_queue_size = 128
+class LaneReceiver(Receiver):
+    """`got` lists (path, lane, n, secret) in order of arrival; `gate` holds the answers back."""
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__()
         self.got, self.secrets, self.gate = [], [SECRET], threading.Event()
         self.gate.set()
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def respond(self, request):
+        headers, body = request.headers, request.body.decode()
+        signers = [secret for secret in self.secrets if headers.get("webhook-signature") ==
+                   signed(body, secret, message=headers.get("webhook-id"), at=headers.get("webhook-timestamp"))["webhook_signature"]]
+        payload = json.loads(body)
+        self.got.append((request.path, payload["lane"], payload["n"], signers[0] if signers else None))
+        self.gate.wait()
+        return 204
 
     def webhook(self, path):
         return f"{{url: 'http://127.0.0.1:{self.server_port}/{path}', allow_networks: [127.0.0.0/8], secret_file: erp.secret}}"
 
     def lanes(self):
         return {lane: [n for _, other, n, _ in self.got if other == lane] for _, lane, _, _ in list(self.got)}
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        signers = [secret for secret in self.server.secrets if self.headers["webhook-signature"] ==
-                   signed(body, secret, message=self.headers["webhook-id"], at=self.headers["webhook-timestamp"])["webhook_signature"]]
-        payload = json.loads(body)
-        self.server.got.append((self.path, payload["lane"], payload["n"], signers[0] if signers else None))
-        self.server.gate.wait()
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
 
 
 class Instance(Server):
@@ -83,8 +73,7 @@ class Site(contextlib.ExitStack):
         self.database = self.enter_context(postgres_store.Database()) if KIND == "postgresql" else None
         self.folder = self.enter_context(program.Folder())
         self.url = self.database.url if self.database else f"sqlite:{self.folder.path}/app.db"
-        self.receiver = self.enter_context(Receiver())
-        self.callback(self.receiver.shutdown)
+        self.receiver = self.enter_context(LaneReceiver())
         self.instances = 0
         self.secret(SECRET)
         return self

@@ -6,9 +6,10 @@ import re
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable
 from typing import TypeVar
+
+from support import wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HOME = pathlib.Path(os.environ["WINE_HOME"])
@@ -63,11 +64,7 @@ class Program(contextlib.ExitStack):
         return self.log.read_text(errors="replace")
 
     def until(self, get: Callable[[], T | None]) -> T:
-        deadline = time.monotonic() + TIMEOUT_S
-        while not (found := get()):
-            assert self.process.poll() is None and time.monotonic() < deadline, self.output[-4000:]
-            time.sleep(0.1)
-        return found
+        return wait_until(get, lambda: self.output[-4000:], TIMEOUT_S, pause_s=0.1, process=self.process)
 
     def prints(self, pattern: str) -> re.Match[str]:
         return self.until(lambda: re.search(pattern, self.output))

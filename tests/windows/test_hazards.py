@@ -2,7 +2,6 @@
 """tools/private-postgres run DIR -- tools/private-wine tools/test-python tests/windows/test_hazards.py BUILD_FOLDER"""
 import contextlib
 import functools
-import http.server
 import json
 import os
 import pathlib
@@ -22,6 +21,7 @@ import uuid
 import servers
 from machine import DRIVE, VARIABLES, new_folder, windows_path
 from support import tap
+from support.receiver import Receiver
 
 BUILD, PROGRAMS = pathlib.Path(sys.argv[1]).resolve(), new_folder("programas 日本")
 TYPE = """tipo: order.placed
@@ -258,23 +258,14 @@ def test_a_refusing_or_silent_server_is_reported():
 
 
 def test_a_webhook_is_sent_only_to_an_allowed_and_trusted_receiver():
-    project, bodies = Project(), []
-
-    class Receiver(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            bodies.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-            self.send_response_only(200)
-            self.end_headers()
-
+    project = Project()
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=receiver", "-addext", "subjectAltName=IP:127.0.0.1",
                     "-keyout", "key.pem", "-out", "é.pem"], cwd=project.folder, check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(project.folder / "é.pem", project.folder / "key.pem")
     project.write("segredo", "whsec_" + "c2Vj" * 11 + "\n")
     allowed, trusted = ["--allow-network", "127.0.0.1/32"], ["--ca-file", windows_path(project.folder / "é.pem")]
-    with http.server.HTTPServer(("127.0.0.1", 0), Receiver) as server:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+    with Receiver(context, keep_alive=False) as server:
         for options, refusal in ((trusted, "WEBHOOK_ADDRESS"), (allowed, "WEBHOOK_TLS"), (allowed + trusted, "")):
             sender = Project()
             sender.enqueue("hook")
@@ -282,8 +273,8 @@ def test_a_webhook_is_sent_only_to_an_allowed_and_trusted_receiver():
                               "--secret-file", windows_path(project.folder / "segredo"), *options) as worker:
                 worker.communicate()
             output = sender.run("outbox", "lanes", "--json")
+            bodies = [json.loads(request.body) for request in server.requests]
             assert refusal in output and bodies == ([] if refusal else [{"note": "ação"}]), (output, bodies)
-        server.shutdown()
 
 
 def test_what_is_left_out_is_refused_with_one_code():

@@ -15,7 +15,7 @@ import tempfile
 import time
 
 from support import postgres, program, wait_until
-from support.lifecycle import Database, Receiver
+from support.lifecycle import Database, InboxReceiver
 from support.stores import parsed
 
 AGGREGATES = 4  # with five, the control's refusals would open the circuit breaker, and its lanes would wait for ever
@@ -183,7 +183,7 @@ def drill(store, receiver, messages, without):
 
 def run(kind, messages, without):
     print(f"{kind}{f', control without the {without} protection' if without else ''}:", flush=True)
-    with program.Folder() as folder, Receiver(folder, with_inbox=without != "inbox") as receiver:
+    with program.Folder() as folder, InboxReceiver(folder, with_inbox=without != "inbox") as receiver:
         with contextlib.closing({"sqlite": Sqlite, "postgresql": Postgresql}[kind](folder)) as store:
             faults = drill(store, receiver, messages, without)
     print("  " + ", ".join(f"{name} {count}" for name, count in faults.items()), flush=True)

@@ -420,7 +420,7 @@ def test_an_operator_repairs_a_receiver_that_failed_over_while_nobody_was_there(
 
         def receive(headers, body):
             values = f"'acme', 'erp', '{headers['ce-id']}', '{hashlib.sha256(body).hexdigest()}', 'order', '{headers['ce-subject']}'"
-            numbers = f"{headers['ce-sequence']}, {headers['ce-previoussequence'] or 0}"
+            numbers = f"{headers['ce-sequence']}, {headers.get('ce-previoussequence') or 0}"
             [(outcome,)] = inbox.sql(f"SELECT outcome FROM {{p}}inbox_accept_ordered({values}, {numbers})")
             return {"new": 200, "duplicate": 200, "held": 409}[outcome]
 

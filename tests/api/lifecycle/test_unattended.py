@@ -3,7 +3,7 @@
 import functools
 
 from support import tap, wait_until
-from support.lifecycle import Receiver
+from support.lifecycle import InboxReceiver
 from support.lossy_server import CLOCK, Server, cleanup, enqueued, refuse
 from support.stores import CORRELATION, parsed
 
@@ -32,7 +32,7 @@ def failed_over():
     """The databases are prepared together, because a failover takes seconds."""
     s = Server()
     s.app, s.quiet, s.partitioned, s.hosted = s.create("app"), s.create("quiet"), s.create("partitioned"), s.create("hosted", WAL)
-    s.receiver = cleanup.enter_context(Receiver(s.folder))
+    s.receiver = cleanup.enter_context(InboxReceiver(s.folder))
     s.partitioned.run("log", "partition", "--yes")
     s.app.enqueue("a1")
     s.app.publish(1)

@@ -4,7 +4,7 @@ import uuid
 
 from subject_data import ACME, BILLING, enqueue, send
 from support import tap, wait_until
-from support.lifecycle import Receiver
+from support.lifecycle import InboxReceiver
 from support.restores import Scene
 from support.sealed_log import ANA, BIA, KEEP, Log, schema
 from support.stores import parsed
@@ -92,7 +92,7 @@ def test_an_old_message_that_was_only_ever_refused_is_retried_unless_it_was_rese
 
 
 def test_erased_messages_that_an_inbox_has_block_no_resend():
-    with Scene() as scene, Receiver(scene.folder) as erp:
+    with Scene() as scene, InboxReceiver(scene.folder) as erp:
         log, db = Log(scene, schema(pedido=KEEP)), scene.app
         db.install()
         for n, (payload, key) in enumerate([(p, "42") for p in (ANA, BIA, ANA, BIA, ANA)] + [(ANA, f"k{n % 15}") for n in range(30)]):

@@ -3,11 +3,10 @@ import contextlib
 import functools
 import json
 import secrets
-import socket
 import subprocess
 import urllib.request
 
-from support import program, tap, wait_until
+from support import free_port, program, tap, wait_until
 
 KEY, SECRET = "archiver", secrets.token_urlsafe(24) + "/+:"
 servers = contextlib.ExitStack()
@@ -28,8 +27,7 @@ def minio():
         tap.skip("MinIO is not installed: run tools/install-minio")
     folder = servers.enter_context(program.Folder())
     for _ in range(5):
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
+        port = free_port()
         process = subprocess.Popen([program.ROOT / "tools/private-minio", folder.path, str(port), "events"], stdout=subprocess.DEVNULL,
                                    env=program.environment(HOME=str(folder.path), MINIO_ROOT_USER=KEY, MINIO_ROOT_PASSWORD=SECRET))
         servers.callback(process.wait)

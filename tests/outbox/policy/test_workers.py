@@ -1,8 +1,6 @@
 # policy: a short form of each promise, on real workers with default settings. test_policy.c checks the waiting times.
 """test_workers.py STORE PROGRAM"""
 import collections
-import contextlib
-import http.server
 import json
 import random
 import sys
@@ -13,6 +11,7 @@ from release import previous
 from release.deployment import OUTBOX, Deployment
 from release.scenario import CORRELATION
 from support import tap, wait_until
+from support.receiver import Receiver
 
 STORE, PROGRAM = sys.argv[1:3]
 HANG = "hang"
@@ -22,35 +21,22 @@ FORWARD = r"""read -r body; exec 3<>/dev/tcp/127.0.0.1/$1; printf 'POST / HTTP/1
 read -r _ status _ <&3; case $status in 204) exit 0;; 400) exit 65;; 500) exit 1;; *) exit 75;; esac"""
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        status = self.server.respond(**body.get("payload", body))
-        with contextlib.suppress(OSError):  # the worker has given up
-            self.send_response(status)
-            if status == 429:
-                self.send_header("Retry-After", str(self.server.retry_after))
-            self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-class Receiver(http.server.ThreadingHTTPServer):
+class CountingReceiver(Receiver):
     """`answer(tenant, kind)` gives each request's status. A request that hangs ends with 503 when `released` is set."""
-    request_queue_size = 512
-    retry_after = 3600
 
     def __init__(self, answer):
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(keep_alive=False, retry_after=3600)
         self.answer, self.lock, self.released = answer, threading.Lock(), threading.Event()
-        self.requests, self.accepted = collections.Counter(), collections.Counter()
+        self.offered, self.accepted = collections.Counter(), collections.Counter()
         self.in_flight = self.most_in_flight = 0
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def respond(self, tenant, kind):
+    def respond(self, request):
+        body = json.loads(request.body)
+        return self.count_and_answer(**body.get("payload", body))
+
+    def count_and_answer(self, tenant, kind):
         with self.lock:
-            self.requests[kind] += 1
+            self.offered[kind] += 1
             self.in_flight += 1
             self.most_in_flight = max(self.most_in_flight, self.in_flight)
         status = self.answer(tenant, kind)
@@ -65,7 +51,7 @@ class Receiver(http.server.ThreadingHTTPServer):
 class Site(Deployment):
     def __init__(self, answer):
         super().__init__(STORE, PROGRAM)
-        self.receiver, self.batches = Receiver(answer), 0
+        self.receiver, self.batches = CountingReceiver(answer), 0
 
     def __enter__(self):
         super().__enter__()
@@ -79,8 +65,7 @@ class Site(Deployment):
         ended = [self.read(f"worker{number}.err")[-2000:] for number, process in enumerate(self.processes) if process.poll() is not None]
         super().__exit__(*details)
         self.receiver.released.set()
-        self.receiver.shutdown()
-        self.receiver.server_close()
+        self.receiver.close()
         assert not ended, ended
 
     def enqueue(self, kind, count, tenants=("acme",)):
@@ -149,7 +134,7 @@ def test_a_wait_that_one_tenant_asked_of_an_older_worker_binds_no_other_tenant()
         wait_until(lambda: site.json("outbox", "breakers", *OUTBOX)[0]["retry_at"], "the older worker holds the destination")
         site.start_worker()
         site.deliver_good(5, TENANTS)
-        assert site.receiver.requests["bad"] <= 16
+        assert site.receiver.offered["bad"] <= 16
         wait_until(lambda: site.count("outbox_tenant_breaker WHERE state = 'held'") and not site.count("outbox_lane WHERE state = 'L'"), "the tenant is held")
         site.receiver.answer = bad_gets(204)
         site.run("outbox", "probe", "--destination", "erp", *OUTBOX)
@@ -161,7 +146,7 @@ def test_one_run_tries_five_hundred_bad_messages_once_and_delivers_those_behind_
         site.enqueue("bad", 500)
         site.enqueue("good", 20)
         site.run(*site.worker("--once", "--lease", "600"), role="relay")
-        assert site.receiver.requests == {"bad": 500, "good": 20}
+        assert site.receiver.offered == {"bad": 500, "good": 20}
 
 
 def test_messages_that_get_401_or_410_do_not_hold_the_good_ones_of_their_tenant():
@@ -170,7 +155,7 @@ def test_messages_that_get_401_or_410_do_not_hold_the_good_ones_of_their_tenant(
             site.enqueue("bad", 60)
             site.enqueue("good", 20)
             site.run(*site.worker("--once", "--lease", "600"), role="relay")
-            assert site.receiver.requests == {"bad": 60, "good": 20} and site.count("outbox_lane WHERE state = 'R'") == 60
+            assert site.receiver.offered == {"bad": 60, "good": 20} and site.count("outbox_lane WHERE state = 'R'") == 60
 
 
 def test_long_slow_lanes_give_their_slots_to_another_tenant():
@@ -180,7 +165,7 @@ def test_long_slow_lanes_give_their_slots_to_another_tenant():
         if kind == "slow":
             time.sleep(1.1)
         else:
-            slow_before.append(site.receiver.requests["slow"])
+            slow_before.append(site.receiver.offered["slow"])
         return 204
 
     with Site(answer) as site:
@@ -199,8 +184,8 @@ def test_a_failing_backlog_is_tried_within_the_budget_and_new_messages_pass_it()
             site.enqueue("bad", each, tenants)
             began = time.monotonic()
             site.start_worker()
-            wait_until(lambda tenants=tenants: site.receiver.requests["bad"] > 1000 + len(tenants) + 150, "the burst is spent")
-            assert site.receiver.requests["bad"] <= 1000 + len(tenants) + 32 + 20 * (time.monotonic() - began)
+            wait_until(lambda tenants=tenants: site.receiver.offered["bad"] > 1000 + len(tenants) + 150, "the burst is spent")
+            assert site.receiver.offered["bad"] <= 1000 + len(tenants) + 32 + 20 * (time.monotonic() - began)
             site.deliver_good(3)
             assert site.count("outbox_lane WHERE error_code IS NULL") > 1000
             assert 1 <= site.read("worker0.err").count("relay.tenant_failing") <= 10 * (1 + (time.monotonic() - began) // 60)
@@ -226,7 +211,7 @@ def test_new_messages_pass_five_hundred_that_hang():
         site.enqueue("good", 20)
         site.start_worker()
         wait_until(lambda: site.receiver.accepted["good"] == 20, "the good messages arrive")
-        assert site.receiver.requests["bad"] < 50
+        assert site.receiver.offered["bad"] < 50
 
 
 def test_an_outage_of_three_days_kills_nothing_and_its_end_cuts_every_backoff_short():
@@ -236,10 +221,10 @@ def test_an_outage_of_three_days_kills_nothing_and_its_end_cuts_every_backoff_sh
         site.age_failures(3)
         site.enqueue("good", 1, ["other"])
         site.run(*site.worker("--once"), role="relay")
-        assert site.receiver.requests == {"bad": 20, "good": 1}
+        assert site.receiver.offered == {"bad": 20, "good": 1}
         site.execute("UPDATE {p}outbox_lane SET " + ("due_at = '3000-01-01'" if site.postgres else "due_us = 32503680000000000"))
         site.start_worker()
-        wait_until(lambda: site.receiver.requests["bad"] >= 22, "the worker has probed twice")
+        wait_until(lambda: site.receiver.offered["bad"] >= 22, "the worker has probed twice")
         site.recover()
 
 
@@ -287,7 +272,7 @@ def test_more_workers_or_lanes_send_more_of_one_tenant():
                 site.start_worker("--timeout", "600", "--lease", "700", *options)
             wait_until(lambda: site.receiver.in_flight >= 32, "32 requests are in flight")
             site.deliver_good(1, ["other"])
-            assert site.receiver.requests["bad"] == 32
+            assert site.receiver.offered["bad"] == 32
 
 
 def test_a_configured_quota_holds_under_concurrent_claims():

@@ -5,7 +5,7 @@ import os
 import sqlite3
 import time
 
-from support import postgres, postgres_store, tap
+from support import postgres, postgres_store, tap, wait_until
 from support.program import TIMEOUT_S
 from support.stores import Store
 
@@ -121,9 +121,7 @@ def at_once(store, *commands):
     try:
         for words in commands:
             processes.append(store.start("registry", *words))
-            while int(postgres.query(store.url, waiting)[0][0]) < len(processes):
-                assert time.monotonic() < end
-                time.sleep(0.02)
+            wait_until(lambda: int(postgres.query(store.url, waiting)[0][0]) >= len(processes), "the command waits for the lock", end - time.monotonic())
     finally:
         execute(store, "ROLLBACK")
         for process in processes:

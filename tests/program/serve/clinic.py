@@ -7,7 +7,7 @@ import uuid
 
 from support import postgres, program, tap
 from support.server import KIND
-from support.service import Handler, Site
+from support.service import Site
 
 SAY = """{command: [/bin/sh, -c, 'echo "$TRILHA_ALERT $TRILHA_ALERT_STATE $TRILHA_ALERT_VALUE $TRILHA_ALERT_AT" >> told']}"""
 
@@ -87,14 +87,6 @@ def press(instance, finding, name, **body):
 
 def consumer(colony, types="order.paid", command="cat", more=""):
     return f"{{colony: {colony}, types: [{types}], each: {'false' if command.startswith('./') else 'true'}, command: [{command}]{more}}}"
-
-
-class Refusing(Handler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(401)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
 
 
 @contextlib.contextmanager

@@ -2,7 +2,7 @@
 import json
 from typing import Any
 
-from support.service import Handler, Site
+from support.service import Site
 
 WORKER = ("worker", "run", "--destination", "erp", "--once")
 SOURCE, CONSUME = ("--source", "billing"), ("consume", "--colony", "mail", "--once")
@@ -15,17 +15,8 @@ class Shop(Site):
     def __enter__(self) -> "Shop":
         super().__enter__()
         self.requests: list[dict[str, str]] = []
-        self.answer, self.sent, shop = 204, 0, self
-
-        class Recorder(Handler):
-            def do_POST(self) -> None:
-                self.rfile.read(int(self.headers["Content-Length"]))
-                shop.requests.append({name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers})
-                self.send_response(shop.answer)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-        self.receiver.RequestHandlerClass = Recorder
+        self.answer, self.sent = 204, 0
+        self.receiver.respond = lambda request: self.requests.append(request.headers) or self.answer
         self.hook = f"http://127.0.0.1:{self.receiver.server_port}/a"
         self.run("init", template=True, TRILHA_STORE=self.url)
         self.run("outbox", "install", "--schema", "billing", template=True, TRILHA_STORE=self.url)

@@ -6,7 +6,7 @@ import ssl
 import time
 
 from shop import CONSUME, SOURCE, WORKER, Settings, Shop
-from support import program, tap
+from support import program, tap, wait_until
 from support.outboxes import SECRET
 from support.tls_server import make_certificate
 
@@ -137,13 +137,10 @@ def test_the_lease_and_a_long_time_limit_reach_each_handler() -> None:
         with Shop() as shop, contextlib.closing(sqlite3.connect(shop.folder.path / "app.db")) as database:
             shop.consumer(command=["sh", "-c", waits], lease_ms=4000, timeout_ms=90_000)
             shop.publish()
-            process, deadline = shop.folder.start(*CONSUME, *words), time.monotonic() + program.TIMEOUT_S
+            process = shop.folder.start(*CONSUME, *words)
             shop.callback(process.communicate)
             shop.callback(shop.folder.write, "done", "")
-            while not (leases := database.execute("SELECT boot_us, limit_ms FROM core_consumer_lease WHERE limit_ms > 0").fetchall()):
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
-            [(ends_us, limit_ms)] = leases
+            [(ends_us, limit_ms)] = wait_until(lambda: database.execute("SELECT boot_us, limit_ms FROM core_consumer_lease WHERE limit_ms > 0").fetchall())
             assert ends_us / 1e6 <= time.clock_gettime(time.CLOCK_BOOTTIME) + 4 and limit_ms == 90_000
 
 

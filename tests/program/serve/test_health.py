@@ -5,7 +5,7 @@ import shutil
 import signal
 import socket
 
-from clinic import ON_POSTGRES, ON_SQLITE, SAY, Clinic, Refusing, consumer, everywhere, kinds, login, overview, press, relevant
+from clinic import ON_POSTGRES, ON_SQLITE, SAY, Clinic, consumer, everywhere, kinds, login, overview, press, relevant
 from support import postgres, tap
 from support.server import KIND, Server
 from support.service import Site
@@ -82,7 +82,7 @@ def test_a_drained_worker_is_started_again_through_the_api():
 
 def test_held_lanes_show_the_receivers_status_and_a_tenant_sees_only_its_own():
     with Clinic() as site:
-        site.receiver.RequestHandlerClass = Refusing
+        site.receiver.respond = lambda _: 401
         site.configure(site.erp(), access=", tenant_claim: tenant")
         tokens = {name: site.issue(*words) for name, words in (("none", ()), ("acme", ("--tenant", "acme")), ("other", ("--tenant", "other")))}
         site.token = site.issue("--tenant", "*")

@@ -6,7 +6,7 @@ import time
 import uuid
 
 from shop import CONSUME, SOURCE, WORKER, Shop
-from support import postgres, program, tap
+from support import postgres, program, tap, wait_until
 from support.server import KIND
 from support.service import Site
 
@@ -20,10 +20,7 @@ def execute(site: Site, on_sqlite: str, on_postgresql: str) -> None:
 
 
 def await_lines(site: Site, name: str, count: int) -> None:
-    end = time.monotonic() + program.TIMEOUT_S
-    while len(site.lines(name)) < count:
-        assert time.monotonic() < end
-        time.sleep(0.02)
+    wait_until(lambda: len(site.lines(name)) >= count, f"{name} has {count} lines")
 
 
 def test_a_probe_ends_a_backoff_although_no_tenant_is_failing() -> None:

@@ -8,8 +8,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from clinic import ON_POSTGRES, ON_SQLITE, Clinic, Refusing, consumer, everywhere, kinds, login, overview, relevant
-from support import postgres, program, tap
+from clinic import ON_POSTGRES, ON_SQLITE, Clinic, consumer, everywhere, kinds, login, overview, relevant
+from support import postgres, program, tap, wait_until
 from support.server import KIND
 
 SHORT = ", timeout_ms: 5000, lease_ms: 11000"
@@ -41,9 +41,8 @@ def problem(site: Clinic, instance: Any, kind: str, word: str) -> Any:
     """Waits until /statusz and doctor have it, and checks that no finding prescribes a start or a reload."""
     began = time.monotonic()
     for read in (lambda: relevant(instance.status("/statusz").json()["health"]["findings"]), site.doctor):
-        while not (found := [f for f in read() if (f["kind"], f["level"]) == (kind, "problem") and word in f["text"]]):
-            assert time.monotonic() - began < PATIENCE_S, read()
-            time.sleep(1)
+        found = wait_until(lambda read=read: [f for f in read() if (f["kind"], f["level"]) == (kind, "problem") and word in f["text"]],
+                           read, began + PATIENCE_S - time.monotonic(), pause_s=1)
         print(f"# {time.monotonic() - began:.0f} s: {found[0]['text']}")
         assert not [f for f in read() if "trilha serve" in (f["fix"] or "") or "More workers" in f["text"]], read()
     return found[0]
@@ -93,7 +92,7 @@ def test_a_lane_that_another_role_has_locked_is_found_while_others_are_delivered
 @ON_POSTGRES
 def test_a_hung_worker_is_not_blamed_on_the_receivers_last_answer() -> None:
     with running() as (site, instance):
-        site.receiver.RequestHandlerClass = Refusing
+        site.receiver.respond = lambda _: 401
         site.send(1, 1)
         instance.until(lambda: "(401)" in str(overview(instance)["findings"]))
         with left_open(site, "LOCK billing.outbox_worker, billing.outbox_lane IN SHARE MODE") as pid:
@@ -132,10 +131,7 @@ def test_a_resumed_consumer_has_time_to_start_and_a_silent_instance_is_named() -
         time.sleep(26)  # the event is now old enough for a stall
         site.run("consumers", "resume", "--colony", "ledger", "--reason", "rebuilt")
         assert not [f for f in site.doctor() if f["check"] == "cursors"]
-        end = time.monotonic() + PATIENCE_S
-        while not (found := [f for f in site.doctor() if f["kind"] == "consumer_stopped"]):
-            assert time.monotonic() < end
-            time.sleep(2)
+        found = wait_until(lambda: [f for f in site.doctor() if f["kind"] == "consumer_stopped"], site.doctor, PATIENCE_S, pause_s=2)
         assert found[0]["level"] == "problem" and "stop it first" in found[0]["text"], found
 
 

@@ -1,13 +1,12 @@
 # serve: a real Prometheus scrapes /metrics, keeps what it said, and judges the alerts that are shipped.
 import json
 import shutil
-import socket
 import subprocess
 import urllib.error
 import urllib.parse
 import urllib.request
 
-from support import program, tap
+from support import free_port, program, tap
 from support.server import Server
 
 CONFIG = """
@@ -31,9 +30,7 @@ class Prometheus:
         rules = (program.ROOT / "packaging/prometheus-rules.yaml").read_text(encoding="utf-8")
         (folder / "rules.yaml").write_text("\n".join(line for line in rules.splitlines() if not line.strip().startswith("for:")), encoding="utf-8")
         (folder / "prometheus.yaml").write_text(CONFIG.format(rules=folder / "rules.yaml", port=self.running.status_port), encoding="utf-8")
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            self.port = free.getsockname()[1]
+        self.port = free_port()
         with open(folder / "prometheus.log", "wb") as log:
             self.process = subprocess.Popen(  # pylint: disable=consider-using-with
                 ["prometheus", "--config.file", folder / "prometheus.yaml", "--storage.tsdb.path", folder / "prometheus",

@@ -1,10 +1,9 @@
 # serve: answers, dismissals, retirements and resends, on the command line and in the API.
-import http.server
 import json
-import threading
 
 from support import tap
 from support.outboxes import Outbox
+from support.receiver import Receiver
 from support.server import KIND, Server
 from support.stores import order, parsed
 
@@ -15,31 +14,8 @@ HIDDEN = "the error text is hidden: run `trilha outbox show ID --answers --reaso
 CONSUME = ("consume", "-t", "pedido.criado", "--from", "start", "--each", "-c")
 
 
-class Receiver(http.server.ThreadingHTTPServer):
-    """Answers with `status` and `body`, and keeps the ids and sequences that it got."""
-
-    def __init__(self):
-        self.status, self.body, self.got = 200, b"", []
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_POST(this):
-                this.rfile.read(int(this.headers["content-length"]))
-                self.got.append((this.headers["ce-id"], int(this.headers["ce-sequence"])))
-                this.send_response(self.status)
-                this.send_header("content-length", str(len(self.body)))
-                this.end_headers()
-                this.wfile.write(self.body)
-
-            def log_message(this, *_):
-                pass
-
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.words = ("--webhook", f"http://127.0.0.1:{self.server_port}/", "--allow-network", "127.0.0.1")
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
+def webhook(receiver):
+    return "--webhook", receiver.url + "/", "--allow-network", "127.0.0.1"
 
 
 def ok(server, *words):
@@ -72,17 +48,17 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         operator, viewer = server.issue("--tenant", "acme"), server.issue("--role", "viewer", "--tenant", "acme")
         receiver.status, receiver.body = 422, ANSWER.encode()
         refused = outbox.say("acme", "1")
-        outbox.work(*receiver.words)
+        outbox.work(*webhook(receiver))
         receiver.body = b"\x00\xff" + "é".encode() * 30000
         binary = outbox.say("acme", "2")
-        outbox.work(*receiver.words)
+        outbox.work(*webhook(receiver))
         printed = outbox.say("acme", "3")
         outbox.work("--exec", "sh", "-c", f"echo no customer {SECRET} >&2; exit 65")
         receiver.status, receiver.body = 401, b"the key has expired"
         held = outbox.say("acme", "4")
         for _ in range(2):  # the fifth failure in a row opens the breaker
             server.store.run("outbox", "probe", "--destination", "erp")
-            server.store.run("worker", "run", "--destination", "erp", "--once", *receiver.words)
+            server.store.run("worker", "run", "--destination", "erp", "--once", *webhook(receiver))
 
         seen = "".join(server.get(f"{BASE}/{path}", token=viewer).body.decode()
                        for path in ("lanes", "blocked", f"messages/{refused}/attempts", f"messages/{printed}/attempts", f"messages/{printed}"))
@@ -219,7 +195,7 @@ def test_the_api_counts_and_resends_only_the_callers_tenant_in_order():
         acme, path = server.issue("--tenant", "acme"), BASE + "/destinations/erp/resend"
         ids, foreign = [outbox.say("acme", "1") for _ in range(3)], outbox.say("other", "1")
         assert post(server, path, 409, acme, message_id=ids[0])["code"] == "MESSAGE_NOT_DELIVERED"
-        outbox.work(*receiver.words)
+        outbox.work(*webhook(receiver))
         post(server, path, 404, acme, message_id=foreign, dry_run=False)
         post(server, path, 403, acme, since="1h", tenant="other", dry_run=False)
         for wrong in ({}, {"since": "yesterday"}, {"since": "1h", "message_id": ids[0]}):
@@ -229,10 +205,11 @@ def test_the_api_counts_and_resends_only_the_callers_tenant_in_order():
         assert "answers the others as duplicates" in ok(server, "outbox", "resend", ids[1], "-d", "erp")
         assert "outbox resend" in server.store.run("outbox", "retry", ids[1], "-d", "erp", "--reason", "lost").err
         for selection, first in (({"message_id": ids[1]}, 1), ({"since": "1h"}, 0)):
-            receiver.got.clear()
+            receiver.requests.clear()
             assert post(server, path, token=acme, dry_run=False, **selection)["messages"] == 3 - first
-            outbox.work(*receiver.words)
-            assert receiver.got == [(ids[i], i + 1) for i in range(first, 3)], receiver.got
+            outbox.work(*webhook(receiver))
+            got = [(request.headers["ce-id"], int(request.headers["ce-sequence"])) for request in receiver.requests]
+            assert got == [(ids[i], i + 1) for i in range(first, 3)], got
         assert [row[0] for row in outbox.trail()] == ["trilha.outbox-message.resent"] * 2
         ok(server, "purge", "run", "--messages", "0s", "--restore", "0s", "--reason", "done")
         counted = post(server, path, token=acme, since="1h")
@@ -267,11 +244,11 @@ def test_the_api_sends_messages_older_than_retry_days_only_when_asked():
         many = {"destination": "erp", "code": "WEBHOOK_REFUSED", "dry_run": False}
         for receiver.status, path, body in ((422, f"/messages/{message}/retry", {"destination": "erp"}), (422, "/retry", many),
                                             (200, "/destinations/erp/resend", {"since": "1h", "dry_run": False})):
-            outbox.work(*receiver.words)
+            outbox.work(*webhook(receiver))
             assert "dry_run" not in body or post(server, BASE + path, **{**body, "dry_run": True})["old"] == 1
             assert post(server, BASE + path, 409, **body)["code"] == "MESSAGE_TOO_OLD"
             post(server, BASE + path, allow_old=True, **body)
-        assert len(outbox.trail()) == len(receiver.got) == 3
+        assert len(outbox.trail()) == len(receiver.requests) == 3
 
 
 if __name__ == "__main__":

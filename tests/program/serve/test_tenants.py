@@ -6,8 +6,8 @@ from typing import Any
 from clinic import Clinic, everywhere, overview, press
 from support import tap
 from support.outboxes import Outbox
+from support.receiver import Request
 from support.server import KIND
-from support.service import Handler
 
 BILLING = "/api/v1/outbox/billing"
 LANES = "billing.outbox_lane" if KIND == "postgresql" else "billing_outbox_lane"
@@ -15,19 +15,14 @@ LANES = "billing.outbox_lane" if KIND == "postgresql" else "billing_outbox_lane"
 
 def answer(site: Clinic, statuses: dict[str, int]) -> None:
     """The receiver fails the lanes whose names begin with a key of `statuses`."""
-    class Choosy(Handler):
-        def do_POST(self) -> None:
-            lane = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["lane"]
-            status = next((status for start, status in list(statuses.items()) if lane.startswith(start)), 204)
-            if status == 204:
-                site.receiver.got.append((self.path, lane, 1, None))
-            self.send_response(status)
-            if status == 429:
-                self.send_header("Retry-After", "250")
-            self.send_header("Content-Length", "0")
-            self.end_headers()
+    def respond(request: Request) -> int:
+        lane = json.loads(request.body)["lane"]
+        status = next((status for start, status in list(statuses.items()) if lane.startswith(start)), 204)
+        if status == 204:
+            site.receiver.got.append((request.path, lane, 1, None))
+        return status
 
-    site.receiver.RequestHandlerClass = Choosy
+    site.receiver.respond, site.receiver.retry_after = respond, 250
 
 
 def send(site: Clinic, tenant: str, *keys: object) -> list[str]:

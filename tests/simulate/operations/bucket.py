@@ -6,7 +6,6 @@ import http.client
 import pathlib
 import re
 import secrets
-import socket
 import subprocess
 import time
 
@@ -14,6 +13,7 @@ from operations import archive
 from operations.deploys import deploy
 from program import TIMEOUT_S, environment
 from registry import hook, operation
+from support import free_port
 
 TOOL = pathlib.Path(__file__).resolve().parents[3] / "tools/private-minio"
 KEY, BUCKET = "archiver", "events"
@@ -25,8 +25,7 @@ class Minio:
     def __init__(self, installation):
         self.secret, folder = secrets.token_hex(16), installation.new_folder()
         for _ in range(5):  # another program may take the port first
-            with socket.create_server(("127.0.0.1", 0)) as free:
-                self.port = free.getsockname()[1]
+            self.port = free_port()
             process = subprocess.Popen([TOOL, folder, str(self.port), BUCKET], stdout=subprocess.DEVNULL,
                                        env=environment(HOME=str(folder), MINIO_ROOT_USER=KEY, MINIO_ROOT_PASSWORD=self.secret))
             installation.callback(lambda process=process: (process.kill(), process.wait()))

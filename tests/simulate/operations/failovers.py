@@ -3,7 +3,6 @@ import pathlib
 import re
 import secrets
 import subprocess
-import time
 
 import clock
 import stores
@@ -12,6 +11,7 @@ from operations.deploys import migrate
 from operations.restores import Moment, go_on_unattended, stop_everything, works
 from program import TIMEOUT_S
 from registry import hook, operation
+from support import wait_until
 
 TOOL = pathlib.Path(__file__).resolve().parents[3] / "tools/private-replica"
 STANDBY = {"stores": ("postgresql",), "options": ("standby",), "since": "0.2.0"}
@@ -40,11 +40,7 @@ class Pair:
         self.sql(self.primary, "SELECT pg_logical_emit_message(true, 'simulator', '')", "ALTER SYSTEM SET synchronous_standby_names = ''",
                  "SELECT pg_reload_conf()")
         self.sql(self.standby, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-        end = time.monotonic() + TIMEOUT_S
-        while self.sql(self.standby, "SELECT FROM pg_stat_wal_receiver"):
-            if time.monotonic() > end:
-                raise TimeoutError("the standby keeps streaming")
-            time.sleep(0.02)
+        wait_until(lambda: not self.sql(self.standby, "SELECT FROM pg_stat_wal_receiver"), "the standby keeps streaming", TIMEOUT_S, pause_s=0.02)
 
     def rejoin(self):
         if self.is_cut:

@@ -66,7 +66,7 @@ class Subscriber:
 
     def create_topic(self):
         self.run("kafka", "topics", "--create")
-        broker.wait_until(lambda: None not in self.topic.ends(), "create the topic")
+        broker.wait_for_broker(lambda: None not in self.topic.ends(), "create the topic")
 
     def observe(self):
         """Reads the records that were written since the last call."""

@@ -29,7 +29,7 @@ class Service:
             self.configure(name)
             self.run("kafka", "topics", "--create")
             world.callback(topic.delete)
-            broker.wait_until(lambda topic=topic: None not in topic.ends(), "create the topic")
+            broker.wait_for_broker(lambda topic=topic: None not in topic.ends(), "create the topic")
         self.run("keyring", "add", "keys", "--kid", "own")
         if world.store.kind == "postgresql":
             self.run("restore", "acknowledge", "--reason", "copied from a template")
