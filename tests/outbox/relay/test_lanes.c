@@ -412,12 +412,58 @@ static void the_pause_that_a_held_message_is_told_binds_other_workers_too(void *
   trilha_producer_close(&p);
 }
 
+enum { LONG_MS = 600000, RUN = 3 };
+
+/* Times are the database's, in milliseconds. */
+typedef struct lease_watch {
+  trilha_producer p;
+  int64_t lease_end[RUN], send_end[RUN];
+  size_t count;
+} lease_watch;
+
+static int64_t database_ms(const trilha_producer *p) {
+  return trilha_producer_count(p, p->pg != NULL ? "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint"
+                                                : "SELECT CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)");
+}
+
+/* Takes until the lease no longer covers another timeout and margin, though it still covers either by far. */
+static trilha_status use_up_the_slack(void *user, const trilha_envelope *e, trilha_error *error) {
+  lease_watch *w = user;
+  (void)e;
+  (void)error;
+  if (w->count == RUN) return TRILHA_INVALID;
+  const int64_t end = trilha_producer_count(
+      &w->p, w->p.pg != NULL ? "SELECT (extract(epoch FROM due_at) * 1000)::bigint FROM {p}outbox_lane"
+                             : "SELECT due_us / 1000 FROM {p}outbox_lane");
+  while (end - database_ms(&w->p) >= 2 * LONG_MS - 10) trilha_clock_sleep_ms(5);
+  w->lease_end[w->count] = end;
+  w->send_end[w->count++] = database_ms(&w->p);
+  return TRILHA_OK;
+}
+
+static void a_send_begins_under_a_lease_that_covers_its_timeout_and_the_margin(void **state) {
+  lease_watch w = {.p = trilha_producer_open(*state, true)};
+  const trilha_transport transport = {TRILHA_TEXT("everything"), use_up_the_slack, &w,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(*state, &transport, 1);
+  options.timeout_ms = options.margin_ms = LONG_MS;
+  options.lease_ms = 2 * LONG_MS + 100;
+  for (int i = 0; i < RUN; i++) trilha_producer_say(&w.p, "acme", "1");
+  assert_int_equal(drain_with(options, 1).sent, RUN);
+  for (size_t i = 1; i < RUN; i++) {
+    const int64_t left_ms = w.lease_end[i] - w.send_end[i - 1];
+    assert_in_range(left_ms, 2 * LONG_MS, INT64_MAX);
+  }
+  trilha_producer_close(&w.p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       TEST(lanes_of_one_worker_are_sent_at_once_and_each_in_its_order),
+      TEST(a_send_begins_under_a_lease_that_covers_its_timeout_and_the_margin),
       TEST(a_slow_lane_holds_up_no_other_lane_not_even_of_a_later_claim),
       TEST(a_destination_that_holds_its_lanes_uses_no_attempt_and_goes_on_in_order),
       TEST(a_lane_that_failed_and_is_then_held_still_says_why_it_failed),

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "relay/destination.h"
+#include "relay/sending.h"
 #include "trilha/breaker.h"
 #include "trilha/reaction.h"
 #include "trilha/webhook.h"
@@ -17,7 +18,7 @@ typedef struct receiver {
   const char *_Atomic failing;
   _Atomic trilha_status status;
   _Atomic int64_t retry_after_ms;
-  atomic_bool unreachable;
+  const char *_Atomic code; /* NULL: "NO" */
   atomic_int requests;
 } receiver;
 
@@ -27,7 +28,8 @@ static void answer(void *user, const trilha_envelope *e, trilha_sending *sending
   const char *failing = r->failing;
   if (failing != NULL && strncmp(e->aggregate_key.data, failing, strlen(failing)) == 0) {
     result = (trilha_send_result){.status = r->status, .retry_after_ms = r->retry_after_ms};
-    snprintf(result.error.code, sizeof result.error.code, r->unreachable ? "STORE_UNREACHABLE" : "NO");
+    const char *code = r->code;
+    snprintf(result.error.code, sizeof result.error.code, "%s", code != NULL ? code : "NO");
   } else {
     result.status = receive(&r->accepted, e, &result.error);
   }
@@ -247,6 +249,54 @@ static void a_probe_that_is_settled_after_the_outage_uses_no_attempt(void **stat
   close_scene(s);
 }
 
+static void answer_for_one_tenant(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  trilha_sending_hold_only_tenant(sending);
+  answer(user, e, sending);
+}
+
+static int64_t tenants_that_are(const scene *s, const char *state) {
+  char sql[128];
+  snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_tenant_breaker WHERE state = '%s'", state);
+  return trilha_producer_count(&s->p, sql);
+}
+
+/* One tenant is held with one message, and its probe is due. The destination's own breaker is closed. */
+static scene *open_with_a_held_tenant(const trilha_fixture *f) {
+  scene *s = open_scene(f, "down", TRILHA_UNAVAILABLE);
+  s->options.attempts_max = 1;
+  s->transport.begin = answer_for_one_tenant;
+  s->r.retry_after_ms = 3600000;
+  fill(s, "down", 1, 1);
+  drain_with(s->options, 1);
+  trilha_producer_say(&s->p, "other", "good");
+  assert_int_equal(drain_with(s->options, 1).sent, 1);
+  assert_int_equal(tenants_that_are(s, "held"), 1);
+  assert_false(is_open(s));
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  s->transport.begin = answer;
+  s->r.retry_after_ms = 0;
+  return s;
+}
+
+static void a_failure_that_is_settled_after_its_tenants_outage_uses_no_attempt(void **state) {
+  scene *s = open_with_a_held_tenant(*state);
+  s->transport.begin = fail_after_the_breaker_closed;
+  s->transport.user = s;
+  assert_int_equal(drain_with(s->options, 1).failed, 1);
+  assert_int_equal(dead(s), 0);
+  assert_int_equal(trilha_producer_count(&s->p, "SELECT sum(attempts) FROM {p}outbox_lane"), 0);
+  s->r.failing = NULL;
+  assert_int_equal(drain_with(s->options, 1).sent, 1);
+  close_scene(s);
+}
+
+static void a_tenants_hold_ends_when_the_answer_to_its_probe_asks_for_none(void **state) {
+  scene *s = open_with_a_held_tenant(*state);
+  assert_int_equal(drain_with(s->options, 1).failed, 1);
+  assert_int_equal(tenants_that_are(s, "open"), 1);
+  close_scene(s);
+}
+
 /* The secret is corrected, and another worker's message accepted, while this refusal is on its way back. */
 static void refuse_just_before_the_repair(void *user, const trilha_envelope *e, trilha_sending *sending) {
   fail_after_the_breaker_closed(user, e, sending);
@@ -393,11 +443,34 @@ static void only_an_unreachable_destination_is_held_whatever_an_older_worker_sto
   assert_int_equal(tried(s), 2 * LANES);
   assert_int_equal(trilha_producer_count(&s->p, gated), 0);
   s->r.status = TRILHA_UNAVAILABLE;
-  s->r.unreachable = true;
+  s->r.code = "STORE_UNREACHABLE";
   fill(s, "down", 100, 1);
   assert_in_range(drain_with(s->options, 1).failed, 1, 8);
   assert_int_equal(trilha_producer_count(&s->p, gated), 1);
   assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
+/* No message can pass such a database, so only probes are sent. Any other "try later" leaves new messages their try. */
+static void a_destination_whose_database_is_full_or_unusable_is_held(void **state) {
+  static const char *const codes[] = {"STORE_FULL",           "STORE_IO",          "STORE_READ_ONLY",
+                                      "STORE_UNREACHABLE",    "STORE_CANNOT_OPEN", "STORE_NOT_INITIALIZED",
+                                      "STORE_FILE_MISSING",   "STORE_OUTDATED",    "STORE_FOLDER_MISSING",
+                                      "OUTBOX_NOT_INSTALLED", "STORE_BUSY"};
+  scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
+  never_retry(s);
+  for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+    char found[64], expected[64];
+    s->r.code = codes[i];
+    fill(s, codes[i], LANES, 1);
+    const int64_t failed = drain_with(s->options, 1).failed;
+    snprintf(found, sizeof found, "%s: %s", codes[i], failed < LANES ? "held" : "all tried");
+    snprintf(expected, sizeof expected, "%s: %s", codes[i], strcmp(codes[i], "STORE_BUSY") != 0 ? "held" : "all tried");
+    assert_string_equal(found, expected);
+    assert_int_equal(dead(s), 0);
+    trilha_producer_run(&s->p, "DELETE FROM {p}outbox_lane");
+    close_breakers(s);
+  }
   close_scene(s);
 }
 
@@ -643,7 +716,7 @@ static void refused_heads_drain_after_an_outage_that_followed(void **state) {
   WAIT_UNTIL(tried(s) == LANES);
   postpone_lanes(s);
   s->r.status = TRILHA_UNAVAILABLE;
-  s->r.unreachable = true;
+  s->r.code = "STORE_UNREACHABLE";
   fill(s, "down", 5, 1);
   WAIT_UNTIL(trilha_producer_count(&s->p, s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
                                                           : "SELECT count(probe_us) FROM {p}outbox_breaker") == 1);
@@ -672,6 +745,8 @@ int main(void) {
       TEST(runs_that_end_share_the_breaker),
       TEST(messages_refused_before_the_breaker_opened_are_revived),
       TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
+      TEST(a_failure_that_is_settled_after_its_tenants_outage_uses_no_attempt),
+      TEST(a_tenants_hold_ends_when_the_answer_to_its_probe_asks_for_none),
       TEST(a_held_head_whose_refusal_is_settled_after_the_repair_is_tried_again),
       TEST(a_first_refusal_that_a_new_worker_settles_after_the_repair_kills_nothing),
       TEST(a_late_refusal_kills_if_the_breaker_was_not_open),
@@ -681,6 +756,7 @@ int main(void) {
       TEST(a_run_tries_every_new_message_and_a_later_one_probes_a_few),
       TEST(a_second_refusal_is_final_also_while_new_refusals_are_held),
       TEST(only_an_unreachable_destination_is_held_whatever_an_older_worker_stored),
+      TEST(a_destination_whose_database_is_full_or_unusable_is_held),
       TEST(a_high_threshold_loses_no_last_attempt_to_an_outage),
       TEST(a_webhooks_own_numbers_govern_the_stored_breaker),
       TEST(a_message_that_times_out_while_others_pass_ends_dead),

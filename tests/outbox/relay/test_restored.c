@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "outbox/outbox.h"
+#include "trilha/restore.h"
 
 static const trilha_text EVERYTHING = {"everything", 10};
 
@@ -160,6 +161,50 @@ static void sequences_jump_to_the_minimum_and_previous_sequence_stays_true(void 
   trilha_producer_close(&p);
 }
 
+enum { AFTER_RESTORE = 1001 };
+
+static void restore(const trilha_fixture *f) {
+  const trilha_restore_options options = {.size = sizeof options,
+                                          .user = TRILHA_TEXT("ana"),
+                                          .reason = TRILHA_TEXT("a disk"),
+                                          .next_sequence = AFTER_RESTORE};
+  trilha_outbox *outbox = trilha_producer_outbox(f);
+  trilha_restore *steps = NULL;
+  CHECKED(trilha_restore_of_outbox(outbox, &steps, error));
+  CHECKED(trilha_restore_begin(steps, &options, error));
+  CHECKED(trilha_restore_finish(steps, &options, error));
+  trilha_restore_free(steps);
+  trilha_outbox_close(outbox);
+}
+
+/* The destination has had other messages under the numbers from before the restore. */
+static trilha_status refuse_old_numbers(void *user, const trilha_envelope *e, trilha_error *error) {
+  if (e->aggregate_sequence >= AFTER_RESTORE) return receive(user, e, error);
+  snprintf(error->code, sizeof error->code, "AGGREGATE_SEQUENCE_REUSED");
+  return error->status = TRILHA_INVALID;
+}
+
+/* Runs of two: a renumbered predecessor is in the same run, or in an earlier one. */
+static void a_message_names_its_renumbered_predecessor_by_the_number_that_was_sent(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  const trilha_transport transport = {EVERYTHING, refuse_old_numbers, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(*state, &transport, 1);
+  options.run = 2;
+  trilha_producer_say(&p, "acme", "1");
+  assert_int_equal(drain(*state, &d, 1).sent, 1);
+  for (int i = 0; i < 3; i++) trilha_producer_say(&p, "acme", "1");
+  restore(*state);
+  assert_int_equal(drain_with(options, 2).sent, 3);
+  trilha_producer_say(&p, "acme", "1");
+  assert_int_equal(drain_with(options, 1).sent, 1);
+  for (size_t i = 1; i < 5; i++) {
+    assert_int_equal(d.items[i].sequence, AFTER_RESTORE + i - 1);
+    assert_int_equal(d.items[i].previous, d.items[i - 1].sequence);
+  }
+  trilha_producer_close(&p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -169,6 +214,7 @@ int main(void) {
       TEST(a_restored_lease_does_not_confirm_a_message_that_took_a_lost_ones_sequence),
       TEST(nothing_is_claimed_while_dispatch_is_held),
       TEST(sequences_jump_to_the_minimum_and_previous_sequence_stays_true),
+      TEST(a_message_names_its_renumbered_predecessor_by_the_number_that_was_sent),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
