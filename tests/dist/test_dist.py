@@ -211,6 +211,11 @@ def test_the_checksums_match():
     run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
 
 
+def test_the_npm_package_is_small():
+    """Every install downloads all seven targets. When you raise the limit, correct the size in docs/operating/install.md."""
+    assert (size := (DIST / "trilha-node.tgz").stat().st_size) < 50e6, f"{size / 1e6:.1f} MB"
+
+
 def test_the_nuget_packages_have_each_targets_library_and_program():
     if not nuget.has_sdk():
         tap.skip("the .NET 10 SDK is not installed")
