@@ -183,8 +183,8 @@ bench-dist: ## compare the self-contained addon's publishing rate with that of a
 	@PATH=$$(tools/install-node --find):$$PATH bench/record bench/results/dist.json bench/against-postgres node bench/node/builds.mjs \
 	  build-bench/self-contained/dist/trilha-node.tgz build-bench/bindings/node/trilha.node; $(call SHOWN,dist)
 
-bench-large: ## run the benchmarks on up to ten million rows (about two hours)
-	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims search sealed growth)'
+bench-large: ## run the benchmarks on up to ten million rows (up to two hours)
+	@$(MAKE) --no-print-directory bench T='$(or $(T),outbox_large search sealed)'
 
 # Set up anew, since what was installed now may not have been there before.
 bench-peers: ## run the benchmarks against other programs, which npm installs into bench/peers
@@ -194,7 +194,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers emitter node consumers webhooks against_libraries dotnet))
+	  $(call SHOWN,$(if $(T),$(T),peers consumers webhooks dotnet))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)

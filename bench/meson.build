@@ -20,19 +20,11 @@ bench_postgres_publish = executable('postgres_publish', 'postgres_publish.c', 'j
   dependencies : [dep_trilha_static, dep_base, dep_threads, dependency('libpq'), cc.find_library('m', required : false)])
 bench_consumer_lag = executable('consumer_lag', 'consumer_lag.c', 'judge.c',
   dependencies : [dep_trilha_static, dep_base, dep_threads, cc.find_library('m', required : false)])
-bench_outbox = executable('outbox', 'outbox.c', 'outbox_claims.c', 'outbox_enqueue.c', 'outbox_relay.c', '../tests/costs/backlog.c', 'judge.c', include_directories : include_tests,
+bench_outbox = executable('outbox', 'outbox.c', 'outbox_enqueue.c', 'outbox_relay.c', '../tests/costs/backlog.c', 'judge.c', include_directories : include_tests,
   dependencies : [dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
-dep_simdjson = dependency('simdjson', required : false)
-dep_jansson = dependency('jansson', required : false)
-if dep_simdjson.found() and dep_jansson.found()
-  bench_json_peers = executable('json_peers', 'json_peers.cc', dependencies : [dep_simdjson, dep_jansson], install : false)
-endif
-bench_growth = executable('growth', 'growth.c', 'growth_outbox.c', 'judge.c',
-  dependencies : [dep_schema, dep_sqlite, dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
 bench_archive = executable('archive', 'archive.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_sealed = executable('sealed', 'sealed.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
-bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
 bench_search = executable('search', 'search.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_partitions = executable('partitions', 'partitions.c', 'judge.c', dependencies : [dep_trilha_static, dep_base, dep_pq])
 bench_serve_direct = executable('serve_direct', 'serve_direct.c', dependencies : [dep_base, dep_sqlite, dep_pq])
@@ -77,20 +69,14 @@ if host_machine.system() == 'linux'
   endif
 endif
 # `make bench-large`: millions of rows, or long waits. Each has a results file of its own, which `make bench` leaves alone.
-benchmark('replay', record, timeout : 1800, depends : bench_postgres_publish, suite : 'large',
-  args : [results / 'replay.json', files('against-postgres'), bench_postgres_publish, 'replay'])
 benchmark('sealed', record, timeout : 1800, depends : bench_sealed, suite : 'large',
   args : [results / 'sealed.json', files('against-postgres'), bench_sealed])
 benchmark('outbox_large', record, timeout : 1800, depends : bench_outbox, suite : 'large',
   args : [results / 'outbox_large.json', files('against-postgres'), bench_outbox, 'extremes', 'hot', 'first', 'idle', 'tenants', 'snapshot'])
-benchmark('claims', record, timeout : 7200, depends : bench_outbox, suite : 'large',
-  args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
 benchmark('console', record, timeout : 1800, depends : exe_trilha, suite : 'large',
   args : [results / 'console.json', files('against-postgres'), '--counting', files('console'), exe_trilha])
 benchmark('search', record, timeout : 3600, suite : 'large',
   args : [results / 'search.json', files('against-postgres'), '--counting', files('search-logs'), exe_trilha, bench_search])
-benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
-  args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
 benchmark('archive_memory', record, timeout : 1800, depends : bench_archive, suite : 'large',
   args : [results / 'archive_memory.json', bench_archive, '--memory', '--events', '1000000'])
 benchmark('partitions', record, timeout : 600, depends : bench_partitions,
@@ -101,17 +87,9 @@ benchmark('peers', record, timeout : 3000, depends : bench_outbox, suite : 'peer
 bench_kafka = executable('kafka', 'kafka.c', dependencies : [dep_trilha_static, dep_base, dep_rdkafka])
 benchmark('kafka', record, timeout : 1800, depends : [exe_trilha, bench_kafka], suite : 'peers',
   args : [results / 'kafka.json', files('against-kafka'), exe_trilha, bench_kafka])
-benchmark('emitter', record, timeout : 300, depends : bench_deliver, suite : 'peers',
-  args : [results / 'emitter.json', files('against-emitter'), bench_deliver])
 if fs.is_dir(node_headers)
-  benchmark('node', record, timeout : 1800, suite : 'peers',
-    args : [results / 'node.json', files('against-postgres'), files('against-node'), node_addon, exe_trilha])
   benchmark('consumers', record, timeout : 900, suite : 'peers',
     args : [results / 'consumers.json', files('against-postgres'), files('consumers'), node_addon])
 endif
 benchmark('webhooks', record, timeout : 900, depends : [bench_outbox, bench_curl_posts], suite : 'peers',
   args : [results / 'webhooks.json', files('against-postgres'), files('against-receiver'), bench_outbox, bench_curl_posts])
-if bench_sets.length() > 0 and dep_simdjson.found() and dep_jansson.found()
-  benchmark('against_libraries', record, timeout : 3000, depends : [bench_schema_validate, bench_json_peers], suite : 'peers',
-    args : [results / 'against_libraries.json', files('against-libraries'), '--build', meson.project_build_root(), bench_sets])
-endif

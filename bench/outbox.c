@@ -1,13 +1,11 @@
 /* bench: outbox and relay on PostgreSQL.
  *
- *   outbox [--largest MESSAGES] [--drained MESSAGES] [--depth MESSAGES] [--workers N] [--seconds N] [--webhook URL]
- *          [MEASURE…]
+ *   outbox [--drained MESSAGES] [--depth MESSAGES] [--workers N] [--seconds N] [--webhook URL] [MEASURE…]
  *
  * TRILHA_TEST_POSTGRES_URL names the server; fsync must be on. A database of its own is made and dropped. Counts are of
  * buffers of the outbox's own tables, or of the server's log, so nobody else may use the server meanwhile:
- * `tools/private-postgres run DIR -- …`. Whatever is timed is a ratio of sides that took turns, or a latency. --largest
- * (1,000,000) is the largest backlog whose claims are counted; --webhook is a receiver for the measure of that name.
- * Status 3: a bar was missed. */
+ * `tools/private-postgres run DIR -- …`. Whatever is timed is a ratio of sides that took turns, or a latency. --webhook
+ * is a receiver for the measure of that name. Status 3: a bar was missed. */
 #include "outbox.h"
 
 #include <getopt.h>
@@ -118,8 +116,6 @@ static const struct {
                 {"batches", trilha_bench_drain_in_batches},
                 {"ordered", trilha_bench_drain_to_ordered_inbox},
                 {"snapshot", trilha_bench_snapshot},
-                {"claims", trilha_bench_claims}, /* it turns autovacuum off */
-                {"dead-head", trilha_bench_dead_head},
                 {"webhook", trilha_bench_webhook}};
 
 static bool wanted(const char *name, char **names, int count) {
@@ -129,18 +125,13 @@ static bool wanted(const char *name, char **names, int count) {
 }
 
 int main(int argc, char **argv) {
-  trilha_bench b = {.seconds = 2, .largest = 1000000, .drained = 100000, .depth = 10};
-  static const struct option long_options[] = {{"seconds", 1, NULL, 's'},
-                                               {"largest", 1, NULL, 'l'},
-                                               {"drained", 1, NULL, 'd'},
-                                               {"webhook", 1, NULL, 'w'},
-                                               {"workers", 1, NULL, 'n'},
-                                               {"depth", 1, NULL, 'e'},
-                                               {0}};
+  trilha_bench b = {.seconds = 2, .drained = 100000, .depth = 10};
+  static const struct option long_options[] = {{"seconds", 1, NULL, 's'}, {"drained", 1, NULL, 'd'},
+                                               {"webhook", 1, NULL, 'w'}, {"workers", 1, NULL, 'n'},
+                                               {"depth", 1, NULL, 'e'},   {0}};
   for (int o; (o = getopt_long(argc, argv, "", long_options, NULL)) != -1;) {
     if (o == '?') return 2;
     if (o == 's') b.seconds = atof(optarg);
-    if (o == 'l') b.largest = atoll(optarg);
     if (o == 'd') b.drained = atoll(optarg);
     if (o == 'e' && (b.depth = atoll(optarg)) < 1) return 2;
     if (o == 'n') b.workers = (unsigned)atoi(optarg);

@@ -17,7 +17,6 @@ enum { TRILHA_BENCH_URL_SIZE = 512 };
 typedef struct trilha_bench {
   char url[TRILHA_BENCH_URL_SIZE], database[64]; /* made for this run */
   struct pg_conn *sql;                           /* a session there */
-  int64_t largest;                               /* messages of the largest backlog */
   int64_t drained, depth;                        /* messages of a drain, and of each of its lanes */
   unsigned workers;                              /* of a drain: 1, 2 or 4; 0: each of them */
   double seconds;                                /* of one side of one round */
@@ -34,9 +33,6 @@ double trilha_bench_number(struct pg_conn *sql, const char *query);
 void trilha_bench_empty(trilha_bench *b);
 trilha_outbox_options trilha_bench_outbox(const trilha_bench *b);
 
-/* outbox_claims.c: counts, which no other work on the machine moves */
-void trilha_bench_claims(trilha_bench *b);
-void trilha_bench_dead_head(trilha_bench *b);
 /* outbox_enqueue.c */
 void trilha_bench_enqueue(trilha_bench *b);
 void trilha_bench_enqueue_extremes(trilha_bench *b);

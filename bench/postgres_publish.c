@@ -1,4 +1,4 @@
-/* bench: publishing to PostgreSQL and reading it back, against the same rows moved without Trilha.
+/* bench: publishing to PostgreSQL and the lag of its readers, against the same rows moved without Trilha.
  *
  *   postgres_publish [--seconds N] [MEASURE…]
  *
@@ -15,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,7 +32,6 @@ enum {
   SMALL = 288,
   LARGE = 2048,
   BATCH = 1000,
-  REPLAYED = 1000000,
   LAG_HZ = 1000,
   STEADY = 8
 };
@@ -345,53 +343,6 @@ static double rate_of_copy(bench *b, const void *what) {
   return rate;
 }
 
-/* --- reading back
- * ---------------------------------------------------------------------------------------------------------- */
-
-static trilha_status count_event(void *user, const trilha_event *event, trilha_error *err) {
-  (void)err;
-  (void)event;
-  ++*(int64_t *)user;
-  return TRILHA_OK;
-}
-
-/* In a process of its own: what it held at most is told too. */
-static double rate_of_replay(bench *b, const void *most_mib) {
-  double *told = shared_memory(2 * sizeof *told), rate;
-  fflush(NULL);
-  if (fork() == 0) {
-    struct rusage usage;
-    trilha *handle = open_handle(b->url);
-    const trilha_stream_options options = {0};
-    int64_t count = 0, begin = trilha_clock_monotonic_ns();
-    if (trilha_replay_stream(handle, &options, count_event, &count, NULL, NULL) != TRILHA_OK || count != REPLAYED)
-      _exit(1);
-    told[0] = (double)count / trilha_judge_seconds_since(begin);
-    getrusage(RUSAGE_SELF, &usage);
-    told[1] = (double)usage.ru_maxrss / 1024;
-    _exit(0);
-  }
-  int status = 0;
-  if (wait(&status) < 0 || status != 0) die("replay", "failed");
-  double *most = *(double *const *)most_mib;
-  if (told[1] > *most) *most = told[1];
-  rate = told[0];
-  munmap(told, 2 * sizeof *told);
-  return rate;
-}
-
-static double rate_of_copy_out(bench *b, const void *what) {
-  (void)what;
-  PGconn *sql = connect_to(b->url);
-  int64_t begin = trilha_clock_monotonic_ns(), count = 0;
-  PQclear(PQexec(sql, "COPY (SELECT * FROM core.event_log ORDER BY sequence_number) TO STDOUT (FORMAT binary)"));
-  char *row = NULL;
-  for (; PQgetCopyData(sql, &row, 0) > 0; count++) PQfreemem(row);
-  double rate = (double)count / trilha_judge_seconds_since(begin);
-  PQfinish(sql);
-  return rate;
-}
-
 /* --- how soon others hear
  * ----------------------------------------------------------------------------------------------------- */
 
@@ -543,39 +494,14 @@ static void measure_bulk(bench *b) {
   compare(b, "publish many", rate_of_many, rate_of_copy, NULL, 0.6, false, "rows/s");
 }
 
-/* One event is published; the others are copies of it under ids of their own. */
-static void fill_log(const bench *b) {
-  char payload[SMALL], text[512];
-  trilha *handle = open_handle(b->url);
-  make_payload(payload, sizeof payload, 1);
-  publish_one(handle, payload);
-  trilha_close(handle);
-  snprintf(
-      text, sizeof text,
-      "INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, digest) "
-      "SELECT id, tipo, versao_schema, clock_timestamp(), origem, id, payload, digest FROM core.event_log, "
-      "(SELECT lpad(to_hex(n), 32, '0')::uuid AS id FROM generate_series(2, %d) n) ids",
-      REPLAYED);
-  PGconn *sql = connect_to(b->url);
-  run_sql(sql, text);
-  run_sql(sql, "VACUUM ANALYZE");
-  run_sql(sql, "CHECKPOINT");
-  PQfinish(sql);
-}
-
-static void measure_replay(bench *b) {
-  double most = 0, *at = &most;
-  fill_log(b);
-  compare(b, "replay of 1,000,000", rate_of_replay, rate_of_copy_out, &at, 0.8, false, "rows/s");
-  trilha_judge_figure(&b->missed, "replay, memory MiB", most, 32, true, "the most that the replaying process held");
-}
-
 static const struct {
   const char *name;
   void (*measure)(bench *b);
-} measures[] = {{"latency", measure_latency}, /* the small ones first: the memory of a replay is not hidden */
-                {"replay", measure_replay},       {"bulk", measure_bulk},      {"lag", measure_lag},
-                {"processes", measure_processes}, {"callers", measure_callers}};
+} measures[] = {{"latency", measure_latency},
+                {"bulk", measure_bulk},
+                {"lag", measure_lag},
+                {"processes", measure_processes},
+                {"callers", measure_callers}};
 
 /* --- the database
  * ----------------------------------------------------------------------------------------------------------------- */

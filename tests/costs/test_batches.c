@@ -17,10 +17,10 @@
 
 enum {
   SMALL = 1000,
-  LARGE = 100000,    /* make bench goes to 1,000,000 */
+  LARGE = 100000,
   SPARE = 200,       /* so that there are lanes for both kinds of batch */
   FEW = 10,          /* messages behind a dead head */
-  MANY = 20000,      /* and many; make bench takes 300,000 */
+  MANY = 20000,      /* and many */
   ALL_LANES = 1000,  /* a quota that cuts nothing */
   SINGLE_LANES = 100 /* of one message each; runs: a tenth of the lanes, ten messages each */
 };

@@ -14,7 +14,7 @@ def program_files(target: Target) -> tuple[str, str]:
 
 
 def compile_trilha(target: Target, prefix: pathlib.Path) -> pathlib.Path:
-    """Returns the build folder. The C compiler stands in for C++, which only tests and benchmarks use."""
+    """Returns the build folder. The C compiler stands in for C++, which only tests and examples use."""
     folder: pathlib.Path = target.home / "build"
     tools, cross = programs(target), target.home / "cross.ini"
     # Meson asks for thin archives, which zig cannot link, and has files look for libraries in its build folder.
