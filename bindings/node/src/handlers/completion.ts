@@ -4,8 +4,10 @@ import type { AroundDelivery, Delivery } from './delivery.js';
 import { invalidArgument } from '../foundation/errors.js';
 
 interface Observable {
-  subscribe(observer: { error(error: unknown): void; complete(): void }): { unsubscribe(): void };
+  subscribe(observer: { next(value: unknown): void; error(error: unknown): void; complete(): void }): { unsubscribe(): void };
 }
+
+const ARRAY_DEPTH_MAX = 4;
 
 function isObservable(value: unknown): value is Observable {
   const members = value as Record<string | symbol, unknown> | null | undefined;
@@ -17,30 +19,60 @@ function isObservable(value: unknown): value is Observable {
 
 const isThenable = (value: unknown): boolean => typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
 
-/** Waits for all, also after a failure, so that the colony's next delivery does not overlap this one. */
-async function completeAll(results: unknown[], delivery: Delivery): Promise<void> {
-  const outcomes = await Promise.allSettled(results.map((result) => completionOf(result, delivery)));
-  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+/** Looks into arrays, as nested calls of map() return them. */
+function holds(value: unknown, test: (item: unknown) => boolean, depth = 0): boolean {
+  if (!Array.isArray(value)) return test(value);
+  return depth < ARRAY_DEPTH_MAX && value.some((item) => holds(item, test, depth + 1));
 }
 
-/** @internal A handler's result, or a promise of its completion if it is or holds a promise or an Observable. */
-export function completionOf(result: unknown, delivery: Delivery): unknown {
+const isWork = (value: unknown): boolean => isThenable(value) || isObservable(value);
+
+/** Waits for all, also after a failure, so that the colony's next delivery does not overlap this one. */
+async function completeAll(results: unknown[]): Promise<unknown[]> {
+  return (await Promise.allSettled(results)).map((outcome) => {
+    if (outcome.status === 'rejected') throw outcome.reason;
+    return outcome.value;
+  });
+}
+
+/** @internal A handler's result, or a promise of its value if it is or holds a promise or an Observable. */
+export function completionOf(result: unknown, delivery: Delivery | undefined): unknown {
   if (result === undefined) return result;
   if (isThenable(result)) return Promise.resolve(result).then((value) => completionOf(value, delivery));
-  if (Array.isArray(result) && result.some((item) => isThenable(item) || isObservable(item)))
-    return completeAll(result, delivery);
+  if (Array.isArray(result) && holds(result, isWork))
+    return completeAll(result.map(async (item) => await completionOf(item, delivery)));
   if (types.isGeneratorObject(result))
     throw invalidArgument('the handler returned a generator, whose body never runs: make it an async function');
   if (!isObservable(result)) return result;
-  return new Promise<void>((complete, error) => {
-    const { signal } = delivery;
-    signal.throwIfAborted();
-    const subscription = result.subscribe({ error, complete });
-    signal.addEventListener('abort', () => {
+  return new Promise((resolve, error) => {
+    const signal = delivery?.signal;
+    signal?.throwIfAborted();
+    let last: unknown;
+    const subscription = result.subscribe({ next: (value) => (last = value), error, complete: () => resolve(last) });
+    signal?.addEventListener('abort', () => {
       subscription.unsubscribe();
       error(signal.reason as Error);
     });
   });
+}
+
+/**
+ * @internal Completes the queries in an array that a transaction's work returns. Each is replaced with its promise,
+ * because Drizzle would run it again for the caller. An Observable belongs to the caller, and may never end.
+ */
+export async function completeQueries<R>(result: R, onObservable: () => void): Promise<R> {
+  if (holds(result, isObservable)) onObservable();
+  if (!holds(result, isThenable)) return result;
+  const started: Promise<unknown>[] = [];
+  const start = (item: unknown): unknown => {
+    if (!holds(item, isThenable)) return item;
+    if (Array.isArray(item)) return item.map(start);
+    started.push(Promise.resolve(item));
+    return started.at(-1);
+  };
+  const promises = start(result) as R;
+  await completeAll(started);
+  return promises;
 }
 
 /** @internal Calls the hook. The delivery succeeds only if the hook does, and so does its last call of the handler. */

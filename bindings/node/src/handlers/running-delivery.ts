@@ -32,6 +32,8 @@ export interface Subject extends LimitedHandler {
   attempts?: number;
   /** An outbox message stays leased while its call is late, so no retry has to wait for that call. */
   keepsLease?: boolean;
+  /** Of an outbox message: the same for all relays of its outbox. */
+  outboxKey?: string;
   /** Tells an outbox's retry from a resend. Both can have attempt 1. */
   failedBefore?: boolean;
 }
@@ -48,6 +50,7 @@ export class RunningDelivery implements Delivery {
   readonly #owner: DeliveryOwner;
   readonly #id: number;
   readonly #depth: number;
+  readonly #outboxKey: string | undefined;
   readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
   #abortReason: TrilhaError | undefined;
@@ -79,6 +82,7 @@ export class RunningDelivery implements Delivery {
     this.#owner = owner;
     this.#id = id;
     this.#depth = depth;
+    this.#outboxKey = subject.outboxKey;
     this.#handler = this.#firstHandler = subject.handler;
   }
 
@@ -99,6 +103,11 @@ export class RunningDelivery implements Delivery {
 
   get depth(): number {
     return this.#depth;
+  }
+
+  /** It may hold a password, so it is no property that an inspection would print. */
+  get outboxKey(): string | undefined {
+    return this.#outboxKey;
   }
 
   /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */

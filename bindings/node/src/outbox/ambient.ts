@@ -59,8 +59,8 @@ function findSource(test: (source: Source) => boolean): Source | undefined {
 
 const clientOf = (source: Source): Shapes => (source.tx ?? source.manager) as Shapes;
 const isActive = (source: Source): boolean => source.isTransactionActive?.() ?? isTransaction(clientOf(source));
-/** The same for an ORM's client and its transactions. */
-const rootOf = (db: Shapes): unknown => dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? db;
+/** @internal The same for an ORM's client and its transactions. */
+export const rootOf = (db: Shapes): unknown => dataSourceOf(db)?.driver ?? db._engine ?? db.dialect ?? db.raw ?? db;
 
 /** @internal */
 export function inAmbientTransaction(): boolean {

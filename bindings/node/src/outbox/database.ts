@@ -40,8 +40,9 @@ export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseL
 export interface TransactionOptions {
   /** SQLite is always serializable. */
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
-  /** Prisma only: its `timeout`, and before Prisma 8 its `maxWait`. */
+  /** Prisma only: its `timeout`. Default: the client's, or in a handler that handler's time limit if it is longer. */
   timeoutMs?: number;
+  /** Only before Prisma 8: its `maxWait`. */
   maxWaitMs?: number;
 }
 
@@ -86,7 +87,7 @@ export interface PrismaEngine {
   transaction(
     action: 'start' | 'commit' | 'rollback',
     headers: unknown,
-    info?: { id?: string; newTxId?: string },
+    info?: { id?: string; newTxId?: string; timeout?: number },
   ): Promise<unknown>;
 }
 
@@ -108,6 +109,7 @@ export interface Shapes {
   getQueryInterface?: unknown;
   $connect?: unknown;
   _engine?: PrismaEngine;
+  _requestHandler?: object;
   _engineConfig?: { adapter?: { adapterName?: string } };
   _activeProvider?: unknown;
   _extensions?: PrismaExtensions;

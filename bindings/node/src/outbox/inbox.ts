@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Delivery } from '../handlers/delivery.js';
+import { completionOf } from '../handlers/completion.js';
+import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import { snapshotPayload } from '../foundation/payload.js';
@@ -20,13 +21,14 @@ import { UUID, textValue } from './outbox.js';
 import { PgPipeline } from './pg-pipeline.js';
 import { unlessDeadlocked } from './pool-deadlock.js';
 import { withinPoolShare } from './pool-share.js';
+import { warnOfSharedConsumer } from './shared-consumers.js';
 import { inboxStatements } from './statements.js';
 import {
   type WatchedTransactionOptions,
   expectCommit,
-  observeExtensions,
   preventCommit,
   runTransaction,
+  runWork,
   statement,
   withoutData,
 } from './transaction.js';
@@ -39,6 +41,8 @@ export interface InboxOptions extends WatchedTransactionOptions {
   consumer: string;
   /** Refuse a message until its aggregate's previous one was accepted. Default: false. */
   ordered?: boolean;
+  /** Another destination uses this consumer on purpose, as while a handler moves, so that gets no warning. Default: false. */
+  sharedConsumer?: boolean;
 }
 
 /** An OutboxEnvelope, or what identifies a message from another source. */
@@ -65,6 +69,7 @@ const OPTIONS: OptionNames<InboxOptions> = {
   schema: true,
   consumer: true,
   ordered: true,
+  sharedConsumer: true,
   isolationLevel: true,
   timeoutMs: true,
   maxWaitMs: true,
@@ -105,6 +110,10 @@ function parseResult(stored: string | null): unknown {
   }
 }
 
+/** Lazy queries and Observables must run before the commit. Their values take their place in the result. */
+const completed = <R>(result: R | PromiseLike<R>): R | PromiseLike<R> =>
+  completionOf(result, currentDelivery()) as R | PromiseLike<R>;
+
 /** An envelope has more members than an inbox needs. */
 function warnOfIgnoredMembers(message: InboxMessage): void {
   if (message.payload_sha256 && message.body !== undefined)
@@ -118,7 +127,9 @@ function warnOfIgnoredMembers(message: InboxMessage): void {
 export class Inbox<D extends object> {
   readonly #db: D;
   readonly #consumer: string;
+  readonly #schema: string;
   readonly #ordered: boolean;
+  readonly #sharedConsumer: boolean;
   readonly #transaction: WatchedTransactionOptions;
   readonly #sql: ReturnType<typeof inboxStatements>;
 
@@ -129,12 +140,14 @@ export class Inbox<D extends object> {
   /** `db` is a client or runner that transaction() takes. */
   constructor(db: D, options: InboxOptions) {
     refuseUnknownOptions('Inbox', options, OPTIONS);
-    const { schema, consumer, ordered = false, ...rest } = options;
+    const { schema, consumer, ordered = false, sharedConsumer = false, ...rest } = options;
     if (!textValue('consumer', consumer)) throw invalidArgument('consumer is required: the name of this receiver');
     markTarget(this);
     this.#db = db;
     this.#consumer = consumer;
+    this.#schema = schema;
     this.#ordered = ordered;
+    this.#sharedConsumer = sharedConsumer;
     this.#transaction = rest;
     this.#sql = inboxStatements(schema, ordered);
   }
@@ -153,7 +166,7 @@ export class Inbox<D extends object> {
     const work = (tx: TransactionOf<D>): Promise<InboxResult<R>> =>
       this.#accept(tx as object, message, () => {
         pipeline.noteWrite(); // the new message's row
-        return effect(tx);
+        return completed(effect(tx));
       });
     return await runTransaction(this.#db, work, this.#transaction, pipeline);
   }
@@ -170,7 +183,7 @@ export class Inbox<D extends object> {
   ): Promise<InboxResult<R>> {
     return await this.#accept(tx, message, async () => {
       try {
-        return await effect();
+        return await completed(effect());
       } catch (error) {
         await preventCommit(tx, EFFECT_FAILED, error).catch(() => undefined);
         throw error;
@@ -181,12 +194,13 @@ export class Inbox<D extends object> {
   async #accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
     const values = this.#values(message);
     const connection = connectionOf(tx);
+    if (!this.#sharedConsumer) warnOfSharedConsumer(this.#db, this.#schema, this.#consumer, message.message_id);
     const { outcome, result: stored, xid } = await statement('the inbox', tx, this.#sql.accept, { values });
     if (!outcome) throw noRows();
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     if (xid) expectCommit(tx, xid);
-    const result = await observeExtensions(connection, effect);
+    const result = await runWork(this.#db, tx, connection, effect);
     if (result !== undefined) {
       const { json } = snapshotPayload(result, () => "the effect's result", RESULT_OPTIONS);
       await statement('the inbox', tx, this.#sql.finish, { values: [...values.slice(0, 3), json] });
@@ -202,11 +216,11 @@ export class Inbox<D extends object> {
    */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     const conflicts = new ConflictQueue();
-    return async (envelope, delivery) => {
+    const handler: OutboxHandler = async (envelope, delivery) => {
       const tryOnce = (): Promise<InboxResult<void>> => {
         // Reading the signal of a running delivery would discard its late result.
         if ((delivery as RunningDelivery | undefined)?.aborted) delivery.signal.throwIfAborted();
-        return this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery)));
+        return this.process(envelope, async (tx) => void (await completionOf(effect(tx, envelope, delivery), delivery)));
       };
       const { outcome } = await unlessDeadlocked(this.#db, (endWait) =>
         withinPoolShare(this.#db, `${this.#consumer}\0${envelope?.tenant_id}`, () => {
@@ -229,6 +243,7 @@ export class Inbox<D extends object> {
         });
       }
     };
+    return Object.defineProperty(handler, 'name', { value: effect?.name ?? '' });
   }
 
   #values(message: InboxMessage): Values {

@@ -1,4 +1,5 @@
 // Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
+import { completeQueries, completionOf } from '../handlers/completion.js';
 import { type Delivery, currentDelivery } from '../handlers/delivery.js';
 import { DeliveryError } from '../handlers/delivery-error.js';
 import { TrilhaError, invalidArgument } from '../foundation/errors.js';
@@ -6,6 +7,7 @@ import { type HostFault, reportToAll } from '../health/host-faults.js';
 import { type OptionNames, refuseUnknownOptions } from '../session/native.js';
 import type { RunningDelivery } from '../handlers/running-delivery.js';
 import { noteAmbientSource, reportBypassedRunner } from './ambient.js';
+import { warnOfBypassedWrites } from './bypassed-writes.js';
 import { ConflictQueue } from './conflict-queue.js';
 import {
   type Connection,
@@ -30,6 +32,7 @@ import { guardConnection, guardDrivers, guardPool } from './pg-guard.js';
 import type { PgPipeline } from './pg-pipeline.js';
 import { unlessDeadlocked } from './pool-deadlock.js';
 import { checkExtensions, noteBegin, warnOfBegins } from './prisma-extensions.js';
+import { withHandlerLimit } from './prisma-timeout.js';
 import { beginOnSqlite } from './sqlite-transaction.js';
 import { STANDBY_SETTINGS, type StandbyFunction, StandbyWait } from './standby.js';
 import type { Statement } from './statements.js';
@@ -80,6 +83,12 @@ const JOIN_UNGUARDED: HostFault = {
   name: 'client.unprotected',
   message:
     'a transaction() failed inside an ambient transaction whose commit Trilha cannot prevent. If you catch its error, its writes so far commit: begin the outermost transaction with transaction()',
+};
+const OBSERVABLE_RETURNED: HostFault = {
+  level: 'warn',
+  name: 'transaction.observable_returned',
+  message:
+    'the work of a transaction() returned an Observable, which does not run in that transaction: await lastValueFrom() inside, or create the Observable afterwards',
 };
 
 /** It fails, with this text in the server's log. */
@@ -134,14 +143,20 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
   return watched;
 }
 
-/** @internal Runs a part of a transaction, and warns if a Prisma extension moves its queries to another. */
-export function observeExtensions<R>(
+/** Runs a part of a transaction, and warns if a Prisma extension moves its queries to another. */
+function observeExtensions<R>(
   { prisma, extensions }: Connection,
   work: () => R | PromiseLike<R>,
 ): R | PromiseLike<R> {
   if (prisma === undefined || extensions === undefined) return work();
   if (!prismaWatches.has(prisma.engine)) guardCommits(prisma.engine);
   return warnOfBegins(prisma.engine, extensions, work);
+}
+
+/** @internal Runs the application's part of the transaction `tx` of `db`, and warns of writes that leave it. */
+export function runWork<R>(db: object, tx: object, connection: Connection, work: () => R | PromiseLike<R>): Promise<R> {
+  const complete = async (): Promise<R> => completeQueries(await work(), () => reportToAll(OBSERVABLE_RETURNED));
+  return warnOfBypassedWrites(db, tx, connection, () => observeExtensions(connection, complete));
 }
 
 function enlistInPrisma<T>(
@@ -320,7 +335,7 @@ function warn(error: unknown): void {
  * With a TransactionRunner in place of the client, it joins the ambient transaction, or begins one.
  * If it joins and fails, the ambient transaction cannot commit.
  *
- * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
+ * It waits for enqueues that `work` did not await, and for an array of queries that `work` returns. It rejects with TRANSACTION_ABORTED if a failure was caught without
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
  * What `work` throws is passed on unchanged.
  */
@@ -349,7 +364,7 @@ async function join<R>(tx: object, work: () => R | PromiseLike<R>): Promise<R> {
   const connection = connectionOf(tx);
   guardForeign(tx, connection);
   try {
-    const result = await observeExtensions(connection, work);
+    const result = await runWork(tx, tx, connection, work);
     if (watches.has(connection.key)) return result;
     await queues.get(connection.key)?.pending;
     await checkBeforeCommit(connection, newWatch());
@@ -385,7 +400,7 @@ export async function runTransaction<D extends object, R>(
     guardConnection(connection.client);
     watches.set(connection.key, watch);
     try {
-      result = await observeExtensions(connection, () => work(tx as TransactionOf<D>));
+      result = await runWork(client, tx, connection, () => work(tx as TransactionOf<D>));
     } finally {
       // Also before a rollback: a statement that ran after it would commit on its own.
       while (watch.pending !== undefined) await watch.pending;
@@ -401,13 +416,15 @@ export async function runTransaction<D extends object, R>(
       endWait();
       return watchedWork(tx);
     };
-    return (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(db, begun, options, pipeline);
+    const start = (given: Work): Promise<unknown> =>
+      (dialectOf(client) === 'sqlite' ? beginOnSqlite : begin)(db, given, options, pipeline);
+    return options.timeoutMs === undefined ? withHandlerLimit(client, begun, start) : start(begun);
   }).finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
   for (const callback of survivingCallbacks(watch, lastCallback)) {
     try {
-      await callback();
+      await completionOf(callback(), undefined);
     } catch (error) {
       (options.onAfterCommitError ?? warn)(error);
     }
@@ -443,7 +460,7 @@ export function atomicHandler<D extends object, E>(
   const conflicts = new ConflictQueue();
   const handler = async (evento: E, delivery: Delivery): Promise<void> => {
     const work = async (tx: TransactionOf<D>): Promise<void> => {
-      await effect(tx, evento, delivery);
+      await completionOf(effect(tx, evento, delivery), delivery);
       await delivery.confirm((sql, values) =>
         statement('moving the cursor', tx as object, { postgres: sql, standby: LOG_STANDBY }, { values }),
       );

@@ -184,6 +184,7 @@ export class RunningRelay extends RunningWorker implements Relay {
       erasures: session.erasures(),
     };
     const json = toJobJson(flat);
+    const outboxKey = JSON.stringify([flat.url, options.schema]);
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, { json }, (parsed) => {
       const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
@@ -194,6 +195,7 @@ export class RunningRelay extends RunningWorker implements Relay {
         timeoutMs: limits.get(envelope.destination),
         attempts: Infinity, // only C knows which one is the last
         keepsLease: true,
+        outboxKey,
         colonia: envelope.destination,
         eventId: envelope.message_id,
         correlationId: envelope.correlation_id,

@@ -407,7 +407,7 @@ export class Session implements Acknowledger {
   }
 
   report(fault: HostFault): void {
-    if (this.hostFaults.has(fault.message)) return;
+    if (this.hostFaults.has(fault.message) || this.hostFaults.size >= WARNINGS_MAX) return;
     this.hostFaults.set(fault.message, fault);
     this.log({ ...fault, fields: {} });
   }

@@ -1,0 +1,185 @@
+// What the effects of handlers and transactions may return, how long they may take, and the mistakes that get a warning.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PrismaPg } from '@prisma/adapter-pg';
+import Database from 'better-sqlite3';
+import { drizzle as drizzleSqlite } from 'drizzle-orm/better-sqlite3';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { pgTable, text as pgText } from 'drizzle-orm/pg-core';
+import { sqliteTable, text } from 'drizzle-orm/sqlite-core';
+import { defer } from 'rxjs';
+import { Inbox, afterCommit, allowSeparateCommit, atomicHandler, transaction } from 'trilha/outbox';
+import { waitForOutbox } from 'trilha/testing';
+import { PrismaClient } from './generated-postgresql/client.ts';
+import { INBOX, STORES, Shop, faultsOf, ignore, message, received, undo } from './shop.ts';
+
+const EVENT = { tipo: 'placed', origem: 'shop', payload: {} };
+const READ = "SELECT 'update effect' FROM effect FOR UPDATE";
+
+/** `write`, `read` and `own` take the outer client, and `write` a transaction too. */
+const CLIENTS = {
+  async TypeORM(shop: Shop) {
+    const db = await shop.typeorm();
+    const write = (on, note) => on.getRepository('effect').insert({ note });
+    return { db, write, read: () => db.query(READ), own: (work) => db.transaction(work) };
+  },
+  Prisma(shop: Shop) {
+    const db = shop.prisma();
+    const write = (on, note) => on.effect.create({ data: { note } });
+    return { db, write, read: () => db.effect.count(), own: (work) => db.$transaction(work) };
+  },
+  Drizzle(shop: Shop) {
+    const db = shop.file ? drizzleSqlite({ client: new Database(shop.file) }) : drizzle({ client: shop.pool });
+    const table = shop.file ? sqliteTable('effect', { note: text() }) : pgTable('effect', { note: pgText() });
+    const write = (on, note) => on.insert(table).values({ note });
+    return { db, write, read: () => db.select().from(table), own: (work) => db.transaction(work) };
+  },
+  pg(shop: Shop) {
+    const db = shop.file ? new Database(shop.file) : shop.pool;
+    const sql = (note) => `WITH n AS (SELECT '${note}' AS note) INSERT INTO effect (note) SELECT note FROM n`;
+    const write = async (on, note) => void (await (shop.file ? on.exec(sql(note)) : on.query(sql(note))));
+    return { db, write, read: () => db.query(READ), own: (work) => transaction(db, work) };
+  },
+};
+
+async function deliver(shop: Shop, db: object, handlers: object, options: object = {}): Promise<void> {
+  const type = randomUUID();
+  await shop.bus.installOutbox({ schema: 'shop', routes: { [type]: Object.keys(handlers) } });
+  const relay = shop.outbox.startRelay(shop.bus, { handlers, initialBackoffMs: 1, maxAttempts: 2, ...options });
+  await transaction(db, (tx) => shop.outbox.enqueue(tx, message('k', type)));
+  await waitForOutbox(shop.bus, 60_000);
+  await relay.stop();
+}
+
+async function warnings(shop: Shop): Promise<string[]> {
+  const { status, warnings = [] } = await shop.bus.health(60_000);
+  assert.equal(status, 'up');
+  return warnings.filter(({ check }) => check === 'application').map(({ kind, text }) => `${kind}: ${text}`);
+}
+
+for (const [name, open] of Object.entries(CLIENTS)) {
+  test(`effects: a write around a transaction of ${name} gets a warning, unless it is marked`, async (t) => {
+    const shop = await Shop.open(t, 'postgresql');
+    const { db, write, read, own } = await open(shop);
+    const inbox = new Inbox(db, INBOX);
+    const entered = Promise.withResolvers();
+    const otherRequest = entered.promise.then(() => write(db, 'other'));
+    shop.bus.subscribe('placed', 'subscriber', () => write(db, 'other'));
+    const healthy = transaction(db, async (tx) => {
+      await read();
+      await write(tx, 'undone');
+      await allowSeparateCommit(() => write(db, 'kept'));
+      await allowSeparateCommit(() => own((second) => write(second, 'kept')));
+      await shop.bus.publish(EVENT);
+      entered.resolve();
+      await Promise.all([otherRequest, shop.bus.waitForDeliveries(60_000)]);
+      undo();
+    });
+    await assert.rejects(healthy, /undone/);
+    await transaction(db, (tx) => afterCommit(tx, () => write(db, 'other')));
+    await shop.has('kept', 2, 0);
+    await shop.has('other', 3, 0);
+    assert.deepEqual(shop.logged, []);
+
+    const bill = () => write(db, 'around');
+    const nest = () => own((second) => write(second, 'around'));
+    const forward = () => transaction(db, (second) => shop.outbox.enqueue(second, message('around')));
+    const accept = (envelope) => own((tx) => inbox.accept(tx, envelope, async () => void (await bill())));
+    for (const effect of [bill, nest, forward]) await deliver(shop, db, { billing: inbox.handler(effect) });
+    await deliver(shop, db, { billing: accept });
+    const handler = atomicHandler(db, bill);
+    await shop.bus.consume({ colonia: 'stock', tipos: ['placed'], guarantee: 'atomic', handler });
+    await shop.bus.publish(EVENT);
+    await shop.bus.waitForDeliveries(60_000);
+    for (let i = 0; i < 2; i++) await transaction(db, bill);
+    assert.deepEqual(
+      (await warnings(shop)).map((line) => /^transaction.bypassed: (.*) (wrote|went).* through tx/.exec(line)?.[1]),
+      [...['bill', 'nest', 'forward', 'accept'].map((each) => `${each} of 'billing'`), "bill of 'stock'", 'a write to effect'],
+    );
+    assert.equal(shop.logged.filter((each) => each === 'transaction.bypassed').length, 6);
+  });
+
+  for (const store of STORES)
+    test(`effects: ${store}: the lazy work that an effect of ${name} returns commits with it`, async (t) => {
+      const shop = await Shop.open(t, store);
+      const { db, write } = await open(shop);
+      const inbox = new Inbox(db, INBOX);
+      const list = (tx) => [write(tx, 'lazy'), [write(tx, 'lazy')]];
+      const cold = (tx) => defer(async () => (await write(tx, 'lazy'), 7));
+      for (const effect of [list, cold]) await deliver(shop, db, { billing: inbox.handler(effect) });
+      for (const outcome of ['new', 'duplicate'])
+        assert.deepEqual(await inbox.process(received('a'), cold), { outcome, result: 7 });
+      await transaction(db, (tx) => inbox.accept(tx, received('b'), () => cold(tx)));
+      await Promise.all((await transaction(db, list)).flat());
+      await transaction(db, (tx) => afterCommit(tx, () => cold(db)));
+      await assert.rejects(inbox.handler((tx) => [cold(tx), defer(undo)])(received('c')), /undone/);
+      await shop.has('lazy', 8, 0);
+      if (shop.file) {
+        await assert.rejects(transaction(db, async () => undo(await write(db, 'joined'))), /undone/);
+        await shop.has('joined', 0, 0);
+      } else {
+        await shop.bus.consume({ colonia: 'c', tipos: ['placed'], guarantee: 'atomic', handler: atomicHandler(db, list) });
+        await shop.bus.publish(EVENT);
+        await shop.bus.waitForDeliveries(60_000);
+        await shop.has('lazy', 10, 0);
+      }
+      assert.deepEqual(await warnings(shop), []);
+      await transaction(db, cold);
+      assert.deepEqual(await faultsOf(shop.bus), [[], ['transaction.observable_returned']]);
+    });
+}
+
+for (const store of STORES)
+  test(`effects: ${store}: two destinations or colonies with one consumer are named, unless it is marked`, async (t) => {
+    const shop = await Shop.open(t, store);
+    const db = await shop.typeorm();
+    const once = (consumer: string, options = {}) => new Inbox(db, { ...INBOX, consumer, ...options }).handler(ignore);
+    await deliver(shop, db, { a: once('a'), b: once('b'), moved: once('a', { sharedConsumer: true }) });
+    assert.deepEqual(await warnings(shop), []);
+    const inbox = new Inbox(db.manager, { ...INBOX, consumer: 'billing' });
+    await deliver(shop, db, { billing: once('billing'), stock: (envelope) => inbox.process(envelope, ignore) });
+    for (const colony of ['x', 'y'])
+      shop.bus.subscribe('placed', colony, ({ event_id }) => inbox.process(received(event_id), ignore));
+    await shop.bus.publish(EVENT);
+    await shop.bus.waitForDeliveries(60_000);
+    const [destinations, colonies, ...others] = await warnings(shop);
+    assert.match(destinations, /^inbox.consumer_shared: .*'billing' and 'stock' share .* 'billing'/);
+    assert.match(colonies, /'x' and 'y'/);
+    assert.deepEqual([others, shop.logged.filter((each) => each === 'inbox.consumer_shared').length], [[], 2]);
+  });
+
+test("effects: Prisma's transaction lasts as long as its handler may, or as its options say", async (t) => {
+  const shop = await Shop.open(t, 'postgresql');
+  const connect = (timeout?: number) => {
+    const adapter = new PrismaPg({ connectionString: shop.url });
+    const client = new PrismaClient({ adapter, transactionOptions: { maxWait: 60_000, timeout } });
+    shop.atEnd(() => client.$disconnect());
+    return client;
+  };
+  const db = connect();
+  const slow = (note: string) => (tx) => sleep(5500).then(() => tx.effect.create({ data: { note } }));
+  const once = (client: object, consumer: string, note: string, options = {}) =>
+    new Inbox(client, { ...INBOX, consumer, ...options }).handler(slow(note));
+  const runner = {
+    tx: db,
+    withTransaction: (work) => db.$transaction((tx) => work((runner.tx = tx)).finally(() => (runner.tx = db))),
+  };
+  const handler = atomicHandler(db, slow('slow'));
+  await shop.bus.consume({ colonia: 'c', tipos: ['placed'], guarantee: 'atomic', timeoutMs: 0, handler });
+  await shop.bus.publish(EVENT);
+  const handlers = {
+    inbox: once(db, 'inbox', 'slow'),
+    runner: once(runner, 'runner', 'slow'),
+    plain: () => transaction(db, slow('slow')),
+    longer: once(connect(60_000), 'longer', 'slow'),
+    own: once(db, 'own', 'cut', { timeoutMs: 1000 }),
+  };
+  await Promise.all([
+    deliver(shop, shop.pool, handlers, { timeoutsMs: { longer: 5000 }, maxAttempts: 1 }),
+    assert.rejects(transaction(db, slow('cut'))),
+  ]);
+  await shop.has('slow', 5, 0);
+  await shop.has('cut', 0, 0);
+});
