@@ -145,7 +145,7 @@ class System(contextlib.ExitStack):
 
     def start(self, *names):
         worker = ("worker", "run", "--config", "workers.yaml", "--source", "billing", "--destination", "erp",
-                  "--webhook", f"http://127.0.0.1:{self.destination.server.server_port}/", "--allow-network", "127.0.0.1/32")
+                  "--webhook", f"http://127.0.0.1:{self.destination.server_port}/", "--allow-network", "127.0.0.1/32")
         consumer = ("consume", "--store", self.store.service_url, "--colony", "D-4", "--type", "pedido.criado", "--from", "start",
                     "--timeout", str(program.TIMEOUT_S), "--shell", HANDLER)
         for name in names:
