@@ -111,6 +111,12 @@ def nestjs_delivers(**variables):
         wait_until(lambda: printed("mailed") in log() and printed("billed") in log(), "both handlers get the order")
 
 
+@tap.only_if(len(sys.argv) == 2)  # test_dist.py has the limit for the package of `make dist`
+def test_the_npm_package_is_small():
+    """Applications commit it. When you raise the limit, correct the size in docs/operating/install.md."""
+    assert (size := TARBALL.stat().st_size) < 15e6, f"{size / 1e6:.1f} MB"
+
+
 def test_nestjs_delivers_on_sqlite():
     nestjs_delivers()
     assert nestjs_image()[0].inside("/data/trilha.db").exists()
