@@ -36,13 +36,25 @@ static trilha_status ensure_route(trilha_outbox *outbox, wanted_route route, tri
   return trilha_outbox_route_add(outbox, route.type_pattern, route.destination, error);
 }
 
+/* Another replica may remove the route at the same time. */
+static trilha_status retire_route(trilha_outbox *outbox, wanted_route route, trilha_error *error) {
+  if (trilha_outbox_routes(outbox, compare_route, &route, NULL) == TRILHA_OK && !route.exists) return TRILHA_OK;
+  trilha_error failure = {0};
+  const trilha_status status = trilha_outbox_route_remove(outbox, route.type_pattern, route.destination, &failure);
+  return status == TRILHA_OK || status == TRILHA_NOT_FOUND ? TRILHA_OK : trilha_error_copy(error, &failure);
+}
+
 static trilha_status install_outbox(trilha_job *job, trilha_error *error) {
-  size_t count;
+  size_t count, retired_count;
   const trilha_text *routes = trilha_job_tuples(job, "routes", 2, &count);
+  const trilha_text *retired = trilha_job_tuples(job, "retiredRoutes", 2, &retired_count);
   trilha_status status = trilha_job_open_outbox(job, error);
   if (status == TRILHA_OK) status = trilha_outbox_install(job->outbox, false, NULL, NULL, error);
   for (size_t i = 0; status == TRILHA_OK && i + 1 < count; i += 2)
     status = ensure_route(job->outbox, (wanted_route){routes[i], routes[i + 1], false}, error);
+  /* After the additions, so that a type which changes its destination always has a route. */
+  for (size_t i = 0; status == TRILHA_OK && i + 1 < retired_count; i += 2)
+    status = retire_route(job->outbox, (wanted_route){retired[i], retired[i + 1], false}, error);
   return status;
 }
 
@@ -118,7 +130,7 @@ static trilha_status list_outbox(trilha_job *job, trilha_error *error) {
 }
 
 const trilha_job_kind trilha_outbox_jobs[] = {
-    {"installOutbox", install_outbox, .arguments = TRILHA_JOB_OUTBOX "routes", .without_log = true},
+    {"installOutbox", install_outbox, .arguments = TRILHA_JOB_OUTBOX "routes retiredRoutes", .without_log = true},
     {"listOutbox", list_outbox, .arguments = TRILHA_JOB_OUTBOX "which", .without_log = true},
     {"advanceOutbox", advance_outbox, .arguments = TRILHA_JOB_OUTBOX "ms", .without_log = true},
     {"resetOutbox", reset_outbox, .arguments = TRILHA_JOB_OUTBOX "confirmation", .without_log = true},
